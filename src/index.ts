@@ -58,6 +58,7 @@ export {
   type ReceiptTable,
   type SelfReplicatingStore,
   type SnapshotPage,
+  type StoreDamage,
 } from "./mover/range-mover.ts";
 export type { KeyspaceRecord, Refusal } from "./wire/api.ts";
 export { TlsError } from "./tls/read-text.ts";

@@ -2,6 +2,8 @@
  * A LevelDB with its change log, and their recovery from a failed write. LevelDB would append later
  * writes behind a torn record and lose them there, so after a failure nothing is written until the
  * database has been reopened. The failed batch is then either complete or absent.
+ *
+ * Every row that is read here has been checked. Damage also leads to a reopening, which records it.
  */
 
 import { readdir, stat, statfs } from "node:fs/promises";
@@ -9,35 +11,51 @@ import path from "node:path";
 import { Level } from "level";
 import { toError } from "../api/errors.ts";
 import { Rejection } from "../api/node/request.ts";
-import { ChangeLog, type LogEdit } from "../mover/change-log.ts";
-import { type Bounds, fromStored, LOG_BOUNDS, logName, toStored } from "./layout.ts";
+import { defined } from "../base/assert.ts";
+import type { ChangeLog, LogEdit } from "../mover/change-log.ts";
+import type { DamageRecord } from "./damage.ts";
+import {
+  BATCH_COUNT,
+  type Bounds,
+  countToRow,
+  knownName,
+  logName,
+  rowToCount,
+  seal,
+  toStored,
+  unseal,
+} from "./layout.ts";
+import { type Db, hasCode, openChecked, type Opened, visitRows } from "./opening.ts";
+import { scrubRegularly } from "./scrubber.ts";
+import { WrittenFile } from "./written.ts";
 
 const REOPEN_INTERVAL_MS = 250;
 const SPARE_BYTES = 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
-const READ_ROWS = 1_000;
-const READ_BYTES = 256 * 1024;
-
-/** In Node, `level` is `classic-level`, which has these methods too. */
-type Db = Level<string, Buffer> & {
-  approximateSize?(start: string, end: string): Promise<number>;
-  compactRange?(start: string, end: string): Promise<void>;
-};
+const READ_TRIES = 3;
 
 /** Stored values by name. undefined deletes. */
 export type Rows = Map<string, Buffer | undefined>;
+
+/** What a read has found by name. An error stands for a row that is lost. */
+export type ReadRows = ReadonlyMap<string, Buffer | undefined | Error>;
+
+class RottenRow extends Error {}
 
 export class Database {
   readonly #dir: string;
   readonly #logBytes: number;
   readonly #db: Db;
-  #log = new ChangeLog();
+  readonly #closing = new AbortController();
+  #opened: Opened | undefined;
+  #written: WrittenFile | undefined;
+  #checksFiles = true;
+  readonly #rottenNames = new Set<string>();
   #writing: { readonly rows: Rows; readonly done: Promise<void> } | undefined;
   #failure: Rejection | undefined;
   #reopening: Promise<void> | undefined;
   #reopenAtMs = 0;
   #isReadable = false;
-  #isClosed = false;
 
   private constructor(dir: string, logBytes: number) {
     this.#dir = dir;
@@ -48,7 +66,13 @@ export class Database {
   static async open(dir: string, logBytes: number): Promise<Database> {
     const database = new Database(path.resolve(dir), logBytes);
     try {
-      await database.#load({ createIfMissing: true });
+      await database.#load();
+      database.#written = await WrittenFile.open(database.#dir);
+      const onDamage = (what: string): void => {
+        database.#fail(new RottenRow(what));
+        database.recover().catch(() => {});
+      };
+      void scrubRegularly(database.#dir, onDamage, database.#closing.signal);
       return database;
     } catch (cause) {
       await database.close();
@@ -59,19 +83,51 @@ export class Database {
 
   /** Has only durable writes, and every write that a read has returned. */
   get log(): ChangeLog {
-    return this.#log;
+    return this.#state.log;
   }
 
+  get damage(): DamageRecord {
+    return this.#state.damage;
+  }
+
+  /** Rejects if the row is lost. */
   async get(name: string): Promise<Buffer | undefined> {
-    const stored = await this.read((db) => db.get(name));
+    const stored = await this.read(async (db) => {
+      if (!this.damage.isEmpty && (await this.#isLost(db, name))) throw this.#lostError();
+      return this.#checked(name, await db.get(name));
+    });
     // LevelDB shows a batch a moment before we hear that it is written and can log it.
     if (this.#writing?.rows.has(name) === true) await this.#writing.done;
     return stored;
   }
 
-  /** Visits rows in order, until `visit` returns false. */
+  /** For the writer, between its batches. */
+  getMany(names: string[]): Promise<ReadRows> {
+    return this.read(async (db) => {
+      const values = await db.getMany(names);
+      const rows = new Map<string, Buffer | undefined | Error>();
+      for (const [at, name] of names.entries()) {
+        const isLost = !this.damage.isEmpty && (await this.#isLost(db, name));
+        rows.set(name, isLost ? this.#lostError() : this.#checked(name, values[at]));
+      }
+      return rows;
+    });
+  }
+
+  /** Visits rows in order, until `visit` returns false. Rejects if it comes to lost ones. */
   async each(bounds: Bounds, visit: (name: string, stored: Buffer) => boolean): Promise<void> {
-    await this.read((db) => visitRows(db, bounds, visit));
+    let last: string | undefined;
+    await this.read(async (db) => {
+      const rest = last === undefined ? bounds : { ...bounds, gte: `${last}\0` };
+      const lostFrom = this.damage.firstLost(rest);
+      let wantsMore = true;
+      await visitRows(db, { ...rest, lt: lostFrom ?? rest.lt }, (name, stored) => {
+        const row = this.#checked(name, stored);
+        last = name;
+        return row === undefined || (wantsMore = visit(name, row));
+      });
+      if (wantsMore && lostFrom !== undefined) throw this.#lostError();
+    });
     for (const name of this.#writing?.rows.keys() ?? []) {
       if (name >= bounds.gte && name < bounds.lt) return this.#writing?.done;
     }
@@ -83,26 +139,36 @@ export class Database {
 
   /** Unlike `get` and `each`, this can see a batch that is not in the log yet. */
   async read<T>(work: (db: Db) => Promise<T>): Promise<T> {
-    if (!this.#isReadable) await this.recover();
-    try {
-      return await work(this.#db);
-    } catch (error) {
-      // Reopening interrupts reads, and their clients should try again.
-      throw this.#failure ?? error;
+    for (let tries = 1; ; tries++) {
+      if (!this.#isReadable) await this.recover();
+      try {
+        return await work(this.#db);
+      } catch (error) {
+        if (isDamage(error)) this.#fail(error);
+        // Reopening interrupts reads, and their clients should try again.
+        if (!isDamage(error) || tries === READ_TRIES) throw this.#failure ?? error;
+      }
     }
   }
 
   /** One synced batch. Call `recover` before preparing it, and write one batch at a time. */
   async write(rows: Rows, edit: LogEdit): Promise<void> {
-    const batch = this.#db.batch();
+    if (this.#failure !== undefined) throw this.#failure;
+    const [batch, state] = [this.#db.batch(), this.#state];
+    const put = (name: string, row: Buffer): void => void batch.put(name, seal(name, row));
     for (const [name, stored] of rows) {
       if (stored === undefined) batch.del(name);
-      else batch.put(name, stored);
+      else put(name, stored);
+      if (state.damage.lostAt(name) > 0) put(knownName(name), countToRow(state.damage.serial));
     }
-    for (const [position, record] of edit.put) batch.put(logName(position), toStored(record));
+    for (const [position, record] of edit.put) put(logName(position), toStored(record));
     for (const position of edit.remove) batch.del(logName(position));
+    if (batch.length > 0) put(BATCH_COUNT, countToRow(++state.batchCount));
     const done = batch.write({ sync: true }).then(
-      () => edit.commit(),
+      () => {
+        edit.commit();
+        this.#written?.note(state.batchCount);
+      },
       (error: unknown) => this.#fail(error),
     );
     this.#writing = { rows, done };
@@ -113,7 +179,7 @@ export class Database {
 
   /** Reopens the database if a write has failed. Rejects if it still cannot be written. */
   async recover(): Promise<void> {
-    if (this.#isClosed) throw closedError();
+    if (this.#closing.signal.aborted) throw closedError();
     if (this.#failure === undefined) return;
     if (performance.now() >= this.#reopenAtMs) {
       this.#reopening ??= this.#reopen()
@@ -125,59 +191,67 @@ export class Database {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#reopening;
     this.#isReadable = false;
     await this.#db.close();
+    await this.#written?.close();
+  }
+
+  get #state(): Opened {
+    return defined(this.#opened, "the database has been opened");
+  }
+
+  /** undefined: there is no row, or only a rotten one that is accounted for. */
+  #checked(name: string, stored: Buffer | undefined): Buffer | undefined {
+    const row = stored && unseal(name, stored);
+    if (stored === undefined || row !== undefined || this.damage.isIgnored(name, stored)) return row;
+    this.#rottenNames.add(name);
+    throw new RottenRow("a row has a wrong checksum");
+  }
+
+  async #isLost(db: Db, name: string): Promise<boolean> {
+    const [serial, known] = [this.damage.lostAt(name), knownName(name)];
+    return serial > 0 && rowToCount(this.#checked(known, await db.get(known))) < serial;
+  }
+
+  #lostError(): Rejection {
+    const remedy = "an in-sync copy takes over if there is one; otherwise see `cadastre status`";
+    return new Rejection("UNCERTAIN", `the owner's store has lost this data to damage; ${remedy}`);
   }
 
   #fail(cause: unknown): void {
     const message = `the store cannot write: ${reasonOf(cause)}; free or replace the node's disk`;
     this.#failure = Object.assign(new Rejection("UNCERTAIN", message), { cause });
-    this.#reopenAtMs = performance.now() + REOPEN_INTERVAL_MS;
+    this.#reopenAtMs = performance.now() + (isDamage(cause) ? 0 : REOPEN_INTERVAL_MS);
+    if (isDamage(cause)) [this.#checksFiles, this.#isReadable] = [true, false];
   }
 
   async #reopen(): Promise<void> {
     // Until there is room to open it again, the open database can at least serve reads.
     await checkRoom(this.#dir);
     this.#isReadable = false;
-    await this.#db.close();
-    // A directory that has vanished must not come back as an empty store under a running node.
-    await this.#load({ createIfMissing: false });
+    await this.#load();
     this.#failure = undefined;
   }
 
-  async #load(options: { readonly createIfMissing: boolean }): Promise<void> {
-    await this.#db.open(options);
-    const log = new ChangeLog({ maxBytes: this.#logBytes });
-    await visitRows(this.#db, LOG_BOUNDS, (_name, stored) => {
-      log.load(fromStored(stored));
-      return true;
-    });
-    this.#log = log;
-    this.#isReadable = true;
+  async #load(): Promise<void> {
+    const [db, dir, logBytes] = [this.#db, this.#dir, this.#logBytes];
+    // A new database would begin to open by itself, before its files have been checked.
+    await db.close();
+    const found = { checksFiles: this.#checksFiles, rottenNames: [...this.#rottenNames] };
+    this.#opened = await openChecked({ db, dir, logBytes, before: this.#opened, ...found });
+    this.#rottenNames.clear();
+    [this.#checksFiles, this.#isReadable] = [false, true];
   }
+}
+
+function isDamage(error: unknown): boolean {
+  return error instanceof RottenRow || hasCode(error, "LEVEL_CORRUPTION");
 }
 
 export function closedError(): Error {
   return new Error("the store is closed; close it only after the node has left");
-}
-
-async function visitRows(
-  db: Db,
-  bounds: Bounds,
-  visit: (name: string, stored: Buffer) => boolean,
-): Promise<void> {
-  const iterator = db.iterator({ ...bounds, highWaterMarkBytes: READ_BYTES });
-  try {
-    // The steps grow, so that a short scan does not pay for a long one.
-    for (let count = 16; ; count = Math.min(4 * count, READ_ROWS)) {
-      const rows = await iterator.nextv(count);
-      if (rows.length === 0 || !rows.every(([name, stored]) => visit(name, stored))) return;
-    }
-  } finally {
-    await iterator.close();
-  }
 }
 
 /** When LevelDB opens, it rewrites its write-ahead logs as tables. */

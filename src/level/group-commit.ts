@@ -4,7 +4,7 @@
  */
 
 import { type Change, changeBytes, type DataRange } from "../mover/range-mover.ts";
-import { closedError, type Database, type Rows } from "./database.ts";
+import { closedError, type Database, type ReadRows, type Rows } from "./database.ts";
 
 /** What a record takes of the change log's budget, beside its keys and values. */
 const RECORD_BYTES = 512;
@@ -34,15 +34,17 @@ export class Batch {
   readonly logged: Change[] = [];
   readonly receiptIds: Set<string> = new Set();
   bytes = 0;
-  readonly #before: Rows;
+  readonly #before: ReadRows;
 
-  constructor(before: Rows) {
+  constructor(before: ReadRows) {
     this.#before = before;
   }
 
   /** For updates: the stored value after the jobs that are in the batch so far. */
   get(name: string): Buffer | undefined {
-    return (this.rows.has(name) ? this.rows : this.#before).get(name);
+    const stored = (this.rows.has(name) ? this.rows : this.#before).get(name);
+    if (stored instanceof Error) throw stored;
+    return stored;
   }
 
   set(name: string, stored: Buffer | undefined): void {
@@ -119,12 +121,10 @@ export class GroupCommit {
     this.#running = undefined;
   }
 
-  async #readFor(jobs: readonly Waiting[]): Promise<Rows> {
+  async #readFor(jobs: readonly Waiting[]): Promise<ReadRows> {
     const updates = jobs.filter(({ job }) => job.isUpdate === true);
     if (updates.length === 0) return new Map();
-    const names = [...new Set(updates.flatMap(({ job }) => job.names))];
-    const values = await this.#database.read((db) => db.getMany(names));
-    return new Map(names.map((name, at) => [name, values[at]]));
+    return this.#database.getMany([...new Set(updates.flatMap(({ job }) => job.names))]);
   }
 
   /** Returns the jobs that went into the batch, and puts the others back. The first always goes. */

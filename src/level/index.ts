@@ -2,6 +2,7 @@
  * The public entry point `cadastre/level`: a store on LevelDB that `join` moves and replicates.
  */
 
+export { acceptLoss } from "./accept-loss.ts";
 export type { ScanOptions, ScanPage } from "./requests.ts";
 export {
   type LevelStore,

@@ -5,13 +5,17 @@
  *   log/<position in 16 digits>      a zero byte, then the change log's record
  *   epoch/<keyspace and span>        a fencing high-water mark, as text
  *   receipt/<namespace>/<key in hex>/<id>   the table's time in ms as a double, then the result
- *   receipt-clock                    the table's time and its horizon, as two doubles
+ *   receipt-clock                    the table's time, its horizon and a serial, as three doubles
+ *   batches                          how many batches were written, as a double
+ *   known/<name>                     the damage since which that row was written, as a double
  *
- * The demo nodes of 0.1.0 and 0.2.0 used the same names with base64, which never begins with a zero
- * byte. Both forms are read, so there is no migration that a crash could interrupt.
+ * Every row is stored behind the byte 0x81 and a CRC-32C of its name and contents. Release 0.3.0
+ * stored rows bare, and the demo nodes before it used base64, which never begins with a zero byte.
+ * All forms are read, so there is no migration that a crash could interrupt.
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import { crc32c } from "../base/crc32c.ts";
 import type { DataRange, ReceiptName } from "../mover/range-mover.ts";
 
 export interface Bounds {
@@ -19,6 +23,15 @@ export interface Bounds {
   readonly lt: string;
 }
 
+/** No flipped bit turns it into the first byte of a bare row. */
+const SEALED = 0x81;
+const SEAL_BYTES = 5;
+const COUNT_BYTES = 8;
+
+export const ALL_BOUNDS: Bounds = { gte: "", lt: "~" };
+/** The values of all keyspaces. The library's own namespaces begin with "#", and come before. */
+export const USER_BOUNDS: Bounds = { gte: "value/$", lt: "value0" };
+export const BATCH_COUNT = "batches";
 export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };
 export const EPOCH_BOUNDS: Bounds = { gte: "epoch/", lt: "epoch0" };
 export const RECEIPT_BOUNDS: Bounds = { gte: "receipt/", lt: "receipt0" };
@@ -66,4 +79,42 @@ export function toStored(bytes: Bytes): Buffer {
 
 export function fromStored(stored: Buffer): Buffer {
   return stored[0] === 0 ? stored.subarray(1) : Buffer.from(stored.toString("latin1"), "base64");
+}
+
+export function knownName(name: string): string {
+  return `known/${name}`;
+}
+
+export function countToRow(count: number): Buffer {
+  const row = Buffer.allocUnsafe(COUNT_BYTES);
+  row.writeDoubleBE(count);
+  return row;
+}
+
+export function rowToCount(row: Buffer | undefined): number {
+  return row?.length === COUNT_BYTES ? row.readDoubleBE() : 0;
+}
+
+export function seal(name: string, row: Bytes): Buffer {
+  const stored = Buffer.allocUnsafe(SEAL_BYTES + row.length);
+  stored[0] = SEALED;
+  stored.writeUInt32BE(checksumOf(name, row), 1);
+  stored.set(row, SEAL_BYTES);
+  return stored;
+}
+
+/** undefined: the row is rotten. */
+export function unseal(name: string, stored: Buffer): Buffer | undefined {
+  const [first = 0] = stored;
+  if (first === 0 || (first >= 0x20 && first < 0x7f)) return stored;
+  if (first !== SEALED || stored.length < SEAL_BYTES) return undefined;
+  const row = stored.subarray(SEAL_BYTES);
+  return stored.readUInt32BE(1) === checksumOf(name, row) ? row : undefined;
+}
+
+/** The name's FNV-1a hash starts the CRC, which spares a copy of the name for each row. */
+function checksumOf(name: string, row: Bytes): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x1000193);
+  return crc32c(row, hash);
 }

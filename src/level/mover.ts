@@ -12,6 +12,7 @@ import {
   type Receipt,
   type ReceiptTable,
   type SnapshotPage,
+  type StoreDamage,
 } from "../mover/range-mover.ts";
 import { Compactor } from "./compactor.ts";
 import type { Database } from "./database.ts";
@@ -20,6 +21,7 @@ import {
   type Bounds,
   boundsOf,
   fromStored,
+  knownName,
   nameToKey,
   receiptBoundsOf,
   toStored,
@@ -31,6 +33,7 @@ const BULK_BYTES = 256 * 1024;
 const DROP_KEYS = 2_000;
 
 export class LevelMover implements RangeMover {
+  readonly damage: StoreDamage;
   readonly #receipts: LevelReceipts;
   readonly #database: Database;
   readonly #commits: GroupCommit;
@@ -41,6 +44,19 @@ export class LevelMover implements RangeMover {
     this.#database = database;
     this.#commits = commits;
     this.#compactor = new Compactor(database, commits);
+    this.damage = {
+      in: (range) => {
+        const { damage } = database;
+        const level = damage.isEmpty ? undefined : damage.levelOf(boundsOf(range));
+        return level && { isLost: level === "lost", what: damage.what };
+      },
+      forget: async (range, isEmptyOnly) => {
+        const [bounds, { serial }] = [boundsOf(range), database.damage];
+        const first = (): Promise<string[]> =>
+          database.read((db) => db.keys({ ...bounds, limit: 1 }).all());
+        if (!isEmptyOnly || (await first()).length === 0) await this.#forgetDamage(bounds, serial);
+      },
+    };
   }
 
   get receiptTable(): ReceiptTable {
@@ -79,10 +95,19 @@ export class LevelMover implements RangeMover {
   }
 
   async drop(range: DataRange): Promise<void> {
+    const { serial } = this.#database.damage;
     await this.#commits.flush();
     await this.#clear(boundsOf(range), range);
     // The table goes last, because until now the log could add to it.
     await this.#clear(receiptBoundsOf(range));
+    await this.#forgetDamage(boundsOf(range), serial);
+  }
+
+  async #forgetDamage(bounds: Bounds, serial: number): Promise<void> {
+    const { damage } = this.#database;
+    if (damage.levelOf(bounds) === undefined) return;
+    await damage.clear(bounds, serial);
+    await this.#clear({ gte: knownName(bounds.gte), lt: knownName(bounds.lt) });
   }
 
   /**

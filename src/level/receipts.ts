@@ -43,6 +43,8 @@ export class LevelReceipts implements ReceiptTable {
   /** Until the table gets its first row, it costs no read and no write. */
   #isUsed: boolean;
   #sweepAtMs = -Infinity;
+  /** The last damage to the store's records that the horizon accounts for. */
+  #damageSerial: number;
 
   /** `clock` is the stored row RECEIPT_CLOCK. */
   constructor(
@@ -58,6 +60,7 @@ export class LevelReceipts implements ReceiptTable {
     this.#offsetMs = (clock?.readDoubleBE(0) ?? 0) - performance.now();
     this.#horizonMs = clock?.readDoubleBE(TIME_BYTES) ?? -Infinity;
     this.#isUsed = clock !== undefined;
+    this.#damageSerial = clock?.readDoubleBE(2 * TIME_BYTES) ?? 0;
   }
 
   async get(namespace: string, { id, key }: ReceiptName): Promise<Receipt | undefined> {
@@ -89,6 +92,7 @@ export class LevelReceipts implements ReceiptTable {
   }
 
   reachMs(): number {
+    this.#allowForDamage();
     return this.#nowMs - this.#horizonMs;
   }
 
@@ -112,15 +116,17 @@ export class LevelReceipts implements ReceiptTable {
   /** Completes every batch. `removed` are the positions that it removes from the log. */
   #complete(batch: Batch, removed: readonly number[]): void {
     const { log } = this.#database;
+    this.#allowForDamage();
     for (const position of removed) {
       const change = log.at(position);
       if (change?.receipt !== undefined) this.#put(batch, change.namespace, change.receipt);
     }
     if (!this.#isUsed || batch.bytes === 0) return;
     this.#horizonMs = Math.max(this.#horizonMs, this.#nowMs - this.#keptMs);
-    const clock = Buffer.allocUnsafe(2 * TIME_BYTES);
+    const clock = Buffer.allocUnsafe(3 * TIME_BYTES);
     clock.writeDoubleBE(this.#nowMs);
     clock.writeDoubleBE(this.#horizonMs, TIME_BYTES);
+    clock.writeDoubleBE(this.#damageSerial, 2 * TIME_BYTES);
     batch.set(RECEIPT_CLOCK, clock);
     // A node probes its store every few seconds, so an idle store is swept too.
     if (this.#nowMs < this.#sweepAtMs) return;
@@ -157,6 +163,13 @@ export class LevelReceipts implements ReceiptTable {
       }
     };
     return this.#commits.submit({ names, isUpdate: true, isBulk: true, addTo });
+  }
+
+  /** Damage may have taken any receipt so far, in the table or in the log. */
+  #allowForDamage(): void {
+    const { recordsSerial } = this.#database.damage;
+    if (recordsSerial <= this.#damageSerial) return;
+    [this.#damageSerial, this.#horizonMs, this.#isUsed] = [recordsSerial, this.#nowMs, true];
   }
 
   #isExpired(stored: Buffer): boolean {

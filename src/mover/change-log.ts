@@ -56,6 +56,11 @@ export class ChangeLog {
     this.#maxBytes = options.maxBytes ?? 32 * 1024 * 1024;
   }
 
+  /** The position of the newest record. 0: there is none. */
+  get lastPosition(): number {
+    return this.#last;
+  }
+
   /** Takes the stored records in the order of their positions. Throws if one is damaged. */
   load(record: Bytes): void {
     const read = decode(RECORD, record);
@@ -198,6 +203,11 @@ export class ChangeLog {
     for (const array of [this.#records, this.#lows, this.#highs]) array.splice(0, unused);
     this.#base = this.#first;
   }
+}
+
+/** A stored record that changes nothing, with which a log can begin at any position. */
+export function emptyRecord(position: number): Bytes {
+  return encode(RECORD, { position, namespace: "", entries: [] });
 }
 
 function heapBytes(change: Change | undefined): number {

@@ -15,6 +15,7 @@ import { checkCopy } from "./owner/data-check.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { Tenure } from "./owner/tenure.ts";
 import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
+import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
 import { StoreError } from "./store/watched-store.ts";
 
@@ -25,6 +26,8 @@ type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
 
 export interface CheckInParts extends DeletionParts, OwnerContext {
   readonly tenures: () => Iterable<Tenure>;
+  /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
+  readonly loss: () => string | undefined;
   readonly refreshKeyspaces: () => void;
 }
 
@@ -90,7 +93,7 @@ export class CheckIns {
     } = this.#with;
     const group = this.#group;
     const reached = links.probe(this.#probes);
-    const storeError = this.#with.storeError()?.slice(0, WHY_CHARS_MAX);
+    const storeError = (this.#with.storeError() ?? this.#with.loss())?.slice(0, WHY_CHARS_MAX);
     const health = {
       protocol: COPIES_PROTOCOL,
       storeError,
@@ -129,7 +132,9 @@ export class CheckIns {
         ...(checksData === true ? await this.#checkData(checkId) : []),
         ...kept,
       ].slice(0, FINDINGS_MAX);
-      const holdings = latest(this.#with.holdings.all()).filter(isComplete).map(toReported);
+      const holdings = latest(this.#with.holdings.all())
+        .filter((one) => isComplete(one) && damageIn(this.#with, one)?.isLost !== true)
+        .map(toReported);
       const report = { owner, group: this.#group, checkId, holdings, findings };
       await client.moves.reportHoldings(report, { signal }).catch(ignoreRefusal);
     } catch (error) {

@@ -37,6 +37,7 @@ const HOLDS = {
 export function epochMarks(
   marks: Iterable<RememberedEpoch>,
   copies: readonly StoredCopy[],
+  emptiedEpoch = 0,
 ): ReportedEpoch[] {
   const reported: ReportedEpoch[] = [];
   const keyspaces = new Map<string, Namespaces>();
@@ -57,7 +58,8 @@ export function epochMarks(
     const add = (span: Span, isCopy: boolean): void =>
       void reported.push({ ...mark, span, isCopy, holds: "unrecorded" });
     for (const above of without(mark.span, namespaces, ({ epoch }) => epoch >= mark.epoch)) {
-      const granted = without(above, namespaces, (copy) => !isComplete(copy));
+      // An emptied store no longer has what was granted to the node before.
+      const granted = mark.epoch <= emptiedEpoch ? [] : without(above, namespaces, (copy) => !isComplete(copy));
       for (const span of granted) add(span, false);
       for (const span of gapsIn(above, granted)) add(span, true);
     }

@@ -76,6 +76,11 @@ export class Holdings {
           throw new Error(`the store's namespace ${NAMESPACE} cannot be read; ${remedy}`);
         }
         const { format, holding } = read.value;
+        // Damage to the store can bring back a record that a wider one had replaced.
+        if (format > 1 && holdings.overlapping(holding).length > 0) {
+          entries.push({ key, value: undefined });
+          continue;
+        }
         holdings.#index.add(holding.namespace, holding);
         if (format === 1) entries.push({ key, value: undefined });
         if (format < FORMAT) entries.push(toEntry(holding));

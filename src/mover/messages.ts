@@ -138,6 +138,8 @@ export type Request =
   | Heartbeat
   | Question
   | { readonly kind: "leaving"; readonly nodeId: string; readonly incarnation: number }
+  /** Asks an owner to open these sessions anew, because their copies were found damaged. */
+  | { readonly kind: "damaged"; readonly nodeId: string; readonly sessions: readonly string[] }
   /** Asked of a range's owner, before a retired copy is deleted. */
   | ({ readonly kind: "forks" } & DataRange);
 
@@ -258,6 +260,7 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   touched: { tag: 9, fields: struct({ session: text, span, since: VERSION }) },
   compare: { tag: 10, fields: struct({ session: text, span, digest: byteString }) },
   receipts: { tag: 11, fields: struct({ session: text, after: uint }) },
+  damaged: { tag: 28, fields: struct({ nodeId: text, sessions: list(text) }) },
   leaving: { tag: 12, fields: struct({ nodeId: text, incarnation: uint }) },
   forks: { tag: 13, fields: struct({ namespace: text, span }) },
 };

@@ -14,6 +14,7 @@ import type { Seat } from "../fence/seat.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
 import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
+import { DamageWatch } from "./damage-watch.ts";
 import { Handlers } from "./handlers.ts";
 import { gapsIn, isComplete, overlap } from "./holding.ts";
 import {
@@ -33,6 +34,7 @@ import { type DataRange, type KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
 import { SpanIndex } from "./span-index.ts";
+import { emptiedWarning } from "./store/emptied.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
 import { Trails } from "./store/trail.ts";
@@ -70,6 +72,7 @@ export class Mover implements RangeCopies {
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
   readonly #owners: Owners;
+  readonly #damage: DamageWatch;
   readonly #tenures = new Map<string, Tenure>();
   readonly #byKey = new SpanIndex<Tenure>();
   /** The ranges that are being accepted under a grant that asks for no data. */
@@ -92,6 +95,7 @@ export class Mover implements RangeCopies {
       reports: new Reports(context),
       minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
       storeError: () => this.#storeError,
+      loss: () => this.#damage.loss,
       tenures: () => this.#tenures.values(),
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
@@ -109,11 +113,19 @@ export class Mover implements RangeCopies {
       if (!received.has(range.namespace)) keyspaces.refresh();
       received.add(range.namespace);
     });
+    const watched = { tenures: this.#context.tenures, owners: this.#owners };
+    const onLoss = (): void => this.#tellShards();
+    this.#damage = new DamageWatch(context, { ...watched, receiver: this.#receiver, onLoss });
   }
 
   /** Runs until the node stops. */
   start(groups: readonly GroupId[]): void {
-    const { probes, warn } = this.#parts;
+    const { emptiedEpoch, probes, seat, stopped, tail, timers, warn } = this.#parts;
+    // The application adds its listener when `join` has resolved.
+    void sleep(timers, 0, stopped).then(() => {
+      if (emptiedEpoch > 0 && tail?.wasBlank === true) warn(emptiedWarning(seat.nodeId));
+      this.#damage.warn();
+    });
     for (const group of groups) this.#checkInsOf(group);
     this.#context.links.run(() => this.#tellShards()).catch(warn);
     probeRegularly(this.#context, {
@@ -121,6 +133,7 @@ export class Mover implements RangeCopies {
       isInUse: (namespace) =>
         [...this.#tenures.values()].some(({ range }) => range.namespace === namespace),
       onVerdict: (error) => this.#onStoreVerdict(error),
+      onProbed: () => this.#damage.look(),
       onApplied: (holding) => this.#receiver.end(holding),
     }).catch(warn);
   }
@@ -276,6 +289,12 @@ export class Mover implements RangeCopies {
     if (request.kind === "forks") return this.#forksOf(request);
     if (request.kind === "leaving") {
       links.find(request.nodeId)?.onLeaving(request.incarnation as Incarnation);
+      return { kind: "done", hasReaders: false };
+    }
+    if (request.kind === "damaged") {
+      const sessions = new Set<string | undefined>(request.sessions);
+      for (const one of [...this.#tenures.values()].flatMap(({ members }) => members.followers))
+        if (one.name.nodeId === senderId && sessions.has(one.liveSession?.id)) one.onProcess(0);
       return { kind: "done", hasReaders: false };
     }
     if (request.kind !== "heartbeat") return receiver.serve(request, callerId);

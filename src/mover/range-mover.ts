@@ -89,6 +89,23 @@ export interface ChangePage {
 }
 
 /**
+ * What a store that checks its data has found damaged. It remembers that across restarts, until the
+ * range is dropped or forgotten. Reads of data that may be lost must reject.
+ */
+export interface StoreDamage {
+  /**
+   * undefined: the range is sound. Without `isLost` its entries can be read, but its part of the
+   * log or the library's namespaces has suffered. This is called for every write, so keep it cheap.
+   */
+  in(range: DataRange): { readonly isLost: boolean; readonly what: string } | undefined;
+  /**
+   * Lets the range be read as it is, because the library is about to correct it from another copy.
+   * With `isEmptyOnly`, it does so only if the store has no entry there.
+   */
+  forget(range: DataRange, isEmptyOnly: boolean): Promise<void>;
+}
+
+/**
  * A store whose data the library copies. `changes` must have every write that a handler has made or
  * could have read, and none that is not durable. `checkRangeMover` of `cadastre/testing` tests an
  * implementation. A page has about `maxBytes`, and at least one item if any is left.
@@ -112,6 +129,8 @@ export interface RangeMover {
   receipt(id: string): Promise<Receipt | undefined>;
   /** Without it, a receipt lasts only until other writes have pushed it out of the log. */
   readonly receiptTable?: ReceiptTable | undefined;
+  /** Without it, the library trusts whatever the store returns. */
+  readonly damage?: StoreDamage | undefined;
   /** An estimate of the range's size, for the progress of a move. */
   sizeBytes?(range: DataRange): Promise<number>;
 }

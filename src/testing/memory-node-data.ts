@@ -14,6 +14,7 @@ interface Directory {
   readonly epochs: EpochMap;
   startCount: number;
   isOpen: boolean;
+  hasHadStore?: boolean;
 }
 
 export class MemoryNodeData {
@@ -21,7 +22,7 @@ export class MemoryNodeData {
   readonly #directories = new Map<string, Directory>();
 
   async open(name: string): Promise<NodeData> {
-    const directory = this.#directories.get(name) ?? {
+    const directory: Directory = this.#directories.get(name) ?? {
       dataUuid: randomUUID(),
       lockFile: `0:${this.#directories.size + 1}`,
       epochs: new EpochMap(),
@@ -46,6 +47,8 @@ export class MemoryNodeData {
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
       marks: () => epochs.marks(),
+      hasHadStore: directory.hasHadStore,
+      noteStore: async () => void (directory.hasHadStore = true),
       voidProof: async () => void directory.startCount++,
       close: async () => void (directory.isOpen = false),
     };

@@ -77,7 +77,7 @@ export async function openNode<Node>(
   try {
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     const epochs = options.epochs ?? data;
-    attachment = await attachMover(options, { host, epochs, keyspaces, life, stopped });
+    attachment = await attachMover(options, { host, data, epochs, keyspaces, life, stopped });
     seat = await takeSeat({
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,

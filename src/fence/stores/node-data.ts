@@ -52,6 +52,10 @@ export interface NodeData extends EpochMemory {
    * dead while a clone of it is running. Rejects if the storage fails.
    */
   voidProof(): Promise<void>;
+  /** Whether `noteStore` was called before this opening. If so, a blank store has been emptied. */
+  readonly hasHadStore?: boolean | undefined;
+  /** Durably records that the node's mover has written to a store. */
+  noteStore?(): Promise<void>;
   /**
    * Waits for pending writes and releases the lock. Call it only after the last seat on this data
    * has closed: the next process takes the lock as proof that this one has stopped serving.
@@ -163,6 +167,7 @@ async function putStartCount(store: Level<string, string>, count: number): Promi
 class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
+  readonly hasHadStore: boolean;
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
   readonly #epochs: EpochMap;
@@ -178,7 +183,9 @@ class LevelNodeData implements NodeData {
     readonly dataUuid: string;
     readonly start: ProcessStart | undefined;
     readonly epochs: EpochMap;
+    readonly hasHadStore: boolean;
   }) {
+    this.hasHadStore = opened.hasHadStore;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;
     this.dataUuid = opened.dataUuid;
@@ -194,6 +201,10 @@ class LevelNodeData implements NodeData {
     if (this.start === undefined) return Promise.resolve();
     const { startCount } = this.start;
     return this.#inTurn(() => putStartCount(this.#store, startCount + 1));
+  }
+
+  noteStore(): Promise<void> {
+    return this.#inTurn(() => putMeta(this.#store, { dataUuid: this.dataUuid, hasHadStore: true }));
   }
 
   highWater(keyspace: string, span: Span): Epoch {
@@ -232,8 +243,12 @@ class LevelNodeData implements NodeData {
   }
 }
 
-interface Loaded {
+interface Meta {
   readonly dataUuid: string;
+  readonly hasHadStore: boolean;
+}
+
+interface Loaded extends Meta {
   /** How often these data were opened before. */
   readonly startCount: number;
   readonly epochs: EpochMap;
@@ -241,7 +256,7 @@ interface Loaded {
 
 async function load(store: Level<string, string>, folder: string): Promise<Loaded> {
   const epochs = new EpochMap();
-  let dataUuid: string | undefined;
+  let meta: Meta | undefined;
   let startCount = 0;
   let count = 0;
   for await (const page of pagesOf(store)) {
@@ -250,8 +265,8 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
       if (text === undefined) throw damaged(folder, `record ${key} fails its checksum`);
       count++;
       if (key === META_KEY) {
-        dataUuid = metaToUuid(text);
-        if (dataUuid === undefined) throw damaged(folder, `its format is not ${FORMAT}`);
+        meta = textToMeta(text);
+        if (meta === undefined) throw damaged(folder, `its format is not ${FORMAT}`);
         continue;
       }
       if (key === START_KEY) {
@@ -264,14 +279,16 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
       epochs.apply({ put: [epoch], drop: [] });
     }
   }
-  if (dataUuid !== undefined) return { dataUuid, startCount, epochs };
+  if (meta !== undefined) return { ...meta, startCount, epochs };
   if (count > 0) throw damaged(folder, "it holds epochs and no uuid");
-  const fresh = randomUUID();
-  const meta = JSON.stringify({ format: FORMAT, dataUuid: fresh });
-  await store.batch([{ type: "put", key: META_KEY, value: sealed(META_KEY, meta) }], {
-    sync: true,
-  });
-  return { dataUuid: fresh, startCount, epochs };
+  const fresh = { dataUuid: randomUUID(), hasHadStore: false };
+  await putMeta(store, fresh);
+  return { ...fresh, startCount, epochs };
+}
+
+async function putMeta(store: Level<string, string>, meta: Meta): Promise<void> {
+  const text = JSON.stringify({ format: FORMAT, ...meta });
+  await store.put(META_KEY, sealed(META_KEY, text), { sync: true });
 }
 
 async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, string][]> {
@@ -337,9 +354,10 @@ function checksum(key: string, text: string): string {
   return crc32c(bytes).toString(16).padStart(8, "0");
 }
 
-function metaToUuid(text: string): string | undefined {
+function textToMeta(text: string): Meta | undefined {
   const meta: unknown = JSON.parse(text);
   if (typeof meta !== "object" || meta === null) return undefined;
   if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
-  return typeof meta.dataUuid === "string" ? meta.dataUuid : undefined;
+  const hasHadStore = "hasHadStore" in meta && meta.hasHadStore === true;
+  return typeof meta.dataUuid === "string" ? { dataUuid: meta.dataUuid, hasHadStore } : undefined;
 }

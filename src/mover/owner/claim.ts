@@ -13,6 +13,7 @@ import {
   isComplete,
 } from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
+import { damageIn } from "../store/damage.ts";
 import { isEmpty } from "../store/reading.ts";
 import { type Fork, isSameState, UNWRITTEN } from "../version.ts";
 
@@ -33,6 +34,8 @@ export interface ClaimTerms {
   readonly isProven: boolean;
   /** No replica is in sync. Otherwise no process without a mover can have served the range. */
   readonly isAlone: boolean;
+  /** The grant asked for no data. */
+  readonly needsNoData: boolean;
   readonly ended: AbortSignal;
 }
 
@@ -56,15 +59,18 @@ export function claimRange(
   terms: ClaimTerms,
 ): Promise<Claim | undefined> {
   const { holdings, tail, trails } = context;
-  const { ended, epoch, isAlone, isProven } = terms;
+  const { ended, epoch, isAlone, isProven, needsNoData } = terms;
   return holdings.locked(range, async () => {
     const isNew = holdings.within(range).every(({ role }) => role === "dropped");
-    const isUnwritten = isNew && tail !== undefined && (await isEmpty(tail.store, range));
+    // Damage may have unknown bounds, but it cannot have touched a range that is only now created.
+    if (isNew && needsNoData && damageIn(context, range)) await tail?.store.damage?.forget(range, true);
+    const isSound = damageIn(context, range) === undefined;
+    const isUnwritten = isNew && isSound && tail !== undefined && (await isEmpty(tail.store, range));
     await tail?.follow(range.namespace);
     if (ended.aborted || holdings.within(range).some((one) => one.epoch > epoch)) return undefined;
     const bases = ownParts(context, range).map((part) => {
       if (isUnwritten) return { ...part, version: UNWRITTEN };
-      return isAlone && part.mayBeBypassed === true ? asBypassed(part) : part;
+      return !isSound || (isAlone && part.mayBeBypassed === true) ? asBypassed(part) : part;
     });
     const position = tail?.position(range.namespace) ?? 0;
     const [first] = bases;

@@ -11,6 +11,7 @@ import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 import type { HeldRange, Holding, SharedHolding } from "../holding.ts";
 import { RETRY_MS } from "../ports.ts";
 import { isRangeMover, type LoggedChange, namespaceOf, voidReceipt } from "../range-mover.ts";
+import { damageIn } from "../store/damage.ts";
 import type { Quiet } from "../store/trail.ts";
 import { StoreError } from "../store/watched-store.ts";
 import { type Claim, claimRange, ownParts } from "./claim.ts";
@@ -109,6 +110,9 @@ export class Tenure implements FollowedRange<Follower> {
     const { fellows } = this.members;
     if (fellows.length > 0 && this.#with.storeError() !== undefined && isWrite) {
       return "cannot be written, because its owner's store fails";
+    }
+    if (fellows.length > 0 && isWrite && damageIn(this.#with, this.range) !== undefined) {
+      return "cannot be written, because its owner's copy is damaged";
     }
     if (this.isReady) return isWrite ? this.members.obstacleToWrites() : undefined;
     for (const follower of fellows) follower.link.hurry(follower);
@@ -297,7 +301,7 @@ export class Tenure implements FollowedRange<Follower> {
     while (this.#claim === undefined && !ended.aborted) {
       const isAlone = this.members.fellows.length === 0;
       try {
-        const terms = { epoch: this.descriptor.epoch, isProven, isAlone, ended };
+        const terms = { epoch: this.descriptor.epoch, isProven, isAlone, needsNoData, ended };
         this.#claim = await claimRange(this.#with, range, terms);
         if (this.#claim === undefined) return this.end();
         tail?.listen(this.#claim.holding, (change) => this.#onChange(change));

@@ -55,14 +55,17 @@ export class Owners {
     pulse.repliedAtMs = this.#with.clock.nowMs();
   }
 
+  peers(): Peer[] {
+    this.#forgetOld();
+    return [...new Map([...this.#pulses.values()].map((one) => [one.nodeId, one])).values()];
+  }
+
   /** Tells the owners that this process stops, so that no write waits for it. */
   async sayLeaving(): Promise<void> {
     const { endpoint, owner, timers } = this.#with;
-    this.#forgetOld();
-    const peers = new Map([...this.#pulses.values()].map((pulse) => [pulse.nodeId, pulse]));
     const request = { kind: "leaving", ...owner } as const;
     await Promise.allSettled(
-      [...peers.values()].map((peer) => exchange({ endpoint, timers }, peer, request, FAREWELL_MS)),
+      this.peers().map((peer) => exchange({ endpoint, timers }, peer, request, FAREWELL_MS)),
     );
   }
 

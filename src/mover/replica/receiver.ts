@@ -28,6 +28,7 @@ import {
   type RangeMover,
 } from "../range-mover.ts";
 import { SpanIndex } from "../span-index.ts";
+import { giveUpIfDamaged } from "../store/damage.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
 import { touchedBy } from "../store/trail.ts";
@@ -102,6 +103,10 @@ export class Receiver {
     return callerId === undefined || session?.open.ownerId === callerId ? session : undefined;
   }
 
+  sessions(): Inbound[] {
+    return [...this.#sessions.values()];
+  }
+
   /** The session that feeds a key, for a read from this copy. */
   forRead(keyspace: string, key: Uint8Array): Inbound | undefined {
     this.#readAtMs = this.#with.clock.nowMs();
@@ -143,6 +148,7 @@ export class Receiver {
     return holdings.locked(range, async () => {
       if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
       const isFinal = await this.#finishOwnWrites(range);
+      if (epochs.highWater(keyspace, span) <= epoch) await giveUpIfDamaged(this.#with, range);
       const known = holdings.within(range);
       if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
         throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);

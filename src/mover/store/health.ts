@@ -35,6 +35,7 @@ export interface HealthHooks {
   readonly isInUse: (namespace: string) => boolean;
   /** Called about once a second while the store fails, and once with undefined when it recovers. */
   readonly onVerdict: (error: string | undefined) => void;
+  readonly onProbed: () => void;
   /** A write that had failed turns out to have taken effect. */
   readonly onApplied: (holding: Holding) => void;
 }
@@ -42,7 +43,7 @@ export interface HealthHooks {
 /** Runs until the node stops. */
 export async function probeRegularly(
   { holdings, isBusy, stopped, tail, timers }: MoverContext,
-  { isInUse, onApplied, onVerdict, probes }: HealthHooks,
+  { isInUse, onApplied, onProbed, onVerdict, probes }: HealthHooks,
 ): Promise<void> {
   if (tail === undefined) return;
   const isUnused = (namespace: string): boolean =>
@@ -77,6 +78,7 @@ export async function probeRegularly(
     // One error may be a passing one, and should not move every range of the node.
     if (failures > (ended.value === undefined ? 1 : 0)) onVerdict(ended.value);
     failures = ended.value === undefined ? 0 : failures + 1;
+    onProbed();
     // Only after a good probe is it certain that no failed write of a handler can still appear.
     for (const namespace of failures === 0 ? unused : []) {
       tail.unfollow(namespace, () => isUnused(namespace)).catch(() => {});

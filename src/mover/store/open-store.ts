@@ -6,6 +6,7 @@ import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import { Holdings } from "../holdings.ts";
 import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
+import { emptiedUpTo, type StoreWitness } from "./emptied.ts";
 import { Probes } from "./health.ts";
 import { Horizon } from "./horizon.ts";
 import { Tail } from "./tail.ts";
@@ -13,6 +14,8 @@ import { watchedStore } from "./watched-store.ts";
 
 export interface OpenStore extends Pick<MoverContext, "store" | "holdings" | "tail" | "epochs"> {
   readonly probes: Probes;
+  /** The store has lost whatever the node held under epochs up to this one. */
+  readonly emptiedEpoch: number;
 }
 
 /** Rejects if the store cannot be read or written. */
@@ -21,15 +24,18 @@ export async function openStore(
   epochs: EpochMemory,
   nodeId: string,
   clock: MoverContext["clock"],
+  witness: StoreWitness = {},
 ): Promise<OpenStore> {
   const probes = new Probes();
   const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
   const holdings = await Holdings.load(store);
+  const emptiedEpoch = store ? await emptiedUpTo(store, holdings, epochs, witness) : 0;
   const horizon = store && (await Horizon.load(store, holdings, clock));
   const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, () => probes.wake());
   await tail?.recover();
+  if (tail !== undefined && witness.hasHadStore !== true) await witness.noteStore?.();
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;
   }
-  return { store: store ?? given, holdings, tail, epochs, probes };
+  return { store: store ?? given, holdings, tail, epochs, probes, emptiedEpoch };
 }

@@ -17,9 +17,14 @@ export function watchedStore(store: RangeMover, onError: () => void): RangeMover
       throw new StoreError(`the node's store failed: ${String(cause)}`, { cause });
     }
   };
-  // A store that was written for an earlier release may have a field of this name for itself.
+  // A store that was written for an earlier release may have fields of these names for itself.
   const table = typeof store.receiptTable?.reachMs === "function" ? store.receiptTable : undefined;
+  const damage = typeof store.damage?.forget === "function" ? store.damage : undefined;
   return {
+    damage: damage && {
+      in: (range) => damage.in(range),
+      forget: (range, isEmptyOnly) => watched(() => damage.forget(range, isEmptyOnly)),
+    },
     receiptTable: table && {
       get: (namespace, name) => watched(() => table.get(namespace, name)),
       page: (range, after, maxBytes) => watched(() => table.page(range, after, maxBytes)),

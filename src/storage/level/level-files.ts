@@ -20,7 +20,7 @@ import { findWalDamage } from "./wal-check.ts";
 const TEXT_LOGS = ["LOG", "LOG.old"];
 /** What db_impl.cc notes: "(ignoring error) F: dropping N bytes; ..." and "Ignoring error ...". */
 const DROP_NOTE = /: dropping \d+ bytes; |Ignoring error /;
-const WAL_NAME = /^\d+\.log$/;
+export const WAL_NAME: RegExp = /^\d+\.log$/;
 
 /**
  * Everything that can be said of a store's files without opening it. Throws StorageError. LOCK is
@@ -67,12 +67,16 @@ export async function checkTextLogs(raftDir: string): Promise<void> {
 }
 
 /** The one that CURRENT names, which is there in every store that was ever opened. */
-async function readManifest(
+export async function readManifest(
   folder: string,
 ): Promise<{ readonly name: string | undefined; readonly bytes: Buffer | undefined }> {
   const name = (await readIfPresent(join(folder, "CURRENT")))?.trim();
   const isNamed = name !== undefined && /^MANIFEST-\d+$/.test(name);
   return { name, bytes: isNamed ? await readBytesIfPresent(join(folder, name)) : undefined };
+}
+
+export function tableName(number: number): string {
+  return `${String(number).padStart(6, "0")}.ldb`;
 }
 
 /** What is wrong with the files that a manifest names; undefined when nothing is. */
@@ -84,8 +88,8 @@ async function findLiveDamage(raftDir: string, manifest: Buffer): Promise<string
     (name) => WAL_NAME.test(name) && Number.parseInt(name, 10) <= live.firstWal,
   );
   if (!hasWal) return `no write-ahead file number ${live.firstWal}`;
-  for (const number of live.tables) {
-    const name = `${String(number).padStart(6, "0")}.ldb`;
+  for (const number of live.tables.keys()) {
+    const name = tableName(number);
     const table = await readBytesIfPresent(join(raftDir, name));
     if (table === undefined) return `no table ${name}`;
     const found = findTableDamage(table);

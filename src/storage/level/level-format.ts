@@ -54,3 +54,13 @@ export function checksumAt(bytes: Bytes, at: number): number {
   const rotated = (uint32At(bytes, at) - CRC_MASK_DELTA) >>> 0;
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }
+
+/** The stored form of a CRC-32C. */
+export function maskChecksum(crc: number): number {
+  return (((crc >>> 15) | (crc << 17)) + CRC_MASK_DELTA) >>> 0;
+}
+
+/** In tables and manifests, a key is followed by its sequence number and type (8). */
+export function userKeyOf(internalKey: Bytes): Bytes {
+  return internalKey.subarray(0, -8);
+}

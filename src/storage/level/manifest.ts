@@ -6,14 +6,20 @@
  */
 
 import type { Bytes } from "../../base/bytes.ts";
-import { LevelReader } from "./level-format.ts";
+import { LevelReader, userKeyOf } from "./level-format.ts";
 import { wholeWritesOf } from "./wal-check.ts";
+
+export interface LiveTable {
+  readonly sizeBytes: number;
+  readonly firstKey: Bytes;
+  readonly lastKey: Bytes;
+}
 
 export interface LiveFiles {
   /** Number of the oldest write-ahead file that is not in the tables yet. */
   readonly firstWal: number;
   /** By their numbers. */
-  readonly tables: ReadonlySet<number>;
+  readonly tables: ReadonlyMap<number, LiveTable>;
 }
 
 const [FIRST_WAL, TABLE_REMOVED, TABLE_ADDED] = [2, 6, 7];
@@ -33,18 +39,21 @@ const FIELDS: Readonly<Record<number, { readonly numbers: number; readonly strin
 /** Undefined when these bytes are no manifest. A last write that was cut off does not count. */
 export function liveFilesOf(manifest: Bytes): LiveFiles | undefined {
   let firstWal: number | undefined;
-  const tables = new Set<number>();
+  const tables = new Map<number, LiveTable>();
   for (const write of wholeWritesOf(manifest)) {
     const reader = new LevelReader(write);
     while (reader.remaining > 0) {
       const tag = reader.varint();
       const field = FIELDS[tag];
       if (field === undefined) return undefined;
-      const [first, second = 0] = Array.from({ length: field.numbers }, () => reader.varint());
-      for (let string = 0; string < field.strings; string++) reader.take(reader.varint());
+      const numbers = Array.from({ length: field.numbers }, () => reader.varint());
+      const [first, second = 0, sizeBytes = 0] = numbers;
+      const [firstKey, lastKey] = Array.from({ length: field.strings }, () =>
+        userKeyOf(reader.take(reader.varint())),
+      );
       if (tag === FIRST_WAL) firstWal = first;
       else if (tag === TABLE_REMOVED) tables.delete(second);
-      else if (tag === TABLE_ADDED) tables.add(second);
+      else if (firstKey && lastKey) tables.set(second, { sizeBytes, firstKey, lastKey });
     }
     if (reader.isOverrun) return undefined;
   }

@@ -12,13 +12,16 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
-import { checksumAt } from "./level-format.ts";
+import { checksumAt, LevelReader } from "./level-format.ts";
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const TYPE_AT = 6;
 /** Types: a write is one record, or a first (2), middle ones (3) and a last. */
-const [ONLY_PART, LAST_PART] = [1, 4];
+const [ONLY_PART, FIRST_PART, LAST_PART] = [1, 2, 4];
+/** A write is a sequence number (8), a count (4), and entries: a type, a key and perhaps a value. */
+const WRITE_HEADER_BYTES = 12;
+const PUT = 1;
 
 /** What is wrong with the contents of a write-ahead file; undefined when nothing is. */
 export function findWalDamage(file: Bytes): string | undefined {
@@ -50,6 +53,34 @@ export function* wholeWritesOf(file: Bytes): Generator<Bytes> {
       at = record.end;
     }
   }
+}
+
+/** The keys of the writes that follow the file's last damage. LevelDB resumes at the next block. */
+export function keysAfterDamage(file: Bytes): Bytes[] {
+  let [keys, parts]: [Bytes[], Bytes[] | undefined] = [[], undefined];
+  for (let blockStart = 0; blockStart < file.length; blockStart += BLOCK_BYTES) {
+    const block = file.subarray(blockStart, blockStart + BLOCK_BYTES);
+    for (let at = 0; at + HEADER_BYTES <= block.length;) {
+      const record = recordAt(block, at);
+      if (record.kind !== "intact") {
+        if (explain(file, { blockStart, at, kind: record.kind }) !== undefined) keys = [];
+        parts = undefined;
+        break;
+      }
+      const type = byteAt(block, at + TYPE_AT);
+      if (type === ONLY_PART || type === FIRST_PART) parts = [];
+      parts?.push(block.subarray(at + HEADER_BYTES, record.end));
+      at = record.end;
+      if (parts === undefined || (type !== ONLY_PART && type !== LAST_PART)) continue;
+      const write = new LevelReader(Buffer.concat(parts).subarray(WRITE_HEADER_BYTES));
+      while (write.remaining > 0) {
+        const hasValue = write.varint() === PUT;
+        keys.push(write.take(write.varint()));
+        if (hasValue) write.take(write.varint());
+      }
+    }
+  }
+  return keys;
 }
 
 type RecordAt =

@@ -11,6 +11,7 @@ import type { GroupId } from "../../../base/brands.ts";
 import { defined } from "../../../base/assert.ts";
 import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
+import type { StoreWitness } from "../../../mover/store/emptied.ts";
 import { openStore } from "../../../mover/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import { TlsError } from "../../../tls/read-text.ts";
@@ -42,6 +43,7 @@ export interface MoverAttachment {
 interface Parts {
   readonly host: Host;
   readonly epochs: EpochMemory;
+  readonly data: StoreWitness;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
   readonly stopped: AbortSignal;
@@ -50,13 +52,13 @@ interface Parts {
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { epochs, host, keyspaces, life, stopped }: Parts,
+  { data, epochs, host, keyspaces, life, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const opened = await openStore(store, epochs, id, clock);
+  const opened = await openStore(store, epochs, id, clock, data);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];

@@ -1,0 +1,48 @@
+/**
+ * Reads an open store's tables in the background. A rotten key has no row that a read could check,
+ * and a compaction would copy it into a block with a good checksum.
+ */
+
+import path from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { tableName } from "../storage/level/level-files.ts";
+import { findTableDamage } from "../storage/level/table-check.ts";
+import { readBytesIfPresent } from "../storage/paths.ts";
+import { readLiveFiles } from "./files.ts";
+
+const REST_MS = 60_000;
+/** 4 MB/s, which takes less than 1 % of a core. */
+const BYTES_PER_MS = 4_000;
+
+/** Runs until `closed` aborts. */
+export async function scrubRegularly(
+  dir: string,
+  onDamage: (what: string) => void,
+  closed: AbortSignal,
+): Promise<void> {
+  const pause = (ms: number): Promise<void> => delay(ms, undefined, { ref: false, signal: closed });
+  while (!closed.aborted) {
+    try {
+      await pause(REST_MS);
+      const what = await scrub(dir, pause);
+      if (what !== undefined) onDamage(what);
+    } catch {
+      // The store has closed, or a file cannot be read now. The next round tries again.
+    }
+  }
+}
+
+/** Reads each table once, and returns the first damage. */
+export async function scrub(
+  dir: string,
+  pause: (ms: number) => Promise<void>,
+): Promise<string | undefined> {
+  for (const [number, { sizeBytes }] of (await readLiveFiles(dir))?.tables ?? []) {
+    // A compaction may have replaced the table meanwhile.
+    const file = await readBytesIfPresent(path.join(dir, tableName(number)));
+    const found = file && findTableDamage(file.subarray(0, sizeBytes));
+    if (found !== undefined) return `${found} of ${tableName(number)}`;
+    await pause(sizeBytes / BYTES_PER_MS);
+  }
+  return undefined;
+}

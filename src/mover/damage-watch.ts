@@ -1,0 +1,81 @@
+/**
+ * Acts on damage that a running node's store has found. The probe of the store calls it, and every
+ * step is simply taken again at the next call.
+ */
+
+import { exchange } from "./exchange.ts";
+import { isComplete } from "./holding.ts";
+import type { Tenure } from "./owner/tenure.ts";
+import type { MoverContext } from "./ports.ts";
+import type { Owners } from "./replica/owners.ts";
+import type { Receiver } from "./replica/receiver.ts";
+import { damageIn } from "./store/damage.ts";
+
+interface Parts {
+  readonly tenures: () => Iterable<Tenure>;
+  readonly receiver: Receiver;
+  readonly owners: Owners;
+  /** `loss` has changed. */
+  readonly onLoss: () => void;
+}
+
+export class DamageWatch {
+  /** Set while the node owns a range that has lost data and has no other in-sync copy. */
+  loss: string | undefined;
+  readonly #with: MoverContext & Parts;
+  #warnedOf: string | undefined;
+  #isBusy = false;
+
+  constructor(context: MoverContext, parts: Parts) {
+    this.#with = { ...context, ...parts };
+  }
+
+  look(): void {
+    if (this.#isBusy || this.#with.tail?.store.damage === undefined) return;
+    this.#isBusy = true;
+    void Promise.allSettled([...this.#asOwner(), ...this.#asReplica()]).then(
+      () => (this.#isBusy = false),
+    );
+  }
+
+  /** Says once what the store has found, if that concerns a complete copy. */
+  warn(): void {
+    const { holdings, warn } = this.#with;
+    const damaged = holdings.all().find((one) => isComplete(one) && damageIn(this.#with, one));
+    const what = damaged && damageIn(this.#with, damaged)?.what;
+    if (what === undefined || what === this.#warnedOf) return;
+    this.#warnedOf = what;
+    const outlook = "its copies are rebuilt from in-sync ones where there are any; check the disk";
+    warn(new Error(`the node's store is damaged (${what}); ${outlook}`));
+  }
+
+  *#asOwner(): Generator<Promise<unknown> | undefined> {
+    const { onLoss, tail, tenures } = this.#with;
+    this.warn();
+    let loss: string | undefined;
+    for (const tenure of tenures()) {
+      const damage = tenure.isReady ? damageIn(this.#with, tenure.range) : undefined;
+      if (damage === undefined) continue;
+      if (tenure.members.fellows.length > 0) yield tenure.stepDown("its store is damaged");
+      else if (!damage.isLost) yield tail?.store.damage?.forget(tenure.range, false);
+      else {
+        const lost = `the only copy of range ${tenure.descriptor.rangeId} has lost data`;
+        loss ??= `${lost}, see "Damaged stores" in the manual: ${damage.what}`;
+      }
+    }
+    if (loss === this.loss) return;
+    this.loss = loss;
+    onLoss();
+  }
+
+  /** Only a new session repairs a copy, and an owner opens none for an idle range by itself. */
+  *#asReplica(): Generator<Promise<unknown>> {
+    const { copyTimeoutMs, owner, owners, receiver } = this.#with;
+    const damaged = receiver.sessions().filter((one) => damageIn(this.#with, one));
+    for (const peer of damaged.length === 0 ? [] : owners.peers()) {
+      const sessions = damaged.flatMap(({ id, open }) => (open.ownerId === peer.nodeId ? id : []));
+      const request = { kind: "damaged", nodeId: owner.nodeId, sessions } as const;
+      if (sessions.length > 0) yield exchange(this.#with, peer, request, copyTimeoutMs);
+    }
+  }
+}
