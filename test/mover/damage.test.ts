@@ -120,7 +120,7 @@ test("a sole holder whose store is empty serves nothing until the store is back"
   const world = await MoverWorld.start("a", { placement: "auto" });
   await world.append("apple", "red");
   const mounted = world.store("a");
-  expect((await restartOn(world, new MemoryStore()))[0]).toMatch(/store is empty.*mount/);
+  expect((await restartOn(world, new MemoryStore())).join()).toMatch(/store is empty.*mount/);
   await expect(world.append("apple", "?", { deadlineMs: 20_000 })).rejects.toThrow();
   expect(world.contents("a")).toEqual({});
   await restartOn(world, mounted);
