@@ -18,7 +18,7 @@ export async function acceptLoss(dir: string): Promise<string | undefined> {
   await access(path.join(dir, "LOCK")).catch((cause: unknown) => {
     throw new Error(`there is no store in ${dir}; give the path of openLevelStore`, { cause });
   });
-  const database = await Database.open(dir, Infinity);
+  const database = await Database.open(dir, Infinity, Infinity);
   try {
     const { damage } = database;
     if (damage.levelOf(USER_BOUNDS) !== "lost") return undefined;

@@ -11,7 +11,7 @@ import { bool, decode, encode, list, struct, text, uint } from "../base/codec.ts
 import { crc32c } from "../base/crc32c.ts";
 import { readBytesIfPresent } from "../storage/paths.ts";
 import { replaceFile } from "./files.ts";
-import { ALL_BOUNDS, type Bounds, seal, unseal, USER_BOUNDS } from "./layout.ts";
+import { ALL_BOUNDS, type Bounds, boundsOverlap, seal, unseal, USER_BOUNDS } from "./layout.ts";
 
 const FILE = "DAMAGE";
 const FORMAT = 1;
@@ -94,7 +94,7 @@ export class DamageRecord {
   }
 
   levelOf(bounds: Bounds): "lost" | "suspect" | undefined {
-    const found = this.#state.damaged.filter((one) => overlap(one, bounds));
+    const found = this.#state.damaged.filter((one) => boundsOverlap(one, bounds));
     if (found.length === 0) return undefined;
     return found.some(({ isLost }) => isLost) ? "lost" : "suspect";
   }
@@ -110,7 +110,7 @@ export class DamageRecord {
 
   /** Where the first lost part of the bounds begins. undefined: none is lost. */
   firstLost(bounds: Bounds): string | undefined {
-    const lost = this.#state.damaged.filter((one) => one.isLost && overlap(one, bounds));
+    const lost = this.#state.damaged.filter((one) => one.isLost && boundsOverlap(one, bounds));
     return lost.length === 0 ? undefined : lost.map(({ gte }) => gte).reduce(earlier);
   }
 
@@ -128,7 +128,7 @@ export class DamageRecord {
     // With the wall clock, the serial also rises when this record is lost.
     const serial = Math.max(state.serial + 1, Date.now());
     const added = lost
-      .filter((one) => overlap(one, USER_BOUNDS))
+      .filter((one) => boundsOverlap(one, USER_BOUNDS))
       .map(({ gte, lt }) => ({ gte: later(gte, USER_BOUNDS.gte), lt: earlier(lt, USER_BOUNDS.lt) }))
       .map((one) => ({ ...one, serial, isLost: true }));
     if (lost.some(({ gte }) => gte < USER_BOUNDS.gte)) {
@@ -151,7 +151,7 @@ export class DamageRecord {
   async clear(bounds: Bounds, serial: number): Promise<void> {
     if (this.levelOf(bounds) === undefined) return;
     this.#state.damaged = this.#state.damaged.flatMap((one) => {
-      if (one.serial > serial || !overlap(one, bounds)) return [one];
+      if (one.serial > serial || !boundsOverlap(one, bounds)) return [one];
       const sides = [
         { ...one, lt: bounds.gte },
         { ...one, gte: bounds.lt },
@@ -173,10 +173,6 @@ export class DamageRecord {
     this.#saving = this.#saving.then(write, write);
     return this.#saving;
   }
-}
-
-function overlap(a: Bounds, b: Bounds): boolean {
-  return a.gte < b.lt && b.gte < a.lt;
 }
 
 function earlier(a: string, b: string): string {

@@ -27,12 +27,15 @@ import {
 } from "./layout.ts";
 import { type Db, hasCode, openChecked, type Opened, visitRows } from "./opening.ts";
 import { scrubRegularly } from "./scrubber.ts";
+import type { UncheckedTables } from "./unchecked.ts";
 import { WrittenFile } from "./written.ts";
 
 const REOPEN_INTERVAL_MS = 250;
 const SPARE_BYTES = 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
 const READ_TRIES = 3;
+/** Checking so much takes about half a second. */
+const EAGER_BYTES = 128 * 1024 * 1024;
 
 /** Stored values by name. undefined deletes. */
 export type Rows = Map<string, Buffer | undefined>;
@@ -63,16 +66,24 @@ export class Database {
     this.#db = new Level(dir, { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES });
   }
 
-  static async open(dir: string, logBytes: number): Promise<Database> {
+  static async open(
+    dir: string,
+    logBytes: number,
+    eagerBytes: number = EAGER_BYTES,
+  ): Promise<Database> {
     const database = new Database(path.resolve(dir), logBytes);
     try {
-      await database.#load();
+      await database.#load(eagerBytes);
       database.#written = await WrittenFile.open(database.#dir);
       const onDamage = (what: string): void => {
         database.#fail(new RottenRow(what));
         database.recover().catch(() => {});
       };
-      void scrubRegularly(database.#dir, onDamage, database.#closing.signal);
+      const [{ unchecked }, { signal }] = [database.#state, database.#closing];
+      unchecked.onDamage = (what) => {
+        if (database.#state.unchecked === unchecked) onDamage(what);
+      };
+      void unchecked.checkAll(signal).then(() => scrubRegularly(database.#dir, onDamage, signal));
       return database;
     } catch (cause) {
       await database.close();
@@ -92,17 +103,23 @@ export class Database {
 
   /** Rejects if the row is lost. */
   async get(name: string): Promise<Buffer | undefined> {
+    const { unchecked } = this.#state;
     const stored = await this.read(async (db) => {
       if (!this.damage.isEmpty && (await this.#isLost(db, name))) throw this.#lostError();
       return this.#checked(name, await db.get(name));
     });
+    if (!unchecked.isDone) await checkTables(unchecked, { gte: name, lt: `${name}\0` });
     // LevelDB shows a batch a moment before we hear that it is written and can log it.
     if (this.#writing?.rows.has(name) === true) await this.#writing.done;
     return stored;
   }
 
   /** For the writer, between its batches. */
-  getMany(names: string[]): Promise<ReadRows> {
+  async getMany(names: string[]): Promise<ReadRows> {
+    const { unchecked } = this.#state;
+    for (const name of unchecked.isDone ? [] : names) {
+      await checkTables(unchecked, { gte: name, lt: `${name}\0` });
+    }
     return this.read(async (db) => {
       const values = await db.getMany(names);
       const rows = new Map<string, Buffer | undefined | Error>();
@@ -116,11 +133,12 @@ export class Database {
 
   /** Visits rows in order, until `visit` returns false. Rejects if it comes to lost ones. */
   async each(bounds: Bounds, visit: (name: string, stored: Buffer) => boolean): Promise<void> {
+    const { unchecked } = this.#state;
     let last: string | undefined;
+    let wantsMore = true;
     await this.read(async (db) => {
       const rest = last === undefined ? bounds : { ...bounds, gte: `${last}\0` };
       const lostFrom = this.damage.firstLost(rest);
-      let wantsMore = true;
       await visitRows(db, { ...rest, lt: lostFrom ?? rest.lt }, (name, stored) => {
         const row = this.#checked(name, stored);
         last = name;
@@ -128,6 +146,8 @@ export class Database {
       });
       if (wantsMore && lostFrom !== undefined) throw this.#lostError();
     });
+    const lt = wantsMore ? bounds.lt : `${last}\0`;
+    if (!unchecked.isDone) await checkTables(unchecked, { gte: bounds.gte, lt });
     for (const name of this.#writing?.rows.keys() ?? []) {
       if (name >= bounds.gte && name < bounds.lt) return this.#writing?.done;
     }
@@ -205,7 +225,8 @@ export class Database {
   /** undefined: there is no row, or only a rotten one that is accounted for. */
   #checked(name: string, stored: Buffer | undefined): Buffer | undefined {
     const row = stored && unseal(name, stored);
-    if (stored === undefined || row !== undefined || this.damage.isIgnored(name, stored)) return row;
+    if (stored === undefined || row !== undefined || this.damage.isIgnored(name, stored))
+      return row;
     this.#rottenNames.add(name);
     throw new RottenRow("a row has a wrong checksum");
   }
@@ -235,15 +256,27 @@ export class Database {
     this.#failure = undefined;
   }
 
-  async #load(): Promise<void> {
+  async #load(eagerBytes = Infinity): Promise<void> {
     const [db, dir, logBytes] = [this.#db, this.#dir, this.#logBytes];
     // A new database would begin to open by itself, before its files have been checked.
     await db.close();
     const found = { checksFiles: this.#checksFiles, rottenNames: [...this.#rottenNames] };
-    this.#opened = await openChecked({ db, dir, logBytes, before: this.#opened, ...found });
+    this.#opened = await openChecked({
+      db,
+      dir,
+      logBytes,
+      eagerBytes,
+      before: this.#opened,
+      ...found,
+    });
     this.#rottenNames.clear();
     [this.#checksFiles, this.#isReadable] = [false, true];
   }
+}
+
+async function checkTables(unchecked: UncheckedTables, bounds: Bounds): Promise<void> {
+  if (await unchecked.areSound(bounds)) return;
+  throw new Rejection("UNCERTAIN", "the owner's store has found damage; repeat the operation");
 }
 
 function isDamage(error: unknown): boolean {

@@ -8,13 +8,14 @@ import path from "node:path";
 import type { Bytes } from "../base/bytes.ts";
 import { readManifest, tableName, WAL_NAME } from "../storage/level/level-files.ts";
 import { type LiveFiles, type LiveTable, liveFilesOf } from "../storage/level/manifest.ts";
-import { mendTable } from "../storage/level/table-check.ts";
+import { findTableDamage, type KeyStretch, mendTable } from "../storage/level/table-check.ts";
 import { findWalDamage, keysAfterDamage } from "../storage/level/wal-check.ts";
 import { readBytesIfPresent, syncPath } from "../storage/paths.ts";
-import { ALL_BOUNDS, type Bounds } from "./layout.ts";
+import { ALL_BOUNDS, type Bounds, USER_BOUNDS } from "./layout.ts";
 
 /** The originals of damaged files stay here until a person deletes them. */
 const KEPT_FOLDER = "damaged";
+export const UNCHECKED_FOLDER = "unchecked";
 const TABLE_NAME = /^\d+\.ldb$/;
 /** Less than any table that LevelDB writes, and enough for an empty one. */
 const TABLE_BYTES_MIN = 64;
@@ -31,33 +32,58 @@ export interface FileDamage {
   readonly needsManifest: boolean;
 }
 
-/** Reads every file. undefined: nothing is wrong, or there is no store yet. */
-export async function findFileDamage(dir: string): Promise<FileDamage | undefined> {
-  const names = await readdir(dir).catch((): string[] => []);
+/** A table that is left to be checked later, with the bounds of its rows. */
+export interface DeferredTable extends Bounds {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+export interface Inspection {
+  /** undefined: nothing is wrong, or there is no store yet. */
+  readonly damage: FileDamage | undefined;
+  readonly deferred: readonly DeferredTable[];
+}
+
+/** Reads the files. Beyond `eagerBytes` of tables, it defers those that have only users' values. */
+export async function inspectFiles(dir: string, eagerBytes: number): Promise<Inspection> {
+  const [names, left] = await Promise.all([namesIn(dir), namesIn(dir, UNCHECKED_FOLDER)]);
   const wals = names.filter((name) => WAL_NAME.test(name));
   wals.sort((a, b) => numberOf(a) - numberOf(b));
   const present = names.filter((name) => TABLE_NAME.test(name));
-  if (wals.length + present.length === 0) return undefined;
+  const deferred: DeferredTable[] = [];
+  if (wals.length + present.length === 0) return { damage: undefined, deferred };
   const live = await readLiveFiles(dir);
   const needsManifest = live === undefined || !fitsFiles(live, wals, present);
   const whats = needsManifest ? ["a manifest that is damaged or does not match the files"] : [];
   const lost = needsManifest ? [ALL_BOUNDS] : [];
   const files = new Map<string, number | undefined>();
-  const tables: (readonly [string, LiveTable | undefined])[] = needsManifest
-    ? present.map((name) => [name, undefined])
-    : [...live.tables].map(([number, table]) => [tableName(number), table]);
+  const tables = new Map<string, LiveTable | undefined>(
+    needsManifest
+      ? present.map((name) => [name, undefined])
+      : [...live.tables].map(([number, table]) => [tableName(number), table]),
+  );
+  let roomBytes = left.length > 0 ? Infinity : eagerBytes;
   for (const [name, table] of tables) {
+    const bounds = table ? boundsOf(table, { first: undefined, last: undefined }) : ALL_BOUNDS;
+    if (table !== undefined && roomBytes <= 0 && bounds.gte >= USER_BOUNDS.gte) {
+      deferred.push({ ...bounds, name, sizeBytes: table.sizeBytes });
+      continue;
+    }
     const file = await bytesOf(dir, name);
+    roomBytes -= file.length;
     const sizeBytes = table?.sizeBytes ?? Math.max(file.length, TABLE_BYTES_MIN);
     const found = mendTable(file.subarray(0, sizeBytes), sizeBytes);
     if (found === undefined) continue;
     whats.push(`${found.what} of ${name}`);
     files.set(name, sizeBytes);
-    for (const { first = table?.firstKey, last } of found.lost) {
-      if (table === undefined || first === undefined) continue;
-      const ends = [last ?? table.lastKey, table.lastKey].map(toName);
-      lost.push({ gte: toName(first), lt: `${ends.reduce((a, b) => (a < b ? a : b))}\0` });
-    }
+    if (table !== undefined) lost.push(...found.lost.map((keys) => boundsOf(table, keys)));
+  }
+  // These have been compacted unchecked, and no manifest tells their keys any more.
+  for (const name of left.filter((one) => !tables.has(one))) {
+    const found = findTableDamage(await bytesOf(dir, path.join(UNCHECKED_FOLDER, name)));
+    if (found === undefined) continue;
+    whats.push(`${found} of ${name}`);
+    lost.push(USER_BOUNDS);
   }
   const mayVouch = lost.length === 0;
   let laterNames: string[] | undefined;
@@ -73,7 +99,8 @@ export async function findFileDamage(dir: string): Promise<FileDamage | undefine
     if (mayVouch) laterNames = laterNames?.concat(keysAfterDamage(file).map(toName));
   }
   const [what] = whats;
-  return what ? { what, lost, laterNames: laterNames ?? [], files, needsManifest } : undefined;
+  const rest = { lost, laterNames: laterNames ?? [], files, needsManifest };
+  return { damage: what === undefined ? undefined : { what, ...rest }, deferred };
 }
 
 /** Keeps the damaged files, and empties their rotten blocks. Record the damage first. */
@@ -91,7 +118,8 @@ export async function mendFiles(dir: string, { files }: FileDamage): Promise<voi
 export async function readLiveFiles(dir: string): Promise<LiveFiles | undefined> {
   const { bytes, name } = await readManifest(dir);
   // LevelDB insists on the exact line.
-  if (bytes === undefined || String(await bytesOf(dir, "CURRENT")) !== `${name}\n`) return undefined;
+  if (bytes === undefined || String(await bytesOf(dir, "CURRENT")) !== `${name}\n`)
+    return undefined;
   return findWalDamage(bytes) === undefined ? liveFilesOf(bytes) : undefined;
 }
 
@@ -119,6 +147,15 @@ function fitsFiles(
   if (!wals.some((name) => numberOf(name) <= firstWal)) return firstWal === 0;
   const listed = present.filter((name) => tables.has(numberOf(name))).length;
   return listed === tables.size || listed === present.length;
+}
+
+function boundsOf({ firstKey, lastKey }: LiveTable, { first, last }: KeyStretch): Bounds {
+  const [ofBlock, ofTable] = [toName(last ?? lastKey), toName(lastKey)];
+  return { gte: toName(first ?? firstKey), lt: `${ofBlock < ofTable ? ofBlock : ofTable}\0` };
+}
+
+function namesIn(...parts: string[]): Promise<string[]> {
+  return readdir(path.join(...parts)).catch(() => []);
 }
 
 async function bytesOf(dir: string, name: string): Promise<Buffer> {

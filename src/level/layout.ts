@@ -8,10 +8,6 @@
  *   receipt-clock                    the table's time, its horizon and a serial, as three doubles
  *   batches                          how many batches were written, as a double
  *   known/<name>                     the damage since which that row was written, as a double
- *
- * Every row is stored behind the byte 0x81 and a CRC-32C of its name and contents. Release 0.3.0
- * stored rows bare, and the demo nodes before it used base64, which never begins with a zero byte.
- * All forms are read, so there is no migration that a crash could interrupt.
  */
 
 import type { Bytes } from "../base/bytes.ts";
@@ -36,6 +32,10 @@ export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };
 export const EPOCH_BOUNDS: Bounds = { gte: "epoch/", lt: "epoch0" };
 export const RECEIPT_BOUNDS: Bounds = { gte: "receipt/", lt: "receipt0" };
 export const RECEIPT_CLOCK = "receipt-clock";
+
+export function boundsOverlap(a: Bounds, b: Bounds): boolean {
+  return a.gte < b.lt && b.gte < a.lt;
+}
 
 export function valueName(namespace: string, key: Bytes): string {
   return `value/${namespace}/${Buffer.from(key).toString("hex")}`;
@@ -95,6 +95,11 @@ export function rowToCount(row: Buffer | undefined): number {
   return row?.length === COUNT_BYTES ? row.readDoubleBE() : 0;
 }
 
+/**
+ * Every row is stored behind one fixed byte and a CRC-32C of its name and contents. Release 0.3.0
+ * stored rows bare, and the demo nodes before it used base64, which never begins with a zero byte.
+ * All forms are read, so there is no migration that a crash could interrupt.
+ */
 export function seal(name: string, row: Bytes): Buffer {
   const stored = Buffer.allocUnsafe(SEAL_BYTES + row.length);
   stored[0] = SEALED;

@@ -3,10 +3,12 @@
  * damaged, and only then lets LevelDB rewrite them. It also loads the change log.
  */
 
+import { rm } from "node:fs/promises";
+import path from "node:path";
 import { Level } from "level";
 import { ChangeLog, emptyRecord } from "../mover/change-log.ts";
 import { DamageRecord } from "./damage.ts";
-import { findFileDamage, mendFiles } from "./files.ts";
+import { type FileDamage, inspectFiles, mendFiles, UNCHECKED_FOLDER } from "./files.ts";
 import {
   ALL_BOUNDS,
   BATCH_COUNT,
@@ -22,6 +24,7 @@ import {
   unseal,
   USER_BOUNDS,
 } from "./layout.ts";
+import { UncheckedTables } from "./unchecked.ts";
 import { WrittenFile } from "./written.ts";
 
 const READ_ROWS = 1_000;
@@ -41,6 +44,8 @@ export interface Opening {
   /** undefined: this is the first opening. Only that may create the store. */
   readonly before: Opened | undefined;
   readonly checksFiles: boolean;
+  /** The tables beyond this are left to be checked later. */
+  readonly eagerBytes: number;
   /** Rows that have failed their checksum since the last opening. */
   readonly rottenNames: readonly string[];
 }
@@ -48,16 +53,16 @@ export interface Opening {
 export interface Opened {
   readonly log: ChangeLog;
   readonly damage: DamageRecord;
+  readonly unchecked: UncheckedTables;
   batchCount: number;
 }
 
 /** `db` must be closed. */
 export async function openChecked(opening: Opening): Promise<Opened> {
   const { before, checksFiles, db, dir, logBytes, rottenNames } = opening;
-  const isDamaged = checksFiles && (await findFileDamage(dir)) !== undefined;
-  // The files of a store that another process has open look damaged, and must not be touched.
-  if (isDamaged) await checkUnlocked(db);
-  const found = isDamaged ? await findFileDamage(dir) : undefined;
+  const checked = checksFiles ? await checkFiles(opening) : undefined;
+  const unchecked = checked?.unchecked ?? before?.unchecked ?? new UncheckedTables(dir);
+  const found = checked?.found;
   let damage = before?.damage;
   if (found !== undefined) {
     damage ??= await DamageRecord.load(dir);
@@ -67,6 +72,8 @@ export async function openChecked(opening: Opening): Promise<Opened> {
     if (found.needsManifest) await Repairable.repair(dir);
   }
   await db.open({ createIfMissing: before === undefined });
+  if (unchecked.isDone)
+    await rm(path.join(dir, UNCHECKED_FOLDER), { recursive: true, force: true });
   damage ??= await DamageRecord.load(dir);
   const { serial } = damage;
   for (const name of rottenNames) await recordRotten(db, damage, name);
@@ -80,7 +87,8 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   const loaded = isExplained ? undefined : await loadLog(db, damage, logBytes);
   const batchCount = Math.max(writtenCount, rowToCount(storedCount));
   if (damage.serial !== serial || damage.isLogDamaged) await damage.save();
-  if (loaded !== undefined && !damage.isLogDamaged) return { log: loaded, damage, batchCount };
+  if (loaded !== undefined && !damage.isLogDamaged)
+    return { log: loaded, damage, unchecked, batchCount };
   const batch = db.batch();
   const put = (name: string, row: Buffer): void => void batch.put(name, seal(name, row));
   for (const name of isShort ? [] : (found?.laterNames ?? [])) {
@@ -101,7 +109,7 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   await damage.save();
   const log = new ChangeLog({ maxBytes: logBytes });
   log.load(emptyRecord(position));
-  return { log, damage, batchCount };
+  return { log, damage, unchecked, batchCount };
 }
 
 /** Visits stored rows in order, until `visit` returns false. */
@@ -126,6 +134,26 @@ export async function visitRows(
 export function hasCode(error: unknown, code: string): boolean {
   if (!(error instanceof Error)) return false;
   return ("code" in error && error.code === code) || hasCode(error.cause, code);
+}
+
+async function checkFiles({
+  db,
+  dir,
+  eagerBytes,
+}: Opening): Promise<{
+  readonly found?: FileDamage | undefined;
+  readonly unchecked: UncheckedTables;
+}> {
+  const { damage, deferred } = await inspectFiles(dir, eagerBytes);
+  const none = new UncheckedTables(dir);
+  if (damage === undefined && deferred.length === 0) return { unchecked: none };
+  // The files of a store that another process has open look damaged, and must not be touched.
+  await checkUnlocked(db);
+  const kept = damage
+    ? undefined
+    : await UncheckedTables.keep(dir, deferred).catch(() => undefined);
+  if (kept !== undefined) return { unchecked: kept };
+  return { found: (await inspectFiles(dir, Infinity)).damage, unchecked: none };
 }
 
 /** LevelDB takes its lock first. With these options it then fails, before it reads any file. */

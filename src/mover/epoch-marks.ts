@@ -59,7 +59,8 @@ export function epochMarks(
       void reported.push({ ...mark, span, isCopy, holds: "unrecorded" });
     for (const above of without(mark.span, namespaces, ({ epoch }) => epoch >= mark.epoch)) {
       // An emptied store no longer has what was granted to the node before.
-      const granted = mark.epoch <= emptiedEpoch ? [] : without(above, namespaces, (copy) => !isComplete(copy));
+      const granted =
+        mark.epoch <= emptiedEpoch ? [] : without(above, namespaces, (copy) => !isComplete(copy));
       for (const span of granted) add(span, false);
       for (const span of gapsIn(above, granted)) add(span, true);
     }

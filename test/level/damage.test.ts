@@ -3,8 +3,11 @@ import { createHash } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { Level } from "level";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { compareStrings } from "../../src/base/ordered-map.ts";
+import { Database } from "../../src/level/database.ts";
 import { acceptLoss, type LevelStore, openLevelStore } from "../../src/level/index.ts";
+import { valueName } from "../../src/level/layout.ts";
 import { scrub } from "../../src/level/scrubber.ts";
 import { there } from "../there.ts";
 import { ALL, at, freshFolder, open } from "./stores.ts";
@@ -16,7 +19,7 @@ function valueOf(key: string, round: number): string {
   return createHash("shake128", { outputLength: 150 }).update(`${key}/${round}`).digest("base64");
 }
 
-/** Three rounds of writes and deletions. The first two end up in tables, and the last in the log. */
+/** Three rounds of writes and deletions. Two end up in tables, and the last in the log. */
 async function filled(rounds = 3): Promise<{ folder: string; model: Map<string, string> }> {
   const [folder, model] = [freshFolder(), new Map<string, string>()];
   for (let round = 1; round <= rounds; round++) {
@@ -37,7 +40,7 @@ async function filled(rounds = 3): Promise<{ folder: string; model: Map<string, 
 
 function filesOf(folder: string, pattern: RegExp): string[] {
   const names = readdirSync(folder).filter((name) => pattern.test(name));
-  return names.toSorted().map((name) => path.join(folder, name));
+  return names.toSorted(compareStrings).map((name) => path.join(folder, name));
 }
 
 /** In place, so that a store that has the file open sees it. */
@@ -82,7 +85,10 @@ async function refusedKeys(store: LevelStore, model: Map<string, string>): Promi
 }
 
 const HARMS: Record<string, (bytes: Buffer, index: number) => Buffer | undefined> = {
-  "a flipped bit": (bytes, index) => ((bytes[index] = there(bytes[index]) ^ (1 << index % 8)), bytes),
+  "a flipped bit": (bytes, index) => (
+    (bytes[index] = there(bytes[index]) ^ (1 << (index % 8))),
+    bytes
+  ),
   "a zeroed sector": (bytes, index) => bytes.fill(0, index, Math.min(index + 512, bytes.length)),
   "a missing end": (bytes, index) => bytes.subarray(0, index),
   "a missing file": () => undefined,
@@ -97,7 +103,9 @@ test.each(Object.entries(HARMS))(
     let noticed = 0;
     for (const file of files) {
       // The last shares fall into a table's filter, index and footer.
-      for (const share of name === "a missing file" ? [0] : [0, 0.2, 0.5, 0.8, 0.985, 0.997, 0.9999]) {
+      for (const share of name === "a missing file"
+        ? [0]
+        : [0, 0.2, 0.5, 0.8, 0.985, 0.997, 0.9999]) {
         const copy = freshFolder();
         cpSync(folder, copy, { recursive: true });
         const [target, bytes] = [path.join(copy, path.basename(file)), readFileSync(file)];
@@ -138,7 +146,7 @@ test("a rotten block costs only its own keys, which can be written again", async
   expect(refused.length).toBeLessThan(30);
   expect(readdirSync(path.join(folder, "damaged"))).toHaveLength(1);
   const [written, deleted, untouched] = refused.map((key) => at(key));
-  const append = (old: Buffer | undefined) => ({ value: `${old}!` });
+  const append = (old: Buffer | undefined) => ({ value: `${String(old)}!` });
   const updates = [there(untouched), at("k1001")].map((one) => store.update(one, append));
   expect((await Promise.allSettled(updates)).map(({ status }) => status)).toEqual([
     "rejected",
@@ -219,4 +227,53 @@ test("an accepted loss ends the refusals, and a drop ends the damage", async () 
   expect(store.damage.in(ALL)).toMatchObject({ isLost: false });
   await store.drop(ALL);
   expect(store.damage.in(ALL)).toBeUndefined();
+});
+
+/** Six tables or so, of which all but the first have only values. One has a rotten key. */
+async function large(): Promise<{ folder: string; names: string[]; rotten: string }> {
+  const folder = freshFolder();
+  const entries = Array.from({ length: 2_000 }, (_, index) => {
+    const key = createHash("sha1").update(String(index)).digest();
+    return { key, value: createHash("shake128", { outputLength: 5_000 }).update(key).digest() };
+  });
+  const names = entries.map(({ key }) => valueName("kv", key)).toSorted(compareStrings);
+  // LevelDB cuts tables to size only when it merges two.
+  for (const _ of "12") {
+    const store = await openLevelStore(folder);
+    await store.apply([{ namespace: "kv", entries }]);
+    await store.close();
+  }
+  const db = new Level(folder) as Level & { compactRange(from: string, to: string): Promise<void> };
+  await db.open();
+  await db.compactRange("", "~");
+  await db.close();
+  const rotten = there(names.at(-10));
+  flip(there(filesOf(folder, /\.ldb$/).at(-1)), (bytes) => bytes.indexOf(rotten.slice(-20)));
+  return { folder, names, rotten };
+}
+
+test("a large store opens before it is checked, and a read waits for its tables", async () => {
+  const { folder, names, rotten } = await large();
+  const database = await Database.open(folder, 1e6, 0);
+  onTestFinished(() => database.close());
+  expect(database.damage.isEmpty).toBe(true);
+  const scan = database.each({ gte: there(names.at(-20)), lt: "~" }, () => true);
+  const reads = [database.get(rotten), database.getMany([rotten]), scan];
+  const statuses = (await Promise.allSettled(reads)).map(({ status }) => status);
+  expect(statuses).toEqual(["rejected", "rejected", "rejected"]);
+  await expect(database.get(rotten)).rejects.toThrow("has lost this data");
+  expect(await database.get(there(names[1_000]))).toHaveLength(5_001);
+});
+
+test("damage that a compaction has hidden before its check is found at the next opening", async () => {
+  const { folder, rotten } = await large();
+  await (await Database.open(folder, 1e6, 0)).close();
+  const db = new Level(folder) as Level & { compactRange(from: string, to: string): Promise<void> };
+  await db.batch([rotten.slice(0, -8), `${rotten}0`].map((key) => ({ type: "del", key })));
+  await db.compactRange("", "~");
+  await db.close();
+  expect(await scrub(folder, async () => {})).toBeUndefined();
+  const database = await Database.open(folder, 1e6, 0);
+  onTestFinished(() => database.close());
+  await expect(database.get(rotten)).rejects.toThrow("has lost this data");
 });

@@ -59,7 +59,7 @@ test.each([
   node.on("warning", (error) => warnings.push(String(error)));
   await world.until(() => world.contents(id)["apple"] === "red");
   await world.inSync(3);
-  expect([..."abc"].map((one) => world.contents(one))).toEqual([sound, sound, sound]);
+  expect(["a", "b", "c"].map((one) => world.contents(one))).toEqual([sound, sound, sound]);
   expect(warnings.filter((one) => one.includes("is damaged (a rotten block)"))).toHaveLength(1);
   if ((await world.rangeOf()).owner?.nodeId !== id) await world.move(id);
   expect(await world.append("apple", "!")).toBe("red!");
@@ -90,7 +90,9 @@ test("a damaged sole copy is kept, served and reported, and is not copied", asyn
   await world.grant(await world.start("a"));
   expect((await world.read("big3")).value).toHaveLength(1_000);
   await world.until(async () => (await problems(world)).length > 0);
-  expect(await problems(world)).toEqual([expect.stringMatching(/^storeFails: the only copy .* rotten/)]);
+  expect(await problems(world)).toEqual([
+    expect.stringMatching(/^storeFails: the only copy .* rotten/),
+  ]);
   expect(await world.findings()).toEqual(["a rightWithoutData"]);
   await world.reached(await world.startMove("b"), "aborted");
   expect(world.contents("b")).toEqual({});

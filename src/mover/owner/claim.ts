@@ -63,9 +63,11 @@ export function claimRange(
   return holdings.locked(range, async () => {
     const isNew = holdings.within(range).every(({ role }) => role === "dropped");
     // Damage may have unknown bounds, but it cannot have touched a range that is only now created.
-    if (isNew && needsNoData && damageIn(context, range)) await tail?.store.damage?.forget(range, true);
+    if (isNew && needsNoData && damageIn(context, range))
+      await tail?.store.damage?.forget(range, true);
     const isSound = damageIn(context, range) === undefined;
-    const isUnwritten = isNew && isSound && tail !== undefined && (await isEmpty(tail.store, range));
+    const isUnwritten =
+      isNew && isSound && tail !== undefined && (await isEmpty(tail.store, range));
     await tail?.follow(range.namespace);
     if (ended.aborted || holdings.within(range).some((one) => one.epoch > epoch)) return undefined;
     const bases = ownParts(context, range).map((part) => {

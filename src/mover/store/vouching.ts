@@ -55,6 +55,8 @@ export function withCopies({ emptiedEpoch, epochs, holdings, tail }: Memory): Ep
     remember: (used) => epochs.remember(used),
     highWater: (keyspace, span) => epochs.highWater(keyspace, span),
     lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
-    ...(epochs.marks && { marks: () => epochMarks(epochs.marks?.() ?? [], copies(), emptiedEpoch) }),
+    ...(epochs.marks && {
+      marks: () => epochMarks(epochs.marks?.() ?? [], copies(), emptiedEpoch),
+    }),
   };
 }

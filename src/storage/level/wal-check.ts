@@ -19,7 +19,7 @@ const HEADER_BYTES = 7;
 const TYPE_AT = 6;
 /** Types: a write is one record, or a first (2), middle ones (3) and a last. */
 const [ONLY_PART, FIRST_PART, LAST_PART] = [1, 2, 4];
-/** A write is a sequence number (8), a count (4), and entries: a type, a key and perhaps a value. */
+/** A write is a sequence number (8), a count (4), and entries: type, key and perhaps value. */
 const WRITE_HEADER_BYTES = 12;
 const PUT = 1;
 

@@ -4,11 +4,12 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import type { StorageNode } from "../../src/index.ts";
-import { type LevelStore, openLevelStore } from "../../src/level/index.ts";
-import { createTestCluster, VirtualClock } from "../../src/testing/index.ts";
-import { there } from "../there.ts";
-import { ALL, freshFolder } from "./stores.ts";
+import { compareStrings } from "../../../src/base/ordered-map.ts";
+import type { StorageNode } from "../../../src/index.ts";
+import { type LevelStore, openLevelStore } from "../../../src/level/index.ts";
+import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
+import { there } from "../../there.ts";
+import { ALL, freshFolder } from "../../level/stores.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, key) => `k${key}`);
 const PATIENT = { deadlineMs: 600_000 };
@@ -69,7 +70,8 @@ test.each(Object.entries(HARMS))(
     for (const id of "abc") await start(id);
     while (!(await isWhole())) await delay(20);
     const routes = await cadastre.routes("kv");
-    for (const key of KEYS) await routes.fetch(key, { method: "PUT", body: valueOf(key), ...PATIENT });
+    for (const key of KEYS)
+      await routes.fetch(key, { method: "PUT", body: valueOf(key), ...PATIENT });
 
     const id = there((await range()).owner).nodeId;
     await there(nodes.get(id)).node.abandon();
@@ -80,11 +82,11 @@ test.each(Object.entries(HARMS))(
     expect(await Promise.all(read)).toEqual(KEYS.map(valueOf));
     const valuesAt = async (store: LevelStore): Promise<string[]> => {
       const page = await store.snapshot(ALL, 1e9).catch(() => undefined);
-      return page?.entries.map(({ value }) => String(value)).toSorted() ?? [];
+      return page?.entries.map(({ value }) => String(value)).toSorted(compareStrings) ?? [];
     };
     const { store } = there(nodes.get(id));
     const patience = { timeout: 60_000, interval: 50 };
-    await expect.poll(() => valuesAt(store), patience).toEqual(KEYS.map(valueOf).toSorted());
+    await expect.poll(() => valuesAt(store), patience).toEqual(KEYS.map(valueOf).toSorted(compareStrings));
     await expect.poll(isWhole, patience).toBe(true);
   },
   150_000,
