@@ -22,6 +22,8 @@ import {
 } from "../base/codec.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { Span } from "../base/span.ts";
+import { ARCHIVE_REPLIES, ARCHIVE_REQUESTS } from "./archive/messages.ts";
+import type { ArchiveReply, ArchiveRequest } from "./archive/messages.ts";
 import { FORK, HOLDING, type SharedHolding, SPAN as span } from "./holding.ts";
 import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mover.ts";
 import type { Touched } from "./store/trail.ts";
@@ -130,6 +132,7 @@ export type Question = { readonly session: string } & (
 );
 
 export type Request =
+  | ArchiveRequest
   | Open
   | Reset
   | Batch
@@ -147,6 +150,7 @@ export interface KeyDigest {
 }
 
 export type Reply =
+  | ArchiveReply
   | {
       readonly kind: "opened";
       readonly session: string;
@@ -212,6 +216,7 @@ const catchUp = optional(
 );
 
 const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
+  ...ARCHIVE_REQUESTS,
   open: {
     tag: 1,
     fields: struct<Omit<Open, "kind" | "serial" | "group">>(open),
@@ -273,6 +278,7 @@ const touched = struct<Touched>({
 const keyDigests = list(struct<KeyDigest>({ key: byteString, digest: byteString }));
 
 export const REPLY: Codec<Reply> = union<Reply>({
+  ...ARCHIVE_REPLIES,
   opened: [1, struct({ session: text, incarnation: uint, holdings })],
   done: [2, struct({ hasReaders: bool })],
   notYet: [3, struct({})],
