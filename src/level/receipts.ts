@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import { isImportReceipt } from "../mover/archive/imported-entries.ts";
 import {
   type DataRange,
   isVoid,
@@ -114,7 +115,8 @@ export class LevelReceipts implements ReceiptTable {
     const { log } = this.#database;
     for (const position of removed) {
       const change = log.at(position);
-      if (change?.receipt !== undefined) this.#put(batch, change.namespace, change.receipt);
+      if (change?.receipt === undefined || isImportReceipt(change.receipt)) continue;
+      this.#put(batch, change.namespace, change.receipt);
     }
     if (!this.#isUsed || batch.bytes === 0) return;
     this.#horizonMs = Math.max(this.#horizonMs, this.#nowMs - this.#keptMs);

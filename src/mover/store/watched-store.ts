@@ -2,6 +2,7 @@
  * A wrapper that marks the errors of the node's own store, so that no replica is blamed for them.
  */
 
+import { withImportedEntries } from "../archive/imported-entries.ts";
 import type { RangeMover } from "../range-mover.ts";
 
 export class StoreError extends Error {
@@ -26,7 +27,8 @@ export function watchedStore(store: RangeMover, onError: () => void): RangeMover
       reachMs: () => table.reachMs(),
     },
     snapshot: (range, maxBytes) => watched(() => store.snapshot(range, maxBytes)),
-    changes: (range, after, maxBytes) => watched(() => store.changes(range, after, maxBytes)),
+    changes: (range, after, maxBytes) =>
+      watched(() => store.changes(range, after, maxBytes)).then(withImportedEntries),
     apply: (changes) => watched(() => store.apply(changes)),
     drop: (range) => watched(() => store.drop(range)),
     receipt: (id) => watched(() => store.receipt(id)),
