@@ -78,7 +78,7 @@ export function connect(
     agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
     tls: files,
     openNodeData,
-    openTransfer: (address, serve, bound) => openTransfer(address, serve, files, bound),
+    openTransfer: (address, serve, ...rest) => openTransfer(address, serve, files, ...rest),
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},

@@ -21,6 +21,8 @@ export interface Peer {
   readonly address: string;
   /** The frame belongs to a bulk copy, which must not hold up the frames of live writes. */
   readonly isBulk?: boolean | undefined;
+  /** Of a caller that is no node: the pass that the cluster has given it for this one. */
+  readonly pass?: string | undefined;
 }
 
 /** One node's endpoint for transfers. Frames may be lost, delayed, repeated or damaged. */
@@ -35,11 +37,18 @@ export interface TransferEndpoint {
 /** Never rejects. `callerId` is the node that the transport has authenticated, if it does that. */
 export type ServeTransfer = (frame: Frame, callerId: string | undefined) => Promise<Frame>;
 
-/** Others dial `address`, in which port 0 stands for the port of `bound`, or else a free one. */
+/** Rejects unless the pass is valid at this node. */
+export type CheckPass = (pass: string) => Promise<unknown>;
+
+/**
+ * Others dial `address`, in which port 0 stands for the port of `bound`, or else a free one. A
+ * caller that is no node is served under the id "", and only after `checkPass`.
+ */
 export type OpenTransfer = (
   address: string,
   serve: ServeTransfer,
   bound?: string,
+  checkPass?: CheckPass,
 ) => Promise<TransferEndpoint>;
 
 export interface MoverContext {

@@ -8,6 +8,7 @@ import { type CallRules, type MethodRow, type ServiceName, SERVICES } from "./rp
 import * as backups from "./rpcs/backups.ts";
 import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
+import * as dataPasses from "./rpcs/data-passes.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as history from "./rpcs/history.ts";
 import * as imports from "./rpcs/imports.ts";
@@ -30,6 +31,7 @@ import * as moves from "./rpcs/moves.ts";
 type Exports = typeof backups &
   typeof balancer &
   typeof bounds &
+  typeof dataPasses &
   typeof grants &
   typeof imports &
   typeof keyspaces &
@@ -53,6 +55,7 @@ const EXPORTS: Exports = {
   ...backups,
   ...balancer,
   ...bounds,
+  ...dataPasses,
   ...grants,
   ...imports,
   ...keyspaces,

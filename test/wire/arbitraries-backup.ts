@@ -24,7 +24,17 @@ export function backupSamples({ header, name }: Words) {
     conflict: fc.string(),
   });
   const source = fc.record({ group: whole<GroupId>(), serverId, lastIndex: fc.maxSafeNat() });
+  const atNode = { group: whole<GroupId>(), nodeId: name };
+  const terms = { keyspace: name, mayImport: fc.boolean() };
   return {
+    issueDataPass: {
+      request: fc.record({ ...atNode, ...terms }),
+      answer: fc.record({ header, pass: name, address: name, validMs: whole() }),
+    },
+    checkDataPass: {
+      request: fc.record({ ...atNode, pass: name }),
+      answer: fc.record({ header, ...terms, validMs: whole() }),
+    },
     readBackup: {
       request: fc.record({ backupId: name, page: whole() }),
       answer: fc.record({ header, backupId: name, bytes: fc.uint8Array(), isLast: fc.boolean() }),

@@ -7,6 +7,7 @@
 import type { Rpcs } from "../../wire/methods.ts";
 import { RESTORE_PHRASES } from "./backups/phrases.ts";
 import * as backups from "./backups/backups.ts";
+import * as dataPasses from "./backups/data-passes.ts";
 import { reportEpochs } from "./backups/epoch-reports.ts";
 import * as members from "./cluster/members.ts";
 import * as status from "./cluster/status.ts";
@@ -44,6 +45,7 @@ import { getVerdict } from "./problems/verdict.ts";
 
 export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...backups,
+  ...dataPasses,
   reportEpochs,
   ...members,
   ...status,

@@ -17,6 +17,8 @@ import type { Watches } from "./watch/watches.ts";
 export interface Serving extends CallHost {
   readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
   readonly backups: BackupDuties;
+  /** By their secret, oldest first. */
+  readonly dataPasses: Map<string, api.IssueDataPassRequest & { readonly untilMs: number }>;
   readonly routes: Routes;
   readonly watches: Watches;
   readonly facts: ClusterFacts;

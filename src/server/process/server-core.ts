@@ -102,6 +102,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     views: placement.views,
     renewals,
     backups,
+    dataPasses: new Map(),
     watches: startWatches(groups, options),
     facts: clusterFacts,
     logger,

@@ -277,6 +277,8 @@ export class FakeDirectory {
         putServer: noted("putServer", () => NOT_HERE),
         removeServer: noted("removeServer", () => NOT_HERE),
         readBackup: noted("readBackup", () => NOT_HERE),
+        issueDataPass: noted("issueDataPass", () => NOT_HERE),
+        checkDataPass: noted("checkDataPass", () => NOT_HERE),
         recover: noted("recover", () => NOT_HERE),
         getRestoreStatus: noted("getRestoreStatus", () => NOT_HERE),
         resumeGrants: noted("resumeGrants", () => NOT_HERE),

@@ -159,6 +159,8 @@ const ROWS: readonly Row[] = [
   ],
   ["removeNode", { nodeId: "y" }, ALL],
   ["readBackup", { backupId: "", page: 0 }, ALL],
+  ["issueDataPass", { group, keyspace, nodeId: "x", mayImport: false }],
+  ["checkDataPass", { group, nodeId: "x", pass: "none" }, NOT_FOUND],
   ["getRestoreStatus", {}, ALL],
   ["resumeGrants", WAITS, ALL],
   ["recover", { ...WAITS, apply: false, generation: 0, waitForNodes: [] }, { rejected: "DENIED" }],
