@@ -13,6 +13,7 @@ import type { RangeCopies } from "../fence/group/hand-over.ts";
 import type { Seat } from "../fence/seat.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
 import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
+import { ArchiveService } from "./archive/archive-service.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
 import { Handlers } from "./handlers.ts";
 import { gapsIn, isComplete, overlap } from "./holding.ts";
@@ -66,6 +67,7 @@ export interface ReplicaRead {
 
 export class Mover implements RangeCopies {
   readonly handlers: Handlers;
+  readonly archives: ArchiveService;
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
@@ -101,6 +103,8 @@ export class Mover implements RangeCopies {
         this.#endBefore(range, revision + 1, range.namespace);
       },
     };
+    const tenureOf = (rangeId: string): Tenure | undefined => this.#tenures.get(rangeId);
+    this.archives = new ArchiveService({ ...context, handlers: this.handlers, tenureOf });
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Set<string>();
@@ -268,6 +272,8 @@ export class Mover implements RangeCopies {
   #answer(request: Request, callerId: string | undefined): Reply | Promise<Reply> {
     const { links, owner } = this.#context;
     const receiver = this.#receiver;
+    if ("pass" in request) return this.archives.serve(request);
+    if (callerId === "") throw new Error("the caller is not a storage node");
     const senderId =
       "ownerId" in request ? request.ownerId : "nodeId" in request ? request.nodeId : callerId;
     if ((callerId ?? senderId) !== senderId) throw new Error(`the caller is not node ${senderId}`);
