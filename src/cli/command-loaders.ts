@@ -15,6 +15,7 @@ const LOADERS: Readonly<Record<string, (world: VerbWorld) => Promise<CommandModu
   status: async (world) => (await import("./commands/status.ts")).statusCommand(world),
   cluster: async (world) => (await import("./commands/cluster.ts")).clusterCommand(world),
   backup: async (world) => (await import("./commands/backup.ts")).backupCommand(world),
+  data: async (world) => (await import("./commands/data.ts")).dataCommand(world),
   keyspace: async (world) => (await import("./commands/keyspace.ts")).keyspaceCommand(world),
   shard: async (world) => (await import("./commands/shard.ts")).shardCommand(world),
   node: async (world) => (await import("./commands/node.ts")).nodeCommand(world),

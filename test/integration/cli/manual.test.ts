@@ -36,15 +36,19 @@ const BEFORE: readonly (readonly [RegExp, ...string[]])[] = [
   [/^dev resume/, "dev pause 2"],
   [/^dev restart|^cluster recover/, "dev kill 2"],
   [/^cluster recover/, "dev kill 3"],
-  [/^(backup|router|watch|node run|demo (?!store))|restore /, ONE_SERVER],
+  [/^(backup|data|router|watch|node run|demo (?!store))|restore /, ONE_SERVER],
   [/restore |^backup verify/, "backup save today.backup"],
   [/--endpoints \S+:7700/, "router --listen 127.0.0.1:7700"],
   [/^(sidecar|gateway)/, ONE_SERVER, "keyspace create tenants --data none --placement auto"],
   [/--store /, STORE],
   [/^demo http-node/, "keyspace create kv --data shared"],
-  [/^(demo (put|get|load|node)|watch|keyspace delete)/, "keyspace create demo --placement auto"],
-  [/^demo (put|get|load)/, "demo node n1 --listen 127.0.0.1:7601 --data-dir n1"],
-  [/^demo (put|get|load)/, "demo put apple red"],
+  [
+    /^(demo (put|get|load|node)|data|watch|keyspace delete)/,
+    "keyspace create demo --placement auto",
+  ],
+  [/^(demo (put|get|load)|data)/, "demo node n1 --listen 127.0.0.1:7601 --data-dir n1"],
+  [/^(demo (put|get|load)|data)/, "demo put apple red"],
+  [/^data import/, "data export demo --to saved", "keyspace create copy --placement auto"],
 ];
 
 afterEach(cleanUp);
