@@ -65,7 +65,7 @@ export async function attachMover(
     async (frame, callerId) =>
       mover?.serve(frame, callerId) ?? toFrame(REPLY, { kind: "refused", why: "it is starting" }),
     bound,
-    async (pass) => defined(mover, "the node has started").archives.passes.termsOf(pass),
+    (pass) => mover?.archives.passes.termsOf(pass) ?? Promise.reject(new Error("it is starting")),
   );
   return {
     seatOptions: {
