@@ -41,8 +41,9 @@ export async function importData(context: ArchiveContext, terms: ImportTerms): P
   const manifest = await readManifest(folder);
   const { parts } = manifest;
   if (manifest.kind !== keyspace.kind || manifest.hashFunction !== keyspace.hashFunction) {
-    const message = `keyspace ${keyspace.name} has ${formOf(keyspace)}, the export ${formOf(manifest)}`;
-    throw new ArchiveError("mismatch", message, `import into a keyspace with ${formOf(manifest)}`);
+    const wanted = formOf(manifest);
+    const message = `keyspace ${keyspace.name} has ${formOf(keyspace)}, the export ${wanted}`;
+    throw new ArchiveError("mismatch", message, `import into a keyspace with ${wanted}`);
   }
   const counter = (step: "verifying" | "importing"): ((entry: Entry) => void) => {
     const total = totalOf(parts, "bytes");

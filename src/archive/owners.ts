@@ -3,6 +3,7 @@
  * its owner, and starts over at the next owner if anything fails. Data never passes the servers.
  */
 
+import { defined } from "../base/assert.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { compareEndKeys, type Span, spansEqual } from "../base/span.ts";
 import { CoordinationError } from "../client/errors.ts";
@@ -12,8 +13,10 @@ import { exchange, expectReply, OldPeer } from "../mover/exchange.ts";
 import type { Reply } from "../mover/messages.ts";
 import { messageOf, type Peer } from "../mover/ports.ts";
 import type { Descriptor } from "../wire/api.ts";
+import { KEY_BYTES_MAX } from "../wire/limits.ts";
 import { type ArchiveContext, ArchiveError, checkRunning } from "./ports.ts";
 
+const LINEARIZABLE = { kind: "linearizable" } as const;
 const LANES = 4;
 const CALL_MS = 15_000;
 /** Beside two leases, which a failover may take. */
@@ -132,10 +135,14 @@ export class Owners {
     }
   }
 
+  /** A lookup would refuse a stored key of a hash keyspace, which is more than a position. */
   async #lookUp(key: Bytes): Promise<Descriptor> {
     const { client, keyspace, stopped: signal } = this.#with;
-    const { route } = await client.directory.lookup({ keyspace: keyspace.name, key }, { signal });
-    return route.descriptor;
+    // No boundary is longer, so the shortened key lies in the same range.
+    const span = { startKey: key.subarray(0, KEY_BYTES_MAX), endKey: undefined };
+    const request = { keyspace: keyspace.name, span, pageSize: 1, read: LINEARIZABLE };
+    const { ranges } = await client.directory.listRanges(request, { signal });
+    return defined(ranges[0], "ranges tile the keyspace").descriptor;
   }
 
   async #askOnce(range: Descriptor, question: Question): Promise<Reply> {

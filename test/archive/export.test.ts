@@ -71,6 +71,18 @@ test("a write that lands while a page is being read is not torn", async () => {
   expect(brief(await folder.contents())).toEqual(brief(world.contents("a")));
 });
 
+test("writes that the log has lost unread make the range start over", async () => {
+  const { folder, world } = await filled("a", {}, 1_000);
+  beforeEachRequest(world, "exportPage", (count) => {
+    for (const name of count === 2 ? ["k000", "k001", "k002", "k003"] : []) {
+      const entries = [{ key: utf8ToBytes(name), value: undefined }];
+      world.store("a").write({ namespace: "kv", entries });
+    }
+  });
+  await exportFrom(world, folder);
+  expect(brief(await folder.contents())).toEqual(brief(DATA).slice(4));
+});
+
 const EVENTS: Record<string, (world: MoverWorld) => Promise<unknown>> = {
   "a split": (world) => world.split("k015"),
   "a forced split": (world) => world.split("k015", true),

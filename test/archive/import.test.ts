@@ -1,8 +1,11 @@
 // Imports of an export: replication, repetition, and what is refused before the first write.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
+import { bytesToHex, concatBytes, utf8ToBytes } from "../../src/base/bytes.ts";
 import type { KeyspaceOptions } from "../../src/index.ts";
-import { MoverWorld, SILENCE } from "../mover/world.ts";
+import { positionOf } from "../../src/keys/position.ts";
+import type { MemoryStore } from "../../src/testing/index.ts";
+import { MoverWorld, SILENCE, textOf } from "../mover/world.ts";
 import { there } from "../there.ts";
 import {
   beforeEachRequest,
@@ -105,6 +108,30 @@ test("an import never replaces what an application writes meanwhile", async () =
   const importing = importInto(world, await MemoryFolder.of(sample(20, 10)));
   await expect(importing).rejects.toThrow("keyspace kv is not empty");
   expect(world.contents("a")).toEqual({ k010: "mine" });
+});
+
+test("a hash keyspace is imported into other partitions, with keys of the greatest length", async () => {
+  const names = [...Object.keys(sample(30, 0)), "long".padEnd(4_096, ".")];
+  const source = await MoverWorld.start("a", { kind: "hash", partitions: 40 });
+  for (const name of names) {
+    const key = concatBytes(positionOf("xxh64", name), utf8ToBytes(name));
+    source.store("a").write({ namespace: "kv", entries: [{ key, value: utf8ToBytes(name) }] });
+  }
+  const folder = new MemoryFolder();
+  await exportFrom(source, folder);
+  const world = await MoverWorld.start("abc", { ...REPLICATED, kind: "hash", partitions: 7 });
+  await importInto(world, folder);
+  const listOf = (store: MemoryStore): string[] =>
+    Array.from(store.entries("kv"), ({ key, value }) => `${bytesToHex(key)} ${textOf(value)}`);
+  expect(listOf(source.store("a"))).toHaveLength(names.length);
+  for (const id of "abc") expect(listOf(world.store(id))).toEqual(listOf(source.store("a")));
+});
+
+test("a key that is longer than any boundary is imported", async () => {
+  const world = await MoverWorld.start("a");
+  const data = { ["k".repeat(5_000)]: "v" };
+  await importInto(world, await MemoryFolder.of(data));
+  expect(world.contents("a")).toEqual(data);
 });
 
 test("a keyspace of another kind or hash function is refused", async () => {

@@ -26,6 +26,8 @@ const longName = "n".repeat(65);
 const key = (text: string): Buffer => Buffer.from(text);
 
 const VALID: Readonly<Record<string, Plain>> = {
+  issueDataPass: { nodeId: "a", keyspace: "kv" },
+  checkDataPass: { nodeId: "a", pass: "p" },
   lookup: { keyspace: "orders", key: key("k") },
   lookupBatch: { keyspace: "orders", keys: [key("k")] },
   getRange: { rangeId: "1.17.0" },

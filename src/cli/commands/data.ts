@@ -1,4 +1,5 @@
-// `cadastre data`: the export and import of the data that a keyspace's storage nodes hold.
+// `cadastre data`: the export and import of the data that a keyspace's storage nodes hold. The
+// work is in backup/data.ts, which is loaded only when a verb runs.
 import type { Command } from "commander";
 import type { CliContext, CommandModule } from "../context.ts";
 import { parseName } from "../directory/options.ts";

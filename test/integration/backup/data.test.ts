@@ -60,7 +60,7 @@ test("only an admin exports and imports, with a certificate or a token", async (
   const call = async (routes: typeof kv, key: string, value?: Buffer): Promise<unknown> => {
     const send = ({ claim, nodeId }: { claim: Claim; nodeId: string }) =>
       there(nodes.get(nodeId))(claim, value);
-    return (await routes.withOwner(key, send, { timeoutMs: WAIT_MS })).value;
+    return (await routes.withOwner(key, send, { deadlineMs: WAIT_MS })).value;
   };
   const values = { apple: Buffer.alloc(8 * 2 ** 20 - 200, 1), pear: Buffer.of(2), z: Buffer.of() };
   for (const [key, value] of Object.entries(values)) await call(kv, key, value);
