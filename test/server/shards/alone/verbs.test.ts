@@ -34,7 +34,7 @@ const OFFLINE =
   /^(dev|serve|certs|completion|backup (verify|restore)|move estimate|explain error)\b/;
 /** These open ports or files around a node, routes or a router. See libraries.test.ts. */
 const PROCESSES =
-  /^(router|sidecar|gateway|node run|demo (tour|node|http-node|store|put|get|load))$/;
+  /^(data \w+|router|sidecar|gateway|node run|demo (tour|node|http-node|store|put|get|load))$/;
 
 /** The rows run in this order, on one cluster. RANGE is in "map", and SPLIT_OFF in shard 3. */
 const ROWS: readonly (readonly [string, Expected?])[] = [
