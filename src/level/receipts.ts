@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from "../base/bytes.ts";
+import { isImportReceipt } from "../mover/archive/imported-entries.ts";
 import {
   type DataRange,
   isVoid,
@@ -119,7 +120,8 @@ export class LevelReceipts implements ReceiptTable {
     this.#allowForDamage();
     for (const position of removed) {
       const change = log.at(position);
-      if (change?.receipt !== undefined) this.#put(batch, change.namespace, change.receipt);
+      if (change?.receipt === undefined || isImportReceipt(change.receipt)) continue;
+      this.#put(batch, change.namespace, change.receipt);
     }
     if (!this.#isUsed || batch.bytes === 0) return;
     this.#horizonMs = Math.max(this.#horizonMs, this.#nowMs - this.#keptMs);

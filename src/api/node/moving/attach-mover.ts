@@ -67,6 +67,7 @@ export async function attachMover(
     async (frame, callerId) =>
       mover?.serve(frame, callerId) ?? toFrame(REPLY, { kind: "refused", why: "it is starting" }),
     bound,
+    (pass) => mover?.archives.passes.termsOf(pass) ?? Promise.reject(new Error("it is starting")),
   );
   return {
     seatOptions: {
