@@ -8,6 +8,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { RenewalThread } from "../fence/grpc/renewal-thread.ts";
 import type { NodeData } from "../fence/stores/node-data.ts";
+import type { MoverLimits } from "../mover/limits.ts";
 import type { OpenTransfer } from "../mover/ports.ts";
 import type { TlsFiles } from "../tls/tls-files.ts";
 import type { Log } from "./observe/log.ts";
@@ -27,6 +28,8 @@ export interface Host {
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */
   readonly openTransfer: OpenTransfer;
+  /** Only the simulation sets them. */
+  readonly moverLimits?: MoverLimits | undefined;
   /** Returns undefined where there are no threads. */
   startRenewalThread(): RenewalThread | undefined;
   /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */

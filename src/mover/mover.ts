@@ -84,7 +84,8 @@ export class Mover implements RangeCopies {
     const { incarnation, nodeId } = seat;
     this.handlers = new Handlers(tail);
     const isBusy = (range: KeyRange): boolean => this.handlers.areUsing(range);
-    const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails: new Trails() };
+    const trails = new Trails(parts.limits.trailBytes);
+    const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails };
     this.#parts = parts;
     this.#context = {
       ...context,

@@ -9,6 +9,7 @@ import type { Clock, Timers } from "../client/ports.ts";
 import type { EpochMemory } from "../fence/epochs/epochs.ts";
 import type { Owner } from "../wire/api.ts";
 import type { Holdings } from "./holdings.ts";
+import type { MoverLimits } from "./limits.ts";
 import type { Frame } from "./messages.ts";
 import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.ts";
 import type { Tail } from "./store/tail.ts";
@@ -52,6 +53,7 @@ export interface MoverContext {
   /** undefined: the store replicates by itself. */
   readonly tail: Tail | undefined;
   readonly trails: Trails;
+  readonly limits: MoverLimits;
   readonly owner: Owner;
   readonly endpoint: TransferEndpoint;
   /** How long writes wait for a copy that does not answer, before it is removed. */

@@ -12,6 +12,7 @@ import { type Bytes, bytesEqual } from "../../base/bytes.ts";
 import { spansEqual } from "../../base/span.ts";
 import type { CopyProgress } from "../../wire/api.ts";
 import { type HeldRange, isComplete, isWhole } from "../holding.ts";
+import type { MoverLimits } from "../limits.ts";
 import {
   bytesOf,
   type Change,
@@ -19,7 +20,7 @@ import {
   type ReceiptName,
   voidReceipt,
 } from "../range-mover.ts";
-import { entryOf, findReceipt, PAGE_BYTES, remainingKey } from "../store/reading.ts";
+import { entryOf, findReceipt, remainingKey } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
 import { isSameLog } from "../version.ts";
 import type { Claim } from "./claim.ts";
@@ -27,8 +28,6 @@ import { differenceByTrail, differingEntries } from "./differences.ts";
 import { ReceiptCopy } from "./receipt-copy.ts";
 import type { Session } from "./session.ts";
 
-/** Half of the largest frame. A copy that differs by more is partial while it is brought level. */
-const HELD_BACK_BYTES_MAX = 32 * PAGE_BYTES;
 const RECEIPTS_AT_ONCE = 64;
 
 /** The copy cannot be brought level, and trying again would not help. */
@@ -40,6 +39,7 @@ export type Progress = { -readonly [Name in keyof CopyProgress]: number };
 
 export interface FeedParts {
   readonly tail: Tail;
+  readonly limits: MoverLimits;
   readonly nodeId: string;
   readonly range: HeldRange;
   readonly claim: Claim;
@@ -119,8 +119,9 @@ export class Feed {
 
   /** Throws if the session has failed. */
   async step(logBytes: number, pieceBytes: number): Promise<Step> {
-    const { progress, range, skipQuiet, tail } = this.#with;
-    const page = await tail.store.changes(range, skipQuiet(this.position), logBytes);
+    const { limits, progress, range, skipQuiet, tail } = this.#with;
+    const after = skipQuiet(this.position);
+    const page = await tail.store.changes(range, after, Math.min(logBytes, limits.pageBytes));
     if (page.isTruncated) {
       if (this.#hasStartedOver) {
         throw new Diverged("it cannot converge, because writes overrun the store's change log");
@@ -129,11 +130,12 @@ export class Feed {
       return { isLevel: false, bytes: 0 };
     }
     const isLevel = page.backlogBytes === 0 && !this.isCopying;
-    const changes = [...page.changes.map(tail.screen), ...(await this.#nextPiece(pieceBytes))];
+    const logged = page.changes.map(tail.screen);
+    const changes = [...logged, ...(await this.#nextPiece(Math.min(pieceBytes, limits.pageBytes)))];
     const bytes = bytesOf(changes);
     this.position = page.position;
     this.wroteAt = page.changes.at(-1)?.position ?? this.wroteAt;
-    if (this.#heldBackBytes > 0 && this.#heldBackBytes + bytes > HELD_BACK_BYTES_MAX) {
+    if (this.#heldBackBytes > 0 && this.#heldBackBytes + bytes > limits.patchBytes) {
       this.#isComplete = false;
       await this.#send(range.span.startKey, false);
     }

@@ -285,6 +285,7 @@ export class Follower implements Rider {
     const parts = { tail, nodeId: owner.nodeId, range, claim, session, progress };
     const feed = new Feed({
       ...parts,
+      limits: this.#with.limits,
       skipQuiet: (position) => this.#of.skipQuiet(this.name.nodeId, position),
       beforeScan: async () => {
         if (!this.isMember) return;
@@ -298,7 +299,7 @@ export class Follower implements Rider {
     await feed.start();
     for (;;) {
       // What is written while the last step is on its way becomes the first live batch.
-      const outbox = (this.#outbox = new Outbox());
+      const outbox = (this.#outbox = new Outbox(this.#with.limits.outboxBytes));
       const isShared = this.link.quietMs < REPORT_EVERY_MS;
       const step = await feed.step(burst, isShared ? Math.min(burst, SMALL_PAGE_BYTES) : burst);
       signal.throwIfAborted();

@@ -18,7 +18,6 @@ const HEARTBEAT_MS = 1_000;
 const READERS_HEARTBEAT_MS = 100;
 /** A link without ranges stays for a while, because a hand-over or a repair may need it next. */
 const LINGER_MS = 30_000;
-const BUNDLE_BYTES = 2 * 1024 * 1024;
 const BUNDLE_RANGES = 1_000;
 /** Sessions that are being opened at once. Each costs the other node a read of the directory. */
 const OPENING_MAX = 32;
@@ -243,7 +242,7 @@ export class Link {
   async #pump(): Promise<void> {
     while (this.#pending.size > 0) {
       const parcels: Parcel[] = [];
-      let room = BUNDLE_BYTES;
+      let room = this.#with.limits.bundleBytes;
       for (const rider of this.#pending) {
         if (room <= 0 || parcels.length === BUNDLE_RANGES) break;
         this.#pending.delete(rider);

@@ -5,14 +5,17 @@
 import type { Batch } from "../messages.ts";
 import { bytesOf, changeBytes, type LoggedChange } from "../range-mover.ts";
 
-const BYTES_MAX = 16 * 1024 * 1024;
-
 export class Outbox {
+  readonly #maxBytes: number;
   #changes: LoggedChange[] = [];
   #bytes = 0;
   /** The copy's version after the last batch. */
   #from = 0;
   #to = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
 
   get isEmpty(): boolean {
     return this.#changes.length === 0;
@@ -20,7 +23,7 @@ export class Outbox {
 
   /** This matters only while no request waits for the copy. Waiting requests bound it otherwise. */
   get isFull(): boolean {
-    return this.#bytes > BYTES_MAX;
+    return this.#bytes > this.#maxBytes;
   }
 
   /** The catch-up reads the log by itself, so it may be ahead of the tail. */

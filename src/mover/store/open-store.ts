@@ -4,6 +4,7 @@
 
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import { Holdings } from "../holdings.ts";
+import { MOVER_LIMITS, type MoverLimits } from "../limits.ts";
 import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
 import { Probes } from "./health.ts";
@@ -13,6 +14,7 @@ import { watchedStore } from "./watched-store.ts";
 
 export interface OpenStore extends Pick<MoverContext, "store" | "holdings" | "tail" | "epochs"> {
   readonly probes: Probes;
+  readonly limits: MoverLimits;
 }
 
 /** Rejects if the store cannot be read or written. */
@@ -21,6 +23,7 @@ export async function openStore(
   epochs: EpochMemory,
   nodeId: string,
   clock: MoverContext["clock"],
+  limits: MoverLimits = MOVER_LIMITS,
 ): Promise<OpenStore> {
   const probes = new Probes();
   const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
@@ -31,5 +34,5 @@ export async function openStore(
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;
   }
-  return { store: store ?? given, holdings, tail, epochs, probes };
+  return { store: store ?? given, holdings, tail, epochs, probes, limits };
 }

@@ -10,8 +10,6 @@ import type { Change, DataRange, RangeMover, ReceiptName } from "../range-mover.
 import { isAhead, isSameLog, isSameState, type Version } from "../version.ts";
 import { PAGE_BYTES } from "./reading.ts";
 
-/** For all trails of a node together. */
-const TRAILS_BYTES = 16 * 1024 * 1024;
 /** The heap that a step, a key or a receipt's name takes beside its bytes, roughly. */
 const ITEM_BYTES = 200;
 /** With more keys than this, reading them one by one is no better than comparing pages. */
@@ -41,11 +39,16 @@ export interface Trail {
  */
 export class Trails {
   readonly #byWriter = new Map<string, { steps: Trail[]; bytes: number }>();
+  readonly #maxBytes: number;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
 
   keep(step: Trail): Trail {
     const queue = this.#byWriter.get(step.after.nodeId) ?? { steps: [], bytes: 0 };
     this.#byWriter.set(step.after.nodeId, queue);
-    if (queue.bytes > TRAILS_BYTES / this.#byWriter.size) {
+    if (queue.bytes > this.#maxBytes / this.#byWriter.size) {
       for (const old of queue.steps.splice(0, Math.ceil(queue.steps.length / 2))) {
         old.touched = old.previous = undefined;
       }

@@ -56,7 +56,7 @@ export async function attachMover(
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const opened = await openStore(store, epochs, id, clock);
+  const opened = await openStore(store, epochs, id, clock, host.moverLimits);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
