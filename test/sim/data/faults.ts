@@ -131,7 +131,7 @@ function bothWays(some: readonly string[], others: readonly string[]): Cut[] {
   ];
 }
 
-async function cut(world: DataWorld, ms: number, cuts: readonly Cut[]): Promise<void> {
+export async function cut(world: DataWorld, ms: number, cuts: readonly Cut[]): Promise<void> {
   world.events.say(`cut ${cuts.map(({ from, to }) => `${from.join()}>${to.join()}`).join(" ")}`);
   for (const one of cuts) world.links.cuts.add(one);
   await world.pass(ms);

@@ -34,6 +34,7 @@ export class Links {
   /** Added to every request for this node. */
   readonly slowMs = new Map<string, number>();
   readonly #world: Surroundings;
+  readonly #onBatch = new Map<string, () => void>();
 
   constructor(world: Surroundings) {
     this.#world = world;
@@ -41,6 +42,11 @@ export class Links {
 
   isCut(from: string, to: string): boolean {
     return [...this.cuts].some((cut) => cut.from.includes(from) && cut.to.includes(to));
+  }
+
+  /** Resolves when a batch of a catch-up from this node arrives, which may be never. */
+  nextBatchFrom(id: string): Promise<void> {
+    return new Promise((resolve) => void this.#onBatch.set(id, resolve));
   }
 
   async carry({ deliver, frame, from, request, to }: Delivery): Promise<Frame> {
@@ -51,6 +57,7 @@ export class Links {
       void Promise.allSettled([this.#delay().then(() => deliver())]);
     }
     events.detail(() => `frame ${from}>${to} ${show(request)}`);
+    if (request.kind === "batch" && request.catchUp) this.#onBatch.get(from)?.();
     const reply = await deliver(arrived);
     const returned = await this.#cross(to, from, reply);
     events.detail(() => `reply ${from}>${to} ${show(fromFrame(REPLY, reply))} to ${show(request)}`);

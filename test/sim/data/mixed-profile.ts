@@ -7,19 +7,20 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { there } from "../../there.ts";
 import { checkAtRest, checkMembers, notPurged, notWhole, orphanOf } from "./copy-checks.ts";
-import { DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";
+import { cut, DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";
 import { BOUNDS, KEYS, KEYSPACE, NODE_IDS, SCRATCH } from "./layout.ts";
 import { MISHAPS } from "./links.ts";
 import { Load } from "./load.ts";
 import { backUp, insist, OPERATIONS, restoreFrom } from "./operations.ts";
 import { rejectionOf } from "./rejection.ts";
-import type { DataWorld, Profile } from "./world.ts";
+import type { DataWorld, Profile, WorldOptions } from "./world.ts";
 
 const ROUNDS = 5;
 const STEP_MS = 20;
 const KEYS_PER_CLIENT = 8;
 /** Copies must look whole for this long, because a node finishes a copy after its last key. */
 const WHOLE_FOR_MS = 1_500;
+const BURST_KEYS = 24;
 
 /** What a long run must have met. */
 export const MIXED_COVERAGE: readonly string[] = [
@@ -30,6 +31,8 @@ export const MIXED_COVERAGE: readonly string[] = [
   ...["split", "merged", "expired"].map((cause) => `range ${cause}`),
   "call given up",
   "idle round",
+  "burst",
+  "fault during a catch-up",
   "deletion",
   "purge",
   "restore",
@@ -47,8 +50,23 @@ export function mixedProfile(seed: number): Profile {
       pageBytes: prng.pick([200, 600, 2_000]),
       copyTimeoutMs: prng.pick([500, 500, 2_000]),
       hasTable: prng.chance(0.5),
+      ...(seed % 3 === 0 && shrunken(prng)),
     },
     run: (world) => new MixedRun(world).run(),
+  };
+}
+
+/** Sizes that a handful of writes exceed. The smallest log and page are smaller than one value. */
+function shrunken(prng: Prng): WorldOptions {
+  return {
+    logBytes: prng.pick([300, 2_000, 8_000]),
+    limits: {
+      pageBytes: prng.pick([100, 300, 900]),
+      patchBytes: prng.pick([100, 300, 900]),
+      bundleBytes: prng.pick([100, 600]),
+      outboxBytes: prng.pick([300, 2_000]),
+      trailBytes: prng.pick([500, 5_000, 100_000]),
+    },
   };
 }
 
@@ -106,10 +124,12 @@ class MixedRun {
     const hasDiskFault = !backup && options.minInSync === 2 && prng.chance(0.6);
     // A new range has one copy at first, which must not be on a disk that is about to be lost.
     const hasDeletion = !hasDiskFault && prng.chance(backup ? 0.4 : 0.15);
+    const hasBurst = options.limits !== undefined && prng.chance(0.6);
+    if (hasBurst) await this.#together([() => this.#burst(hasDiskFault)]);
     await this.#together([
       ...this.#someFaults(5),
       ...Array.from({ length: world.between(1, 3) }, () => () => this.#operate()),
-      ...(hasDiskFault ? [() => this.#strike(DISK_FAULTS)] : []),
+      ...(hasDiskFault && !hasBurst ? [() => this.#strike(DISK_FAULTS)] : []),
       ...(hasDeletion ? [() => this.#recreate(scratch, !backup && prng.chance(0.6))] : []),
     ]);
     if (backup !== undefined) {
@@ -143,6 +163,33 @@ class MixedRun {
     events.act(name, `(${id}, ${ms} ms)`);
     await fault(world, id, ms, this.#focus);
     events.say(`over: ${name} (${id})`);
+  }
+
+  /**
+   * Writes pile up at an owner that is cut off. While its copies catch up, one of them or the owner
+   * is killed, or the owner's disk is lost.
+   */
+  async #burst(losesDisk: boolean): Promise<void> {
+    const [world, load, key] = [this.#world, there(this.#loads.get(KEYSPACE)), this.#focus];
+    const { events, prng } = world;
+    const [owner = "", ...others] = world.holdersOf(key);
+    events.act("burst", `(${owner})`);
+    const writes = Array.from({ length: BURST_KEYS }, async (_, at) => {
+      await world.pass(10 * at);
+      const name = `${key}-burst-${at}`;
+      const padding = load.keys.includes(name) ? 0 : 200;
+      await load.write("put", name, { deadlineMs: 1_000, padding });
+    });
+    await cut(world, 10 * BURST_KEYS, [{ from: [owner], to: others }]);
+    await Promise.race([world.links.nextBatchFrom(owner), world.pass(3_000)]);
+    await world.pass(world.between(0, prng.pick([30, 300])));
+    const id = losesDisk ? owner : prng.pick([owner, ...others]);
+    const fault = losesDisk
+      ? DISK_FAULTS[prng.pick(["lost disk", "emptied store"])]
+      : FAULTS["kill"];
+    if (losesDisk) world.damagedId = id;
+    events.act("fault during a catch-up", `(${id})`);
+    await Promise.all([...writes, there(fault)(world, id, prng.pick(FAULT_MS), key)]);
   }
 
   async #operate(): Promise<void> {

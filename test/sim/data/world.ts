@@ -14,6 +14,7 @@ import { failed } from "../../../src/base/result.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
 import { Client } from "../../../src/client/client.ts";
 import { localRefusal } from "../../../src/client/errors.ts";
+import type { MoverLimits } from "../../../src/mover/limits.ts";
 import type { OpenTransfer } from "../../../src/mover/ports.ts";
 import { MemoryHttp } from "../../../src/testing/memory-http.ts";
 import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
@@ -40,6 +41,7 @@ export interface WorldOptions extends VirtualClusterOptions, DiskOptions, TraceO
   readonly replicas?: number;
   readonly minInSync?: number;
   readonly copyTimeoutMs?: number;
+  readonly limits?: MoverLimits;
   /** How long the run waits for any one thing. Default: two minutes. */
   readonly patienceMs?: number;
 }
@@ -247,6 +249,7 @@ export class DataWorld {
       agent: new MemoryHttp().agent(),
       openNodeData: async (name) => (this.workerDisks.get(name) ?? this.diskOf(id)).openDirectory(),
       openTransfer,
+      moverLimits: this.options.limits,
       startRenewalThread: () => undefined,
       onSignals: () => () => {},
       onHttpListener: () => {},
