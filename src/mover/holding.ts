@@ -7,6 +7,7 @@ import { byteString, type Codec, oneOf, optional, struct, text, uint } from "../
 import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
 import type { DataRange, KeyRange } from "./range-mover.ts";
 import type { Quiet, Trail } from "./store/trail.ts";
+import type { Written } from "./store/written.ts";
 import { type Fork, type Version, VERSION } from "./version.ts";
 
 /** Store time (store/horizon.ts) starts here, so that a horizon of 0 lies decades in the past. */
@@ -40,6 +41,8 @@ export interface Holding extends SharedHolding {
   readonly trail?: Trail | undefined;
   /** With `since`: the stretch before the first write since the last checkpoint. */
   quiet?: Quiet | undefined;
+  /** With `since`: the keys of the latest writes. The tail adds to them. */
+  written?: Written | undefined;
   /** The descriptor revision at which the data was last known to have every acknowledged write. */
   verifiedAt?: number | undefined;
   /** Another in-sync copy was seen to be ahead of this one. */

@@ -286,6 +286,7 @@ export class Follower implements Rider {
     const feed = new Feed({
       ...parts,
       limits: this.#with.limits,
+      ended: signal,
       skipQuiet: (position) => this.#of.skipQuiet(this.name.nodeId, position),
       beforeScan: async () => {
         if (!this.isMember) return;

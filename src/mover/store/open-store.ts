@@ -9,6 +9,7 @@ import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
 import { Probes } from "./health.ts";
 import { Horizon } from "./horizon.ts";
+import { StagedPatch } from "./staged-patch.ts";
 import { Tail } from "./tail.ts";
 import { watchedStore } from "./watched-store.ts";
 
@@ -29,8 +30,10 @@ export async function openStore(
   const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
   const holdings = await Holdings.load(store);
   const horizon = store && (await Horizon.load(store, holdings, clock));
-  const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, () => probes.wake());
+  const onDue = (): void => probes.wake();
+  const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, onDue, limits);
   await tail?.recover();
+  if (store) await StagedPatch.recover({ store, holdings, pageBytes: limits.pageBytes });
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;
   }
