@@ -24,13 +24,16 @@ import { crc32c } from "../base/crc32c.ts";
 import type { Span } from "../base/span.ts";
 import { FORK, HOLDING, type SharedHolding, SPAN as span } from "./holding.ts";
 import type { Change, DataRange, Entry, Receipt, ReceiptName } from "./range-mover.ts";
-import type { Touched } from "./store/trail.ts";
+import type { Touched } from "./store/written.ts";
 import { type Fork, type Version, VERSION } from "./version.ts";
 
 /** How a node begins its answer to a request of a later protocol. */
 export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
 
-/** A node that knows tag 14 ends its session ids so. Earlier owners take an id for any text. */
+/**
+ * A node that knows tag 14, and stages patches, ends its session ids so. Earlier owners take an id
+ * for any text.
+ */
 export const HORIZON_SUFFIX = "/horizon";
 /** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
 export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
@@ -67,7 +70,7 @@ export interface Reset extends InSession {
   readonly kind: "reset";
 }
 
-/** Applied atomically. */
+/** Applied atomically. A member stages those that are not complete, until one is. */
 export interface Batch extends InSession {
   readonly kind: "batch";
   /** The range. After a merge, an owner of 0.2.0 also sends parts of it. */
@@ -192,6 +195,10 @@ export const changeFields: { readonly [Name in keyof Change]-?: Codec<Change[Nam
   receipt: optional(receipt),
 };
 
+export const AGED_CHANGES: Codec<readonly Change[]> = list(
+  struct<Change>({ ...changeFields, receipt: optional(agedReceipt) }),
+);
+
 const inSession = { session: text, sequence: uint };
 const holdings = list(HOLDING);
 const forks = list(FORK);
@@ -234,7 +241,7 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
         when: "reachMs",
         fields: struct({
           ...batch,
-          changes: list(struct<Change>({ ...changeFields, receipt: optional(agedReceipt) })),
+          changes: AGED_CHANGES,
           catchUp,
           reachMs: optional(uint),
         }),

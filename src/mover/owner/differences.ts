@@ -8,7 +8,8 @@ import { compareEndKeys, spansOverlap } from "../../base/span.ts";
 import { common, type Holding } from "../holding.ts";
 import type { DataRange, Entry, RangeMover, SnapshotPage } from "../range-mover.ts";
 import { digestOf, remainingKey } from "../store/reading.ts";
-import { type Touched, touchedSince } from "../store/trail.ts";
+import { touchedSince } from "../store/trail.ts";
+import type { Touched } from "../store/written.ts";
 import { isAhead, isSameState } from "../version.ts";
 import type { Session } from "./session.ts";
 

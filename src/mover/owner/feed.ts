@@ -5,7 +5,8 @@
  * are in.
  *
  * In between the copy is no state that an owner ever had. So for a complete copy the steps are held
- * back and sent as one batch, and the copy can take over at any moment.
+ * back and sent as one batch, and the copy can take over at any moment. If they outgrow a batch,
+ * they are sent as they come, and a member stages them (store/staged-patch.ts).
  */
 
 import { type Bytes, bytesEqual } from "../../base/bytes.ts";
@@ -29,6 +30,11 @@ import { ReceiptCopy } from "./receipt-copy.ts";
 import type { Session } from "./session.ts";
 
 const RECEIPTS_AT_ONCE = 64;
+/** How often a catch-up may skip a lost part of the log without getting a page further. */
+const SKIPS_MAX = 8;
+
+/** The copies of each range that are known to be partial. Their followers' signals name them. */
+const partialCopies = new WeakMap<Claim, Set<AbortSignal>>();
 
 /** The copy cannot be brought level, and trying again would not help. */
 export class Diverged extends Error {
@@ -45,6 +51,8 @@ export interface FeedParts {
   readonly claim: Claim;
   readonly session: Session;
   readonly progress: Progress;
+  /** The copy is no longer fed, in this session or any other. */
+  readonly ended: AbortSignal;
   /** The last position up to which the range is known to have had no write after this one. */
   readonly skipQuiet: (position: number) => number;
   /** Resolves when the whole range may be read. */
@@ -75,10 +83,17 @@ export class Feed {
   #heldBack: Change[] = [];
   #heldBackBytes = 0;
   #hasStartedOver = false;
+  #skips = 0;
+  readonly #partial: Set<AbortSignal>;
 
   constructor(parts: FeedParts) {
     this.#with = parts;
     this.#isComplete = isWhole(parts.range.span, parts.session.holdings);
+    this.#partial = partialCopies.get(parts.claim) ?? new Set();
+    partialCopies.set(parts.claim, this.#partial);
+    for (const one of this.#partial) if (one.aborted) this.#partial.delete(one);
+    if (this.#isComplete) this.#partial.delete(parts.ended);
+    else this.#partial.add(parts.ended);
   }
 
   get isCopying(): boolean {
@@ -126,7 +141,7 @@ export class Feed {
       if (this.#hasStartedOver) {
         throw new Diverged("it cannot converge, because writes overrun the store's change log");
       }
-      await this.#startOver();
+      if (!(await this.#skipLog(after))) await this.#startOver();
       return { isLevel: false, bytes: 0 };
     }
     const isLevel = page.backlogBytes === 0 && !this.isCopying;
@@ -135,22 +150,52 @@ export class Feed {
     const bytes = bytesOf(changes);
     this.position = page.position;
     this.wroteAt = page.changes.at(-1)?.position ?? this.wroteAt;
-    if (this.#heldBackBytes > 0 && this.#heldBackBytes + bytes > limits.patchBytes) {
+    // A frame repeats the namespace for each change.
+    const frameBytes = bytes + changes.length * range.namespace.length;
+    if (this.#heldBackBytes > 0 && this.#heldBackBytes + frameBytes > limits.patchBytes) {
+      this.#beforeLargePatch();
       this.#isComplete = false;
       await this.#send(range.span.startKey, false);
     }
     for (const change of changes) this.#heldBack.push(change);
-    this.#heldBackBytes += bytes;
+    this.#heldBackBytes += frameBytes;
     this.#isComplete ||= isLevel;
     if (isLevel || this.#mode === "log" || (!this.#isComplete && changes.length > 0)) {
       // A copy that breaks off before its first page starts over, because its lists are gone.
       await this.#send(this.#hasLists ? range.span.startKey : this.#nextKey, isLevel);
     }
-    if (isLevel) this.#mode = "log";
+    if (isLevel) {
+      this.#mode = "log";
+      this.#partial.delete(this.#with.ended);
+    }
     progress.totalBytes = Math.max(this.isCopying ? progress.totalBytes : 0, progress.copiedBytes);
     progress.appliedBytes += bytesOf(page.changes);
     progress.changedBytes = progress.appliedBytes + page.backlogBytes;
     return { isLevel, bytes };
+  }
+
+  /** A node of 0.3.0 cannot stage, so the members on such nodes become partial one at a time. */
+  #beforeLargePatch(): void {
+    const { ended, isAwaited, session } = this.#with;
+    if (session.keepsHorizon) return;
+    if (isAwaited() && [...this.#partial].some((one) => one !== ended && !one.aborted)) {
+      throw new Error("it needs a large patch, and stays complete until the other copies are");
+    }
+    this.#partial.add(ended);
+  }
+
+  /** Replaces the log after a position by the keys that it touched. False: they are not known. */
+  async #skipLog(after: number): Promise<boolean> {
+    const { claim, range, tail } = this.#with;
+    if (++this.#skips > SKIPS_MAX) return false;
+    await tail.pull();
+    const touched = claim.holding.written?.after(after);
+    if (touched === undefined) return false;
+    this.#readFrom(tail.position(range.namespace));
+    if (this.#mode === "log") this.#mode = "keys";
+    this.#keys = [...this.#keys, ...touched.keys];
+    this.#receipts = [...this.#receipts, ...touched.receipts];
+    return true;
   }
 
   async #send(nextKey: Bytes | undefined, isLevel: boolean): Promise<void> {
@@ -161,7 +206,7 @@ export class Feed {
     const changes = this.#heldBack;
     [this.#heldBack, this.#heldBackBytes] = [[], 0];
     const base = this.#isComplete && this.wroteAt === undefined ? version : undefined;
-    await session.send({
+    const batch = {
       kind: "batch",
       span: range.span,
       changes,
@@ -172,7 +217,10 @@ export class Feed {
       isCurrent: isLevel && isLeaseHeld(),
       catchUp: session.isOld ? undefined : { base, forks, isLog, isLevel },
       reachMs,
-    });
+    } as const;
+    const mayBeStaged =
+      !batch.isComplete && session.keepsHorizon && !this.#partial.has(this.#with.ended);
+    await (mayBeStaged ? session.stage(batch) : session.send(batch));
   }
 
   /** Goes through the whole range. Data that the copy has already is compared, and never erased. */
@@ -253,6 +301,7 @@ export class Feed {
     const { entries, nextKey } =
       this.#mode === "fresh" ? page : await differingEntries(session, rest, page);
     this.#nextKey = remainingKey(nextKey, span);
+    this.#skips = 0;
     progress.copiedBytes += changeBytes({ namespace, entries: page.entries });
     return entries.length === 0 ? [] : [{ namespace, entries }];
   }

@@ -52,12 +52,21 @@ export class Session {
     return reply.kind === "done";
   }
 
+  /** A staged patch ends with its session, so one lost frame should not end that. */
+  async stage(batch: Unnumbered<Batch>): Promise<void> {
+    await this.#insist({ ...batch, session: this.id, sequence: this.nextSequence() });
+  }
+
   async ask<Kind extends Reply["kind"]>(
     question: Unnumbered<Question>,
     kind: Kind,
   ): Promise<ReplyOf<Kind>> {
     // A large range takes thousands of questions, and one lost frame should not start it over.
-    const once = (): Promise<Reply> => this.#call({ ...question, session: this.id });
-    return expectReply(kind, await once().catch(once).catch(once));
+    return expectReply(kind, await this.#insist({ ...question, session: this.id }));
+  }
+
+  #insist(request: Request): Promise<Reply> {
+    const once = (): Promise<Reply> => this.#call(request);
+    return once().catch(once).catch(once);
   }
 }

@@ -7,7 +7,14 @@
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { type Span, spanContains, spanCovers, spansEqual } from "../../base/span.ts";
 import type { Descriptor } from "../../wire/api.ts";
-import { asBypassed, type HeldRange, type Holding, horizonOf, isComplete } from "../holding.ts";
+import {
+  asBypassed,
+  type HeldRange,
+  type Holding,
+  horizonOf,
+  isComplete,
+  isWhole,
+} from "../holding.ts";
 import {
   type Batch,
   type Bundle,
@@ -30,10 +37,12 @@ import {
 import { SpanIndex } from "../span-index.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
+import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
 import { touchedBy } from "../store/trail.ts";
 import { type Fork, isSameState } from "../version.ts";
 import { answer, type QuestionedCopy } from "./answers.ts";
 import type { Freshness } from "./owners.ts";
+import { dropPatch, finishPatch } from "./staging.ts";
 
 const READERS_MS = 10_000;
 
@@ -48,6 +57,10 @@ export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
   /** The copy has been level with the owner in this session. */
   wasLevel: boolean;
   forks: readonly Fork[] | undefined;
+  /** The patch that is being staged, until its commit begins. */
+  patch?: StagedPatch | undefined;
+  /** The sequence of the last batch that was staged. Its owner may repeat it. */
+  stagedSequence?: number;
 }
 
 export class Receiver {
@@ -75,8 +88,17 @@ export class Receiver {
   ): Promise<Reply> {
     const session = this.session(request.session, callerId);
     if (session === undefined) throw new Error("the session has ended");
+    const startsOver = request.kind === "receipts" ? request.after === 0 : request.kind === "reset";
+    // The owner would compare its data with the copy, and overlook what is staged.
+    if (startsOver && session.patch !== undefined) {
+      this.end(session);
+      throw new Error("a staged patch cannot start over in the same session");
+    }
     if (!("sequence" in request)) return answer(this.#with, session, request);
     return this.#with.holdings.locked(session, async () => {
+      if (this.isLive(session) && request.sequence === session.stagedSequence) {
+        return { kind: "done", hasReaders: this.hasReaders };
+      }
       if (!this.isLive(session) || request.sequence !== session.sequence + 1) {
         throw new Error("the session has ended, or the request is out of order");
       }
@@ -114,6 +136,8 @@ export class Receiver {
       if (namespace !== undefined && session.namespace !== namespace) continue;
       this.#sessions.delete(session.id);
       this.#byKey.delete(keyspace, session);
+      if (session.patch !== undefined) dropPatch(this.#with, session.patch);
+      session.patch = undefined;
     }
   }
 
@@ -219,6 +243,18 @@ export class Receiver {
       if (!this.isLive(session)) throw new Error("the session has ended");
       session.forks = catchUp.forks;
     }
+    if (!batch.isComplete && catchUp !== undefined) session.patch ??= this.#newPatch(session);
+    const { patch } = session;
+    if (patch !== undefined) {
+      await patch.add(changes);
+      if (!this.isLive(session)) throw new Error("the session has ended");
+      if (!batch.isComplete) {
+        session.stagedSequence = batch.sequence;
+        return;
+      }
+      session.patch = undefined;
+      session.currentAtMs = -Infinity;
+    }
     session.wasLevel ||= catchUp?.isLevel ?? batch.isCurrent;
     const { copyId, epoch, ownerId: nodeId } = session.open;
     const version = catchUp?.base ?? { nodeId, epoch, from, to };
@@ -246,13 +282,29 @@ export class Receiver {
       verifiedAt: session.wasLevel ? session.descriptor.descriptorRevision : known?.verifiedAt,
     };
     const isStored = isSame && known?.copyId === copyId && known.epoch === epoch;
-    if (isStored && spansEqual(known.span, span)) holdings.note(holding);
+    if (patch !== undefined) await finishPatch(this.#with, patch, holding);
+    else if (isStored && spansEqual(known.span, span)) holdings.note(holding);
     else await holdings.write(holding, changes, !batch.isComplete);
     if (catchUp?.isLog === false && (await ignoresVoids(store, changes))) {
       await this.#reset(session);
       throw new Error("its store cannot replace a receipt, so it has to be copied afresh");
     }
     if (batch.isCurrent && batch.isComplete) session.currentAtMs = session.repliedAtMs;
+  }
+
+  /**
+   * undefined: the copy may become partial, which needs no room and can be resumed. A copy that was
+   * complete under its present id may have become a member since the session began.
+   */
+  #newPatch(session: Inbound): StagedPatch | undefined {
+    const { holdings, limits } = this.#with;
+    const { descriptor, id, open, sequence, span } = session;
+    const known = holdings.within(session);
+    const isCountedOn =
+      this.#isMember(descriptor) || known.some(({ copyId }) => copyId === open.copyId);
+    if (!isCountedOn || !isWhole(span, known)) return undefined;
+    const parts = { store: this.#store, holdings, pageBytes: limits.pageBytes };
+    return new StagedPatch(parts, `${id}.${sequence}`);
   }
 
   /**
@@ -302,15 +354,6 @@ function checkInside(session: Inbound, { changes, span }: Batch): void {
 function withAgedVoid(change: Change): Change {
   const { receipt } = change;
   return receipt && isVoid(receipt) ? { ...change, receipt: { ...receipt, ageMs: 0 } } : change;
-}
-
-/** A store that was written for 0.2.0 may keep the first receipt of an id, and not the last. */
-async function ignoresVoids(store: RangeMover, changes: readonly Change[]): Promise<boolean> {
-  const latest = new Map(
-    changes.flatMap(({ receipt }) => (receipt ? [[receipt.id, receipt]] : [])),
-  );
-  const voided = [...latest.values()].filter(isVoid);
-  return !(await Promise.all(voided.map(({ id }) => store.receipt(id)))).every(isVoid);
 }
 
 function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {

@@ -12,6 +12,7 @@ import { smallest } from "../../base/extremes.ts";
 import { spanContains, WHOLE_SPAN } from "../../base/span.ts";
 import { type Holding, SPAN } from "../holding.ts";
 import type { Holdings } from "../holdings.ts";
+import { MOVER_LIMITS, type MoverLimits } from "../limits.ts";
 import {
   bytesOf,
   type DataRange,
@@ -21,6 +22,7 @@ import {
 } from "../range-mover.ts";
 import type { Horizon } from "./horizon.ts";
 import { entryOf, PAGE_BYTES, pagesOf } from "./reading.ts";
+import { WrittenKeys } from "./written.ts";
 
 const NAMESPACE = "#positions";
 const RANGE = struct<DataRange>({ namespace: text, span: SPAN });
@@ -50,6 +52,7 @@ export class Tail {
   /** By namespace: how far the log has been read. */
   readonly #cursors = new Map<string, number>();
   readonly #listeners = new WeakMap<Holding, Listener>();
+  readonly #written: WrittenKeys;
   #unsaved = new Set<Holding>();
   #unsavedBytes = 0;
   #lastPull: Promise<void> = Promise.resolve();
@@ -61,7 +64,9 @@ export class Tail {
     horizon: Horizon,
     nodeId: string,
     onCheckpointDue: () => void,
+    limits: MoverLimits = MOVER_LIMITS,
   ) {
+    this.#written = new WrittenKeys(limits.trailBytes);
     this.store = store;
     this.horizon = horizon;
     this.#holdings = holdings;
@@ -155,7 +160,7 @@ export class Tail {
   sealed(holding: Holding): Holding {
     const { epoch, namespace, since, version: before, wroteAt: from } = holding;
     if (since === undefined) return holding;
-    const rest = { ...holding, since: undefined, wroteAt: undefined };
+    const rest = { ...holding, since: undefined, wroteAt: undefined, written: undefined };
     if (from === undefined) return rest;
     const after = {
       nodeId: this.#nodeId,
@@ -168,6 +173,7 @@ export class Tail {
       after,
       touched: since.position,
       quiet: holding.quiet,
+      written: holding.written,
       previous: holding.trail,
     };
     return { ...rest, version: after, trail };
@@ -230,6 +236,7 @@ export class Tail {
     const from = holding.since && (holding.wroteAt ?? holding.since.position);
     if (from === undefined || position <= from) return;
     if (change && !this.#unsaved.has(holding)) holding.quiet = { from, to: position - 1 };
+    holding.written = this.#written.add(holding.written, { from, position }, change);
     this.#listeners.get(holding)?.(change);
     holding.wroteAt = position;
     this.#unsaved.add(holding);

@@ -9,16 +9,12 @@ import { spanContains } from "../../base/span.ts";
 import type { Change, DataRange, RangeMover, ReceiptName } from "../range-mover.ts";
 import { isAhead, isSameLog, isSameState, type Version } from "../version.ts";
 import { PAGE_BYTES } from "./reading.ts";
+import type { Touched, Written } from "./written.ts";
 
 /** The heap that a step, a key or a receipt's name takes beside its bytes, roughly. */
 const ITEM_BYTES = 200;
 /** With more keys than this, reading them one by one is no better than comparing pages. */
 const KEYS_MAX = 10_000;
-
-export interface Touched {
-  readonly keys: readonly Bytes[];
-  readonly receipts: readonly ReceiptName[];
-}
 
 /** A stretch of an owner's log without a write to some range. */
 export type Quiet = Pick<Version, "from" | "to">;
@@ -31,6 +27,8 @@ export interface Trail {
   touched: Touched | number | undefined;
   /** With a number: this part of the log need not be read, so it may have been truncated. */
   readonly quiet?: Quiet | undefined;
+  /** With a number: what stands in for the log where that has been truncated. */
+  readonly written?: Written | undefined;
   previous: Trail | undefined;
 }
 
@@ -87,16 +85,17 @@ export async function touchedSince(
     for (const name of touched.receipts) if (spanContains(span, name.key)) receipts.push(name);
   };
   for (let step = trail; step?.touched !== undefined; step = step.previous) {
-    const { after, before, quiet, touched } = step;
+    const { after, before, quiet, touched, written } = step;
     if (isAhead(since, after)) return undefined;
     let isReached = isSameLog(after, since);
     if (typeof touched === "number") {
       for (let at = isReached ? since.to : touched; at < after.from;) {
         if (quiet !== undefined && quiet.from <= at) at = Math.max(at, quiet.to);
         const page = await store.changes({ namespace, span }, at, PAGE_BYTES);
-        if (page.isTruncated) return undefined;
-        add(touchedBy(page.changes));
-        at = page.backlogBytes > 0 ? page.position : Infinity;
+        const found = page.isTruncated ? written?.after(at) : touchedBy(page.changes);
+        if (found === undefined) return undefined;
+        add(found);
+        at = page.backlogBytes > 0 && !page.isTruncated ? page.position : Infinity;
       }
     } else {
       add(touched);

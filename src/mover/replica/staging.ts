@@ -1,0 +1,57 @@
+/**
+ * What a running node does when its store fails under a staged patch.
+ */
+
+import { sleep } from "../../client/wait.ts";
+import type { Holding } from "../holding.ts";
+import { type MoverContext, RETRY_MS } from "../ports.ts";
+import type { StagedPatch } from "../store/staged-patch.ts";
+import { StoreError } from "../store/watched-store.ts";
+
+const TRIES_MAX = 20;
+const DROP_AGAIN_MS = 1_000;
+
+/**
+ * Needs the range's lock. If it throws, the copy is as before or partial. It does not give up on a
+ * range that the node has been granted meanwhile, because the takeover waits for the lock.
+ */
+export async function finishPatch(
+  context: MoverContext,
+  patch: StagedPatch,
+  holding: Holding,
+): Promise<void> {
+  const { epochs, stopped, tail, timers } = context;
+  const afterPiece = async (): Promise<void> => {
+    stopped.throwIfAborted();
+    // The piece's receipts have entered the log, and the tail must not fall behind it.
+    await tail?.pull();
+  };
+  for (let tries = 1; ; tries++) {
+    try {
+      return await patch.finish(holding, afterPiece);
+    } catch (error) {
+      const isGranted = epochs.highWater(holding.keyspace, holding.span) > holding.epoch;
+      const isWorthIt = isGranted || (error instanceof StoreError && tries < TRIES_MAX);
+      if (stopped.aborted || !isWorthIt) {
+        dropPatch(context, patch);
+        throw error;
+      }
+    }
+    await sleep(timers, RETRY_MS, stopped);
+  }
+}
+
+/** Runs in the background. What a stopping node leaves behind is settled at its next start. */
+export function dropPatch({ stopped, timers, warn }: MoverContext, patch: StagedPatch): void {
+  const dropping = async (): Promise<void> => {
+    while (!stopped.aborted) {
+      try {
+        return await patch.drop();
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error;
+      }
+      await sleep(timers, DROP_AGAIN_MS, stopped);
+    }
+  };
+  dropping().catch(warn);
+}
