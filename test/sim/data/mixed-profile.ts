@@ -21,6 +21,8 @@ const KEYS_PER_CLIENT = 8;
 /** Copies must look whole for this long, because a node finishes a copy after its last key. */
 const WHOLE_FOR_MS = 1_500;
 const BURST_KEYS = 24;
+/** MUTANTS.md names earlier seeds. */
+const SHRUNKEN_FROM = 9;
 
 /** What a long run must have met. */
 export const MIXED_COVERAGE: readonly string[] = [
@@ -50,7 +52,7 @@ export function mixedProfile(seed: number): Profile {
       pageBytes: prng.pick([200, 600, 2_000]),
       copyTimeoutMs: prng.pick([500, 500, 2_000]),
       hasTable: prng.chance(0.5),
-      ...(seed % 3 === 0 && shrunken(prng)),
+      ...(seed % 3 === 0 && seed >= SHRUNKEN_FROM && shrunken(prng)),
     },
     run: (world) => new MixedRun(world).run(),
   };

@@ -13,6 +13,11 @@ test("a seed runs the same way again, also while its frames are traced", async (
   expect(lines.some((line) => line.includes("frame b>a"))).toBe(false);
 }, 120_000);
 
+test("a seed with shrunken limits survives the loss of a disk during a large patch", async () => {
+  const { coverage } = await runDataSeed("data", 30);
+  expect(coverage["fault during a catch-up"]).toBeGreaterThan(0);
+}, 120_000);
+
 test("the simulation notices a write that is acknowledged with too few copies", async () => {
   const mutant = there(readMutants().find(({ id }) => id === 75));
   const found = await runTrial({ mutant, simulation: "data", first: 1, last: 10 });
