@@ -106,8 +106,8 @@ export class StagedPatch {
 
   /**
    * Commits the patch and rolls it forward. Needs the range's lock, and may be called again after a
-   * StoreError. In memory the copy is complete meanwhile, so that the node accepts a grant. Whatever
-   * reads the copy waits for the lock.
+   * StoreError. In memory the copy is complete meanwhile, so that the node accepts a grant.
+   * Whatever reads the copy waits for the lock.
    */
   async finish(holding: Holding, afterPiece: () => Promise<void>): Promise<void> {
     const { holdings } = this.#with;
