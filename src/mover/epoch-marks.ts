@@ -23,8 +23,10 @@ export interface StoredCopy {
   readonly position?: { readonly epoch: number; readonly offset: number } | undefined;
 }
 
-/** The copies of one keyspace name, by epoch floor and start key. */
-type Namespaces = Map<number, OrderedMap<Bytes, StoredCopy>>;
+/** By start key. */
+type Copies = OrderedMap<Bytes, StoredCopy>;
+/** The copies of one keyspace name, by epoch floor. */
+type Namespaces = Map<number, Copies>;
 
 const HOLDS = {
   owner: "complete",
@@ -56,8 +58,9 @@ export function epochMarks(
     const namespaces = keyspaces.get(mark.keyspace);
     const add = (span: Span, isCopy: boolean): void =>
       void reported.push({ ...mark, span, isCopy, holds: "unrecorded" });
-    for (const above of without(mark.span, namespaces, ({ epoch }) => epoch >= mark.epoch)) {
-      const granted = without(above, namespaces, (copy) => !isComplete(copy));
+    const [all, own] = [[...(namespaces?.values() ?? [])], namespaceAt(namespaces, mark.epoch)];
+    for (const above of without(mark.span, all, ({ epoch }) => epoch >= mark.epoch)) {
+      const granted = without(above, own, (copy) => !isComplete(copy));
       for (const span of granted) add(span, false);
       for (const span of gapsIn(above, granted)) add(span, true);
     }
@@ -69,14 +72,24 @@ function isComplete({ role }: StoredCopy): boolean {
   return HOLDS[role] === "complete";
 }
 
+/**
+ * The copies of the keyspace that had the name at this epoch, if there are any. What is left of an
+ * earlier keyspace, such as the record of its purge, says nothing about a grant of a later one.
+ */
+function namespaceAt(namespaces: Namespaces | undefined, epoch: Epoch): Copies[] {
+  const floors = [...(namespaces?.keys() ?? [])].filter((floor) => floor < epoch);
+  const copies = namespaces?.get(Math.max(...floors));
+  return copies === undefined ? [] : [copies];
+}
+
 /** The parts of a span that no matching copy covers, in key order. */
 function without(
   whole: Span,
-  namespaces: Namespaces | undefined,
+  namespaces: readonly Copies[],
   matches: (copy: StoredCopy) => boolean,
 ): Span[] {
   let rest = [whole];
-  for (const copies of namespaces?.values() ?? []) {
+  for (const copies of namespaces) {
     rest = rest.flatMap((span) => {
       const covered: Span[] = [];
       const from = copies.floor(span.startKey)?.[0] ?? span.startKey;

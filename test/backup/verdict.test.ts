@@ -4,6 +4,7 @@ import type { Epoch } from "../../src/base/brands.ts";
 import type { Claim } from "../../src/machine/shard/restore/claims.ts";
 import { ofKeyspace, verdictOf } from "../../src/machine/shard/restore/verdict.ts";
 import { epochMarks } from "../../src/mover/epoch-marks.ts";
+import { markToClaim } from "../../src/server/features/backups/epoch-reports.ts";
 
 /** "a owner 5 4.2 @3": node, kind, epoch, and optionally position and epoch floor. */
 function claimOf(text: string): Claim {
@@ -57,7 +58,7 @@ test("a node reports each copy, and the marks that its copies do not account for
     ["kv@4", 0, "owner", 9],
     ["kv", 1, "copy", 5],
     ["kv", 2, "dropping", 9],
-    ["kv", 3, "dropped", 5],
+    ["kv@4", 3, "dropped", 5],
     ["#kept/kv", 4, "copy", 9],
   ] as const;
   const copies = rows.map(([namespace, at, role, epoch]) => {
@@ -72,9 +73,31 @@ test("a node reports each copy, and the marks that its copies do not account for
     "0-1 complete 9@4 false",
     "1-2 complete 5@0 true",
     "2-3 partial 9@0 true",
-    "3-4 nothing 5@0 true",
+    "3-4 nothing 5@4 true",
     "1-2 unrecorded 9@? false",
     "4-5 unrecorded 9@? false",
     "3-4 unrecorded 9@? true",
   ]);
+});
+
+// The node has stored a grant under epoch 30, and was killed before it accepted it.
+test.each([
+  ["nothing else", []],
+  ["an earlier keyspace that was purged", [["kv", "dropped", 5]]],
+  ["an earlier keyspace that is being purged", [["kv@2", "dropping", 5]]],
+  ["half a copy of an earlier keyspace", [["kv@2", "partial", 5]]],
+  ["a whole copy of an earlier keyspace", [["kv", "copy", 5]]],
+  ["a later keyspace that was purged", [["kv@40", "dropped", 0]]],
+] as const)("an unused grant is no loss at a node that also has %s", (_name, others) => {
+  const [keyspace, span] = ["kv", spanOf(0, 1)];
+  const position = { epoch: 20, offset: 1 };
+  const copies = [
+    { keyspace, namespace: "kv@10", span, role: "owner", epoch: 20, position } as const,
+    ...others.map(([namespace, role, epoch]) => ({ keyspace, namespace, span, role, epoch })),
+  ];
+  const reporter = { nodeId: "a", dataUuid: "a", incarnation: 1 };
+  const claims = epochMarks([{ keyspace, span, epoch: 30 as Epoch }], copies).map((mark) =>
+    Object.assign(markToClaim(mark), reporter),
+  );
+  expect(verdictOf(ofKeyspace(claims, 10 as Epoch), false).holder?.nodeId).toBe("a");
 });

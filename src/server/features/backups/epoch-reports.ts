@@ -84,7 +84,9 @@ export const reportEpochs: Handler<"reportEpochs"> = async (groups, request, con
   return answered.ok ? ok({ header: answered.value.header }) : answered;
 };
 
-function markToClaim(mark: EpochMark): Pick<Claim, "kind" | "epoch" | "epochFloor" | "position"> {
+export function markToClaim(
+  mark: EpochMark,
+): Pick<Claim, "kind" | "epoch" | "epochFloor" | "position"> {
   const { epoch, epochFloor = 0 as Epoch, holds, isCopy = false, position } = mark;
   if (holds === "complete")
     return { kind: isCopy ? "replica" : "owner", epoch, epochFloor, position };
