@@ -5,10 +5,11 @@
 
 import { roomOf } from "../machine/shard/grants/pacing.ts";
 import { MoveSlots } from "../machine/shard/moves/moves.ts";
+import { MOVE_LIMITS } from "../machine/shard/moves/records.ts";
 import { blockedKeyspaces } from "../machine/shard/restore/gate.ts";
 import { isOptional } from "./readiness/asks.ts";
 import { Intake } from "./readiness/rules.ts";
-import { causeOf, type Grant, type Move, type Step } from "./step.ts";
+import { causeOf, type Grant, isEmptyCopy, type Move, type Step } from "./step.ts";
 import { type ClusterView, type KeyspaceView, TUNING } from "./types.ts";
 import type { ViewSource } from "./view.ts";
 
@@ -19,6 +20,8 @@ export class Budget {
   readonly intake: Intake = new Intake();
   /** How many more unowned ranges the present search may grant. */
   grantsLeft = 0;
+  /** How many more copies of empty ranges may start. */
+  emptyCopiesLeft: number;
   readonly #cluster: ClusterView;
   readonly #source: ViewSource | undefined;
   readonly #rangeIds = new Set<string>();
@@ -31,7 +34,8 @@ export class Budget {
     this.#source = source;
     this.#handOverCount = cluster.movesUnderWay;
     this.blocked = source ? blockedKeyspaces(source.shard, source.logTimeMs) : new Set();
-    this.slots = new MoveSlots(source?.shard.moves.active.values() ?? []);
+    this.slots = new MoveSlots(source?.shard.moves.limited() ?? []);
+    this.emptyCopiesLeft = MOVE_LIMITS.empty - (source?.shard.moves.emptyMoves.size ?? 0);
     this.startSearch();
   }
 
@@ -43,7 +47,8 @@ export class Budget {
     if (step.kind === "merge" || step.kind === "split") return "taken";
     const { toNodeId } = step;
     if (changesOwner(step)) this.intake.take(keyspace, { nodeId: toNodeId });
-    if (step.kind === "move") this.slots.take({ senderId: step.ownerId, toNodeId });
+    if (isEmptyCopy(step)) this.emptyCopiesLeft--;
+    else if (step.kind === "move") this.slots.take({ senderId: step.ownerId, toNodeId });
     else if (step.kind === "grant") this.grantsLeft--;
     else this.#handOverCount++;
     return step.kind === "move" || this.#keepsPace(toNodeId) ? "taken" : "paced";
@@ -84,6 +89,7 @@ export class Budget {
   #admits(keyspace: KeyspaceView, step: Step): boolean {
     if (step.kind === "split") return true;
     if (step.kind === "merge") return !this.hasStep(step.rightId);
+    if (isEmptyCopy(step)) return this.emptyCopiesLeft > 0;
     const needsRoom = isOptional(step) && changesOwner(step);
     if (needsRoom && !this.intake.hasRoom(keyspace, { nodeId: step.toNodeId })) return false;
     if (step.kind === "move")

@@ -24,6 +24,8 @@ export interface Move extends Omit<Grant, "kind" | "reason"> {
   readonly kind: "move";
   readonly reason: MoveCause | "load";
   readonly ownerId: string;
+  /** It adds a copy of a range that its owner has reported as empty, and so needs no slot. */
+  readonly isEmpty?: boolean;
 }
 
 interface Split {
@@ -48,6 +50,10 @@ export function causeOf({ reason }: Pick<Move, "reason">): MoveCause {
 
 export function isGrant(step: Step): step is Grant {
   return step.kind === "grant" || step.kind === "handOver";
+}
+
+export function isEmptyCopy(step: Step): step is Move & { readonly isEmpty: true } {
+  return step.kind === "move" && step.isEmpty === true;
 }
 
 /** Logs and dry runs call every change of node a move. */

@@ -8,10 +8,12 @@ import type { Epoch, GroupId } from "../base/brands.ts";
 import { COPIES_PROTOCOL } from "../base/cluster-version.ts";
 import { Waker } from "../client/wait.ts";
 import type { CheckInAnswer, Deletion, DeletionRef, ReportHoldingsRequest } from "../wire/api.ts";
+import { ITEMS_MAX } from "../wire/limits.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
 import { type Holding, isComplete } from "./holding.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
+import { emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { Tenure } from "./owner/tenure.ts";
 import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
@@ -40,6 +42,8 @@ export class CheckIns {
   #isChecking = false;
   #last: CheckInAnswer | undefined;
   #probes: readonly Peer[] = [];
+  /** The ranges that the last call reported as empty. While there are none, none are looked for. */
+  #emptyIds = new Set<string>();
 
   constructor(parts: CheckInParts, group: GroupId) {
     this.#with = parts;
@@ -53,6 +57,15 @@ export class CheckIns {
   /** There is news for the shard. */
   wake(): void {
     this.#waker.wake();
+  }
+
+  /** The tenure has begun, or its record has changed. */
+  onRange(tenure: Tenure): void {
+    const { rangeId } = tenure.descriptor;
+    if (this.#emptyIds.has(rangeId) || this.#emptyIds.size >= ITEMS_MAX) return;
+    if (!wantsEmptyCopy(this.#with, tenure)) return;
+    this.#emptyIds.add(rangeId);
+    this.wake();
   }
 
   /** Resolves when the shard knows that this process has a mover. Throws a CoordinationError. */
@@ -97,7 +110,14 @@ export class CheckIns {
       unreachable: links.unreachable(),
       reached,
     };
-    const request = { owner, group, address: endpoint.address, deleted, ...health };
+    const empty = emptyRangeIds(
+      this.#with,
+      this.#emptyIds.size > 0 ? this.#with.tenures() : [],
+      group,
+    );
+    this.#emptyIds = new Set(empty);
+    const { address } = endpoint;
+    const request = { owner, group, address, deleted, ...health, emptyRangeIds: empty };
     const answer = await client.moves.checkIn(request, { signal });
     if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();

@@ -108,6 +108,7 @@ test("keyspaces with and without local data drain within one limit", () => {
     copyCount: 2,
     copyCounts: view.counts,
     unready: [],
+    empty: [],
     damaged: () => [],
     ownedBy: () => ranges.map((range) => ({ ...range, copyIds: ["a", "b"], stalledIds: [] })),
     replicatedOn: () => [],
@@ -130,6 +131,7 @@ test("a manual keyspace fails over while a large automatic one is being assigned
     copyCounts: view.counts,
     unowned: [lost],
     unready: [],
+    empty: [],
     withStandIns: [],
     damaged: () => [],
   } as unknown as CopiedKeyspace;

@@ -158,6 +158,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         address: name,
         deleted: some(fc.record(order)),
         ...status,
+        emptyRangeIds: nodeIds,
       }),
       answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),
     },
@@ -169,6 +170,8 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         holder: orNone(owner),
         address: line,
         maxBytesPerSecond: count,
+        moveCause: orNone(name),
+        isOfEmptyRange: flag,
       }),
     },
     reportCopies: {

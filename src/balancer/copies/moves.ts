@@ -17,6 +17,7 @@ interface Intent {
   readonly range: CopiedRange;
   /** If this is undefined, a copy is added. */
   readonly fromNodeId: string | undefined;
+  readonly isEmpty?: boolean;
 }
 
 /** A move is "crowded" if it lacks only a free slot. */
@@ -29,7 +30,8 @@ export function moveToBest(
   nodes: readonly NodeView[],
 ): Outcome {
   const { cause, fromNodeId, range } = intent;
-  const isFull = draft.budget.slots.full(cause, range.ownerId ?? "") !== undefined;
+  const isFull =
+    !intent.isEmpty && draft.budget.slots.full(cause, range.ownerId ?? "") !== undefined;
   if (isFull || !isIdle(draft, range, cause) || !draft.budget.spend(nodes.length)) return "stays";
   const legal = nodes.filter((node) => mayReceive(draft.copies, range, node, fromNodeId));
   const fit = fromNodeId === range.ownerId ? fittest(keyspace.view, legal, range) : legal;
@@ -53,7 +55,8 @@ export function moveTo(
   if (isSettling || !isIdle(draft, range, cause) || !hasSender(draft.copies, range)) return "stays";
   if (range.isDeletedAt(to.nodeId)) return "stays";
   const move = { reason: cause, rangeId, ownerId, fromNodeId, toNodeId: to.nodeId };
-  return draft.propose(view, { kind: "move", ...move }) ? "moved" : "crowded";
+  const step = { kind: "move", ...move, ...(intent.isEmpty && { isEmpty: true }) } as const;
+  return draft.propose(view, step) ? "moved" : "crowded";
 }
 
 /** An ask can stand for minutes, so a repair does not wait for it. */

@@ -91,6 +91,7 @@ class Ranges {
       repairAfterMs: repairAfterMs(root, keyspaceId),
       isRepairing: moves.some(({ cause }) => cause === "repair"),
       damaged: (...search) => this.#damaged(keyspace, { copyCount, view }, ...search),
+      empty: this.#empty(keyspace, copyCount),
       withStandIns: mayHaveStandIns ? this.#search(keyspace, "standIns", hasStandIn) : [],
       ownedBy: (nodeId) => this.#all(view.rangesOf(nodeId)),
       replicatedOn: (nodeId) => this.#replicas(keyspace, listed.get(nodeId) ?? [], nodeId),
@@ -146,6 +147,20 @@ class Ranges {
     };
     for (const range of this.#search(keyspace, search, matches)) {
       if (!seen.has(range.rangeId)) yield range;
+    }
+  }
+
+  *#empty(keyspace: Keyspace, copyCount: number): Generator<CopiedRange> {
+    const { moves, rangesById } = this.#source.shard;
+    for (const [nodeId, rangeIds] of moves.emptyRanges.entries()) {
+      if (this.#cluster.nodes.get(nodeId)?.health !== "up") continue;
+      for (const rangeId of rangeIds) {
+        const slot = rangesById.get(rangeId);
+        if (slot?.keyspaceId !== keyspace.terms.keyspaceId || moves.active.has(rangeId)) continue;
+        const { owner, replicas } = slot.status;
+        if (owner?.nodeId !== nodeId || replicas.length >= copyCount) continue;
+        yield this.of(rangeView(this.#source, keyspace, slot));
+      }
     }
   }
 

@@ -4,16 +4,37 @@
  */
 
 import { moveToBest } from "../copies/moves.ts";
-import { repairsOf } from "../copies/repair.ts";
+import { type Repair, repairsOf } from "../copies/repair.ts";
 import { receivers } from "../copies/rules.ts";
 import { type CopiedKeyspace, COPY_TUNING, type RangeFilter } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
+import type { NodeView } from "../types.ts";
 
 export function repairCopies(draft: Draft): void {
   const replicated = draft.copies.keyspaces.filter(({ copyCount }) => copyCount > 1);
+  for (const keyspace of replicated) copyEmpty(draft, keyspace);
+  draft.budget.startSearch();
   for (const keyspace of replicated) repairIn(draft, keyspace, "urgent");
   draft.budget.startSearch();
   for (const keyspace of replicated) repairIn(draft, keyspace, "routine");
+}
+
+/** These copies cost the nodes next to nothing, so they take no slots from ranges with data. */
+function copyEmpty(draft: Draft, keyspace: CopiedKeyspace): void {
+  let targets: readonly NodeView[] | undefined;
+  for (const range of keyspace.empty) {
+    targets ??= receivers(draft.copies, keyspace.view);
+    if (draft.budget.emptyCopiesLeft <= 0 || !draft.budget.spend(0)) return;
+    const [repair] = repairsOf(draft.copies, keyspace, range);
+    if (repair === undefined || repair.fromNodeId !== undefined) continue;
+    const intent = { cause: "repair", range, fromNodeId: undefined, isEmpty: true } as const;
+    moveToBest(draft, keyspace, intent, allowedOf(targets, repair));
+  }
+}
+
+function allowedOf(targets: readonly NodeView[], repair: Repair): readonly NodeView[] {
+  const { awaitedIds, waitMs } = repair;
+  return waitMs > 0 ? targets.filter(({ nodeId }) => awaitedIds.includes(nodeId)) : targets;
 }
 
 function repairIn(draft: Draft, keyspace: CopiedKeyspace, search: "urgent" | "routine"): void {
@@ -29,9 +50,8 @@ function repairIn(draft: Draft, keyspace: CopiedKeyspace, search: "urgent" | "ro
     if (!draft.budget.spend(0)) return;
     for (const repair of repairsOf(draft.copies, keyspace, range)) {
       const intent = { cause: "repair", range, fromNodeId: repair.fromNodeId } as const;
-      const returned = targets.filter(({ nodeId }) => repair.awaitedIds.includes(nodeId));
       if (repair.waitMs > 0) draft.delayed.add(keyspace);
-      const nodes = repair.waitMs > 0 ? returned : targets;
+      const nodes = allowedOf(targets, repair);
       if (moveToBest(draft, keyspace, intent, nodes) === "crowded") crowdedCount++;
     }
     if (draft.budget.hasStep(range.rangeId)) open = open.filter(({ nodeId }) => hasRoom(nodeId));

@@ -5,7 +5,7 @@
  */
 
 import { limited, sleep } from "../../client/wait.ts";
-import type { CopyReport } from "../../wire/api.ts";
+import type { CopyReport, GetCopyAnswer } from "../../wire/api.ts";
 import type { OwnerContext, Report } from "./context.ts";
 
 /** Well below the time after which the shard aborts a move that makes no progress. */
@@ -16,8 +16,8 @@ const PUT_OFF_MS_MAX = 120_000;
 
 interface LevelCopy {
   readonly rangeId: string;
-  /** Why the range moves. undefined: the owner stays, or the cluster cannot wait for it. */
-  readonly cause: string | undefined;
+  /** Without `handOverCause` the owner stays, or the cluster cannot wait for it. */
+  readonly copy: GetCopyAnswer | undefined;
   readonly progress: CopyReport["progress"];
   /** Aborts when the copy is no longer fed. */
   readonly signal: AbortSignal;
@@ -25,9 +25,11 @@ interface LevelCopy {
 }
 
 export async function reportCaughtUp(
-  { clock, timers, vacate }: OwnerContext,
-  { cause, progress, rangeId, report, signal }: LevelCopy,
+  { clock, reports, timers, vacate }: OwnerContext,
+  { copy, progress, rangeId, report, signal }: LevelCopy,
 ): Promise<unknown> {
+  if (copy?.isOfEmptyRange === true) await reports.gather();
+  const cause = copy?.handOverCause;
   const startMs = clock.nowMs();
   let [isVacant, reportedMs] = [false, startMs];
   let vacating: Promise<boolean> | undefined;

@@ -3,6 +3,7 @@
  */
 
 import type { CopyReport } from "../../wire/api.ts";
+import type { CopyPace } from "../copy-pace.ts";
 import type { MoverContext } from "../ports.ts";
 import type { Links } from "./links.ts";
 import type { Reports } from "./reports.ts";
@@ -10,6 +11,8 @@ import type { Reports } from "./reports.ts";
 export interface OwnerContext extends MoverContext {
   readonly links: Links;
   readonly reports: Reports;
+  readonly pace: CopyPace;
+  readonly replicas: (keyspace: string) => number;
   readonly minInSync: (keyspace: string) => number;
   /** undefined: the node's store works. */
   readonly storeError: () => string | undefined;

@@ -10,6 +10,7 @@ import type { Report } from "./context.ts";
 export interface FollowedRange<Follower> {
   readonly descriptor: Descriptor;
   readonly range: HeldRange;
+  readonly members: { readonly refusesWrites: boolean };
   /** What the owner took over. */
   readonly parts: readonly SharedHolding[];
   /** A copy that has the owner's log up to here has every write so far. */

@@ -8,7 +8,6 @@
  */
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { CopyRef, GetCopyAnswer } from "../../wire/api.ts";
@@ -16,7 +15,6 @@ import { expectReply } from "../exchange.ts";
 import type { Reply, Request } from "../messages.ts";
 import { messageOf, RETRY_MS } from "../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../range-mover.ts";
-import { PAGE_BYTES } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
 import { StoreError } from "../store/watched-store.ts";
 import { reportCaughtUp } from "./caught-up.ts";
@@ -27,9 +25,8 @@ import type { FollowedRange } from "./followed-range.ts";
 import { type Link, type Parcel, type Rider, TICK_MS } from "./link.ts";
 import { Outbox } from "./outbox.ts";
 import { Session } from "./session.ts";
+import { isOutgrown, OUTGROWN, Throttle } from "./throttle.ts";
 
-/** While the link carries live writes, a bulk copy sends pages that take little time to store. */
-const SMALL_PAGE_BYTES = 128 * 1024;
 const REPORT_EVERY_MS = 1_000;
 const POLL_MS = 10;
 /** Nobody waits for a copy that is being built, so its node gets time to restart. */
@@ -55,6 +52,7 @@ export class Follower implements Rider {
   error: unknown;
   readonly #with: OwnerContext;
   readonly #of: FollowedRange<Follower>;
+  readonly #throttle: Throttle;
   readonly #ending = new AbortController();
   readonly #waker = new Waker();
   readonly #progress: Progress = {
@@ -69,7 +67,7 @@ export class Follower implements Rider {
   #live: Live | undefined;
   /** The copy has every acknowledged write once it has this position. undefined: not level yet. */
   #caughtUpAt: number | undefined;
-  #handOverCause: string | undefined;
+  #copy: GetCopyAnswer | undefined;
   #isAnnounced = false;
   #isVouchedFor = false;
   #isCalling = false;
@@ -81,6 +79,7 @@ export class Follower implements Rider {
     this.link = context.links.to(name.nodeId);
     this.#with = context;
     this.#of = range;
+    this.#throttle = new Throttle(context, range, this.link, this.#progress);
     this.link.add(this);
   }
 
@@ -222,7 +221,8 @@ export class Follower implements Rider {
         this.link.scans.leave(this);
         const maxMs = this.hasWaiters ? RETRY_MS : 10 * RETRY_MS;
         delayMs = isFirst ? POLL_MS : Math.min(2 * delayMs + POLL_MS, maxMs);
-        if (error instanceof Diverged) await this.#of.report(this, this.failure());
+        if (error instanceof Diverged && !this.#throttle.stopYielding())
+          await this.#of.report(this, this.failure());
       }
       await this.#waker.pause(timers, delayMs, this.#ending.signal);
     }
@@ -268,20 +268,17 @@ export class Follower implements Rider {
 
   async #readCopy(): Promise<GetCopyAnswer> {
     const request = { ...this.name, group: this.group };
-    const copy = await this.#with.client.moves.getCopy(request, { signal: this.#ending.signal });
-    this.#handOverCause = copy.handOverCause;
-    return copy;
+    const { signal } = this.#ending;
+    return (this.#copy = await this.#with.client.moves.getCopy(request, { signal }));
   }
 
   /** Brings the copy level, and stays until its session has failed. */
   async #feed(tail: Tail, claim: Claim, session: Session): Promise<void> {
-    const { clock, owner, timers } = this.#with;
+    const { owner, timers } = this.#with;
     const [{ signal }, { range }, progress] = [this.#ending, this.#of, this.#progress];
     const copy = this.isAwaited ? undefined : await this.#readCopy();
     if (copy) progress.totalBytes ||= Math.ceil((await tail.store.sizeBytes?.(range)) ?? 0);
-    const perSecond = copy?.maxBytesPerSecond || Number.MAX_SAFE_INTEGER;
-    const burst = Math.min(PAGE_BYTES, Math.ceil(perSecond / 10));
-    const rate = new TokenBucket({ perSecond, burst, nowMs: clock.nowMs() });
+    this.#throttle.begin(copy);
     const parts = { tail, nodeId: owner.nodeId, range, claim, session, progress };
     const feed = new Feed({
       ...parts,
@@ -299,8 +296,7 @@ export class Follower implements Rider {
     for (;;) {
       // What is written while the last step is on its way becomes the first live batch.
       const outbox = (this.#outbox = new Outbox());
-      const isShared = this.link.quietMs < REPORT_EVERY_MS;
-      const step = await feed.step(burst, isShared ? Math.min(burst, SMALL_PAGE_BYTES) : burst);
+      const step = await this.#throttle.step(feed);
       signal.throwIfAborted();
       if (step.isLevel && this.#outbox === outbox) {
         this.link.scans.leave(this);
@@ -313,9 +309,10 @@ export class Follower implements Rider {
       }
       if (this.isAwaited) continue;
       [this.#silentMs, this.error] = [0, undefined];
-      this.#reportProgress(feed.isCopying ? "copying" : "catchingUp", feed.position);
-      const waitMs = rate.take(step.bytes, clock.nowMs());
-      if (waitMs > 0) await sleep(timers, waitMs, signal);
+      if (copy?.isOfEmptyRange !== true) {
+        this.#reportProgress(feed.isCopying ? "copying" : "catchingUp", feed.position);
+      } else if (isOutgrown(progress)) return void (await this.#of.report(this, OUTGROWN, true));
+      if (step.waitMs > 0) await sleep(timers, step.waitMs, signal);
     }
   }
 
@@ -369,7 +366,7 @@ export class Follower implements Rider {
   #announce(): void {
     reportCaughtUp(this.#with, {
       rangeId: this.name.rangeId,
-      cause: this.#handOverCause,
+      copy: this.#copy,
       progress: { ...this.#progress },
       signal: this.#ending.signal,
       report: (report, isRepeated) => this.#of.report(this, report, isRepeated),

@@ -27,6 +27,8 @@ export class Members {
   fellows: readonly Follower[] = [];
   /** The member to which the owner has asked to step down. */
   heirId: string | undefined;
+  /** A copy was removed before it was in sync. */
+  hasGivenUpCopy = false;
   readonly #with: OwnerContext;
   readonly #descriptor: Descriptor;
   /** The overdue copies that are being reported, with how often they have been found overdue. */
@@ -49,6 +51,10 @@ export class Members {
     return this.fellows.length + 1 - this.#with.minInSync(this.#descriptor.keyspace);
   }
 
+  get refusesWrites(): boolean {
+    return this.#lost.length > this.spareCount;
+  }
+
   get isIsolated(): boolean {
     return this.fellows.every(({ link }) => link.downMs !== undefined);
   }
@@ -65,12 +71,15 @@ export class Members {
       return follower;
     });
     this.fellows = this.followers.filter(({ isMember }) => isMember);
-    for (const follower of before) if (!this.followers.includes(follower)) follower.end();
+    for (const follower of before.filter((one) => !this.followers.includes(one))) {
+      this.hasGivenUpCopy ||= !follower.isMember;
+      follower.end();
+    }
   }
 
   /** Why a write could not be acknowledged now. undefined: it could. */
   obstacleToWrites(): string | undefined {
-    const lost = this.fellows.filter(({ isStalled, link }) => isStalled || link.isLost);
+    const lost = this.#lost;
     if (lost.length <= this.spareCount) return undefined;
     this.#neededAtMs = this.#with.clock.nowMs();
     for (const follower of lost) follower.stall();
@@ -128,6 +137,10 @@ export class Members {
       await sleep(timers, RETRY_MS, stopped);
       if (follower.hasEnded || stopped.aborted) return undefined;
     }
+  }
+
+  get #lost(): Follower[] {
+    return this.fellows.filter(({ isStalled, link }) => isStalled || link.isLost);
   }
 
   async #giveUpOn(follower: Follower): Promise<void> {

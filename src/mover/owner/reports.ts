@@ -4,11 +4,13 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
+import { sleep } from "../../client/wait.ts";
 import type { CopyRefusal, CopyReport } from "../../wire/api.ts";
 import { ignoreRefusal, type MoverContext } from "../ports.ts";
 
 /** Short, so that a report does not arrive long after its cause has passed. */
 const DEADLINE_MS = 2_000;
+const GATHER_MS = 50;
 const REPORTS_MAX = 500;
 export const WHY_CHARS_MAX = 200;
 
@@ -28,9 +30,17 @@ export class Reports {
   readonly upgraded: Set<GroupId> = new Set();
   readonly #with: MoverContext;
   readonly #queues = new Map<GroupId, Queued[]>();
+  #gathering: Promise<void> | undefined;
 
   constructor(context: MoverContext) {
     this.#with = context;
+  }
+
+  /** Callers within a short time go on together, so that their reports share an entry. */
+  gather(): Promise<void> {
+    const { stopped, timers } = this.#with;
+    this.#gathering ??= sleep(timers, GATHER_MS, stopped).then(() => (this.#gathering = undefined));
+    return this.#gathering;
   }
 
   /** undefined: the directory did not answer. */

@@ -104,6 +104,8 @@ export interface CheckInRequest {
   readonly unreachable?: readonly string[] | undefined;
   /** Those of its `probes` that it reaches. */
   readonly reached?: readonly string[] | undefined;
+  /** Its ranges that were never written and lack copies. */
+  readonly emptyRangeIds?: readonly string[] | undefined;
 }
 
 export interface CheckInAnswer {
@@ -142,6 +144,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     storeError: optional(text({ max: WHY_CHARS_MAX })),
     unreachable: optional(list(name, { max: PROBES_MAX })),
     reached: optional(list(name, { max: PROBES_MAX })),
+    emptyRangeIds: optional(list(name, { max: ITEMS_MAX })),
   }),
   answer: message({
     header,
@@ -183,6 +186,10 @@ export interface GetCopyAnswer {
   readonly maxBytesPerSecond: number;
   /** The move's cause, if the copy becomes the successor once it has caught up. */
   readonly handOverCause?: string | undefined;
+  /** The cause of the move that builds the copy. */
+  readonly moveCause?: string | undefined;
+  /** That move began because the range was reported as empty. */
+  readonly isOfEmptyRange?: boolean | undefined;
 }
 
 /** A linearizable read of one copy. It fails with NOT_FOUND once the copy has been removed. */
@@ -206,6 +213,8 @@ export const getCopy: Rpc<
     address: text({ max: ADDRESS_CHARS_MAX }),
     maxBytesPerSecond: uint64(),
     handOverCause: optional(text({ max: WHY_CHARS_MAX })),
+    moveCause: optional(text({ max: WHY_CHARS_MAX })),
+    isOfEmptyRange: flag,
   }),
   complete: inDefaultShard,
 });

@@ -60,6 +60,7 @@ export function apiLimits(): string {
       "moves at a time in a shard",
       `${MOVE_LIMITS.cluster}, and ${MOVE_LIMITS.node} per storage node`,
     ],
+    ["copies of empty ranges at a time in a shard, besides those", count(MOVE_LIMITS.empty)],
     ["settling time of a move", duration(api.MOVE_SETTLE_MS_MAX)],
     ["timeout of a move", duration(api.MOVE_TIMEOUT_MS_MAX)],
     ["spans in a storage node's report of its data", count(api.HOLDINGS_MAX)],

@@ -251,6 +251,8 @@ export class LeaseModel {
       case "pack":
       case "markDigest":
       case "paceGrants":
+      case "noteEmpty":
+      case "copyEmpty":
       case "recordFindings":
       case "reportCopies":
       case "reportEpochs":

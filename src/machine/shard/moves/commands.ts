@@ -21,6 +21,8 @@ declare module "../commands.ts" {
     moves: {
       command:
         | StartMove
+        | NoteEmpty
+        | CopyEmpty
         | AbortMove
         | ReportCopies
         | CleanUp
@@ -41,6 +43,19 @@ export interface StartMove extends ExpectedRange {
   readonly addsCopy: boolean;
   readonly cause: MoveCause;
   readonly options: MoveOptions;
+}
+
+/** Replaces the list of ranges that the node owns, knows to be empty, and lacks copies of. */
+export interface NoteEmpty extends Owner {
+  readonly kind: "noteEmpty";
+  readonly rangeIds: readonly string[];
+}
+
+/** Starts to add a copy of each of these ranges, whose owners have noted them as empty. */
+export interface CopyEmpty {
+  readonly kind: "copyEmpty";
+  readonly toNodeId: string;
+  readonly ranges: readonly ExpectedRange[];
 }
 
 export interface AbortMove {

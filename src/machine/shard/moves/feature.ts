@@ -3,7 +3,11 @@
  */
 
 import type { Incarnation } from "../../../base/brands.ts";
-import { COPIES_VERSION, MOVES_VERSION as version } from "../../../base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  MOVES_VERSION as version,
+} from "../../../base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -16,9 +20,17 @@ import {
 } from "../../../base/codec.ts";
 import { mapTable, table } from "../../common/snapshot/table.ts";
 import type { ShardFeature, ShardState } from "../state.ts";
-import { epochCodec, EXPECTED_FIELDS, OWNER_FIELDS, ownerCodec, revisionCodec } from "../types.ts";
+import {
+  epochCodec,
+  EXPECTED_FIELDS,
+  type ExpectedRange,
+  OWNER_FIELDS,
+  ownerCodec,
+  revisionCodec,
+} from "../types.ts";
 import { cleanUp } from "./cleanup.ts";
 import { COPY_EVENTS, type CopyReport } from "./commands.ts";
+import { copyEmpty, noteEmpty } from "./empty-copies.ts";
 import { checkIn, recordFindings, startCheck } from "./movers.ts";
 import { abortMove, startMove } from "./moves.ts";
 import {
@@ -115,6 +127,18 @@ export const MOVES: ShardFeature<"moves"> = {
         options: moveOptionsCodec,
       }),
       apply: startMove,
+    },
+    noteEmpty: {
+      tag: 200,
+      version: GROWTH_VERSION,
+      fields: struct({ ...OWNER_FIELDS, rangeIds: list(text) }),
+      apply: noteEmpty,
+    },
+    copyEmpty: {
+      tag: 201,
+      version: GROWTH_VERSION,
+      fields: struct({ toNodeId: text, ranges: list(struct<ExpectedRange>(EXPECTED_FIELDS)) }),
+      apply: copyEmpty,
     },
     abortMove: {
       tag: 61,
@@ -246,6 +270,22 @@ export const MOVES: ShardFeature<"moves"> = {
       ...byId,
       map: (s: ShardState) => s.moves.dataChecks,
       value: struct({ checksData: bool, found: dataFindingsCodec }),
+    }),
+    mapTable({
+      tag: 200,
+      version: GROWTH_VERSION,
+      map: (state: ShardState) => state.moves.emptyRanges,
+      key: text,
+      value: list(text),
+    }),
+    mapTable({
+      tag: 201,
+      version: GROWTH_VERSION,
+      map: (state: ShardState) => state.moves.emptyMoves,
+      key: text,
+      value: revisionCodec,
+      loaded: ({ moves }, id) =>
+        moves.active.has(id) ? undefined : "an exempt move is not active",
     }),
   ],
 };

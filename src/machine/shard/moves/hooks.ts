@@ -113,6 +113,7 @@ export function afterNodeRemoval(state: ShardState, scope: EntryScope, nodeId: s
   }
   for (const table of [checks, dataChecks, deletions, movers, purges, stepDowns])
     table.delete(nodeId);
+  state.moves.emptyRanges.delete(nodeId);
 }
 
 /**
@@ -161,8 +162,8 @@ export function afterRestore(state: ShardState): void {
   const { active, checks, deletions, finished, movers, retired, settling } = state.moves;
   for (const table of [active, checks, deletions, finished, movers, retired, settling])
     table.clear();
-  const { dataChecks, marks, stepDowns } = state.moves;
-  for (const table of [dataChecks, stepDowns, ...marks]) table.clear();
+  const { dataChecks, emptyMoves, emptyRanges, marks, stepDowns } = state.moves;
+  for (const table of [dataChecks, emptyMoves, emptyRanges, stepDowns, ...marks]) table.clear();
   for (const { ranges } of state.keyspaces.values()) {
     for (const slot of ranges.values()) {
       const { record } = slot;

@@ -29,8 +29,12 @@ export function checkMoves(state: ShardState): void {
     const isOfOwner = record.epoch === move.epoch && record.owner?.nodeId === move.senderId;
     assert(isOfOwner || move.step === "cutover", "MS32: a move ends with its sender's ownership");
   }
-  const transfers = active.toValues().filter(isBeforeCutover);
+  const transfers = state.moves.limited().filter(isBeforeCutover);
   assert(transfers.length <= MOVE_LIMITS.cluster, "MS32: moves are limited");
+  assert(state.moves.emptyMoves.size <= MOVE_LIMITS.empty, "MS32: so are those of empty ranges");
+  for (const [rangeId, moveId] of state.moves.emptyMoves.entries()) {
+    assert(active.get(rangeId)?.moveId === moveId, "MS32: only an active move is exempt");
+  }
   assert(finished.toValues().every(isFinished), "MS32: only moves that have ended are finished");
   for (const rangeId of [...retired.keys(), ...settling.keys()]) {
     assert(state.rangesById.has(rangeId), "MS33: what waits for cleanup has a range");

@@ -29,8 +29,14 @@ import {
   type MoveStep,
 } from "./records.ts";
 import { judgeSealedMove } from "../split/seal.ts";
+import { filterList } from "./tables.ts";
 
-export function startMove(state: ShardState, scope: EntryScope, command: StartMove): ShardResult {
+export function startMove(
+  state: ShardState,
+  scope: EntryScope,
+  command: StartMove,
+  isEmpty = false,
+): ShardResult {
   const { cause, options, rangeId, toNodeId } = command;
   const slot = state.rangesById.get(rangeId);
   if (slot === undefined) return refused("rangeNotFound", rangeId);
@@ -61,13 +67,17 @@ export function startMove(state: ShardState, scope: EntryScope, command: StartMo
     snapshotPosition: undefined,
     fencePosition: undefined,
   };
-  const refusal = judgeRange(state, slot, command) ?? judgeNodes(state, slot, move);
+  const refusal =
+    judgeRange(state, slot, command) ??
+    judgeNodes(state, slot, move) ??
+    (isEmpty ? undefined : judgeRoom(state, record, move));
   if (refusal !== undefined) return refusal;
   const earlier = state.moves.settling.get(rangeId);
   if (earlier !== undefined && cause === "reverse") {
     finish(state, earlier, "reversed", `move ${move.moveId} takes it back`);
   } else if (earlier !== undefined) finish(state, earlier, "done", "");
   state.moves.active.set(rangeId, move);
+  if (isEmpty) state.moves.emptyMoves.set(rangeId, move.moveId);
   if (needsCopy(state, slot, move)) addCopy(state, scope, slot, toNodeId);
   else askToHandOver(state, scope, slot, move);
   return { kind: "moveAnswered", move: state.moves.active.get(rangeId) ?? move };
@@ -112,7 +122,11 @@ function judgeNodes(state: ShardState, slot: RangeSlot, move: MoveRecord): Refus
     const mate = zoneConflict(state, withOwnCopy(range), move);
     if (mate !== undefined) return refused("sameZone", mate, { range });
   }
-  const full = new MoveSlots(state.moves.active.values()).full(move.cause, senderId, toNodeId);
+  return undefined;
+}
+
+function judgeRoom(state: ShardState, range: RangeRecord, move: MoveRecord): Refused | undefined {
+  const full = new MoveSlots(state.moves.limited()).full(move.cause, move.senderId, move.toNodeId);
   return full === undefined ? undefined : refused("tooManyMoves", full, { range });
 }
 
@@ -206,6 +220,9 @@ export function abortMove(state: ShardState, scope: EntryScope, command: AbortMo
   if (move.step === "aborted") return { kind: "moveAnswered", move };
   if (!isBeforeCutover(move)) return refused("moveCutOver", String(move.moveId));
   const { why = "an operator aborted it" } = command;
+  for (const other of state.moves.active.toValues()) {
+    if (other.moveId === move.moveId && other !== move) abort(state, scope, other, why);
+  }
   return { kind: "moveAnswered", move: abort(state, scope, move, why) };
 }
 
@@ -222,6 +239,10 @@ export function abort(
     const isUnfinished = copyOf(slot.record, move.toNodeId)?.inSync === false;
     if (isUnfinished) removeCopy(state, scope, slot, move.toNodeId);
   }
+  // The next attempt takes its turn, unless the owner says again that the range is empty.
+  const { emptyMoves, emptyRanges } = state.moves;
+  if (emptyMoves.has(move.rangeId))
+    filterList(emptyRanges, move.senderId, (id) => id !== move.rangeId);
   return finish(state, move, "aborted", reason);
 }
 
@@ -232,13 +253,15 @@ export function finish(
   reason: string,
 ): MoveRecord {
   const ended = { ...move, step, reason, untilMs: timeMs };
-  if (moves.finished.size >= MOVE_LIMITS.finishedKept) {
+  if (moves.finished.size >= MOVE_LIMITS.finishedKept && !moves.finished.has(move.moveId)) {
     const ends = moves.finished.toValues();
     moves.finished.delete(ends.reduce((a, b) => (b.untilMs < a.untilMs ? b : a)).moveId);
   }
   moves.active.delete(move.rangeId);
+  moves.emptyMoves.delete(move.rangeId);
   moves.settling.delete(move.rangeId);
-  moves.finished.set(move.moveId, ended);
+  // Of moves that share an id, one that was aborted is the one to show.
+  if (moves.finished.get(move.moveId)?.step !== "aborted") moves.finished.set(move.moveId, ended);
   moves.endings[step] = (moves.endings[step] ?? 0) + 1;
   return ended;
 }

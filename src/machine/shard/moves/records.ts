@@ -42,6 +42,8 @@ export const MOVE_LIMITS = {
   /** The part of each limit that only the repair of a lost copy may use. */
   clusterReserved: 16,
   nodeReserved: 2,
+  /** Moves that copy empty ranges, which count against none of these limits. */
+  empty: 1_000,
   /** A step that makes no progress for this long is aborted. */
   stallMs: 30_000,
   /** How long a move stays listed as unfinished while its destination has not accepted. */
@@ -86,7 +88,10 @@ export const DEFAULT_MOVE_OPTIONS: MoveOptions = {
 
 /** All times are log times. */
 export interface MoveRecord extends Span {
-  /** Unique in the shard, and the id of the copy that the move builds. */
+  /**
+   * The id of the copy that the move builds. It is unique in the shard, except that the copies of
+   * empty ranges which one entry starts share it.
+   */
   readonly moveId: Revision;
   readonly rangeId: string;
   readonly keyspaceId: number;

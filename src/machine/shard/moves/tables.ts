@@ -22,6 +22,10 @@ export class MoveTables {
   readonly active: OrderedMap<string, MoveRecord> = stringMap();
   /** By range id: moves that only wait for the old copy to be deleted. */
   readonly settling: OrderedMap<string, MoveRecord> = stringMap();
+  /** By range id: the ids of those active moves that copy an empty range. */
+  readonly emptyMoves: OrderedMap<string, Revision> = stringMap();
+  /** By node id: the ranges that it last reported as empty. It may no longer own them. */
+  readonly emptyRanges: OrderedMap<string, readonly string[]> = stringMap();
   /** By move id: the latest few. */
   readonly finished: OrderedMap<Revision, MoveRecord> = numberMap();
   /** By node id. Kept until the node is removed, because its zone still counts while it is down. */
@@ -60,7 +64,12 @@ export class MoveTables {
   }
 
   find(moveId: Revision): MoveRecord | undefined {
-    return this.finished.get(moveId) ?? this.unfinished().find((move) => move.moveId === moveId);
+    return this.unfinished().find((move) => move.moveId === moveId) ?? this.finished.get(moveId);
+  }
+
+  /** The active moves that count against the limits of the shard and its nodes. */
+  limited(): MoveRecord[] {
+    return this.active.toValues().filter(({ rangeId }) => !this.emptyMoves.has(rangeId));
   }
 
   unfinished(): MoveRecord[] {

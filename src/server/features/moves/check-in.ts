@@ -2,11 +2,13 @@
  * CheckIn: a storage node says how it is, and learns what it should delete, probe and report.
  */
 
+import type { ViewSource } from "../../../balancer/view.ts";
 import type { Revision } from "../../../base/brands.ts";
 import { bytesEqual } from "../../../base/bytes.ts";
-import { COPIES_PROTOCOL } from "../../../base/cluster-version.ts";
+import { COPIES_PROTOCOL, GROWTH_VERSION } from "../../../base/cluster-version.ts";
 import { encode } from "../../../base/codec.ts";
 import { failed, ok } from "../../../base/result.ts";
+import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import { type MoverStatus, moverStatusCodec } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -25,7 +27,10 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
-  const { shard } = read.value;
+  const note = emptyNoteOf(read.value, request);
+  const noted = note && (await ask(groups, group, "done", { command: note }, context));
+  if (noted?.ok === false) return noted;
+  const { shard } = note === undefined ? read.value : sourceOf(groups, group);
   const status = hasCopiesVersion(read.value) ? statusOf(request) : undefined;
   const deleted = [...request.deleted, ...handedOnDeletions(shard, nodeId)];
   const known = liveMover(shard, nodeId);
@@ -46,6 +51,17 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const orders = ordersOf(sourceOf(groups, group).shard, request, status);
   return ok({ header: answered.value.header, ...orders });
 };
+
+/** undefined: the shard has this list already, or cannot store it yet. */
+function emptyNoteOf(
+  { root, shard }: ViewSource,
+  { emptyRangeIds: rangeIds = [], owner }: api.CheckInRequest,
+): NoteEmpty | undefined {
+  if (Math.max(root.version, shard.version) < GROWTH_VERSION) return undefined;
+  const known = shard.moves.emptyRanges.get(owner.nodeId) ?? [];
+  const isSame = known.length === rangeIds.length && known.every((id, at) => id === rangeIds[at]);
+  return isSame ? undefined : { kind: "noteEmpty", ...owner, rangeIds };
+}
 
 /** The lists are sorted, so that their order is no change to log. */
 function statusOf({

@@ -56,6 +56,8 @@ export const getCopy: Handler<"getCopy"> = async (
     holder: session && ownerOf(session),
     address: (session && shard.moves.movers.get(nodeId)?.address) ?? "",
     maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
+    ...(move?.moveId === copyId && { moveCause: move.cause }),
+    ...(shard.moves.emptyMoves.get(rangeId) === copyId && { isOfEmptyRange: true }),
     ...(isHandedOver && { handOverCause: move.cause }),
   });
 };

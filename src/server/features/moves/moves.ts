@@ -109,8 +109,8 @@ export const listMoves: Handler<"listMoves"> = async (groups, request, context) 
     const isWanted = unfinishedOnly !== true || !isFinished(move);
     return move.moveId > (afterMoveId ?? 0) && isOfKeyspace && isWanted;
   });
-  const moves = matching.slice(0, PAGE_MOVES).map((move) => toMove(read.value, move));
-  return ok({ header: headerOf(groups, group), moves, hasMore: matching.length > PAGE_MOVES });
+  const moves = firstPage(matching).map((move) => toMove(read.value, move));
+  return ok({ header: headerOf(groups, group), moves, hasMore: matching.length > moves.length });
 };
 
 /** With a keyspace, only its shards are asked, so that no other shard can fail the call. */
@@ -140,11 +140,15 @@ async function listInAllShards(
 
 type MovesPage = Omit<api.ListMovesAnswer, "header">;
 
-/** Two shards can have a move of one id. A page keeps both, since the next starts after that id. */
+/** Several moves can have one id. A page keeps them all, since the next starts after that id. */
+function firstPage<T extends { readonly moveId: number }>(sorted: readonly T[]): T[] {
+  const lastId = sorted[PAGE_MOVES - 1]?.moveId ?? Infinity;
+  return sorted.filter(({ moveId }) => moveId <= lastId);
+}
+
 export function mergePages(pages: readonly MovesPage[]): MovesPage {
   const all = pages.flatMap(({ moves }) => moves).toSorted((a, b) => a.moveId - b.moveId);
-  const lastId = all[PAGE_MOVES - 1]?.moveId ?? Infinity;
-  const moves = all.filter(({ moveId }) => moveId <= lastId);
+  const moves = firstPage(all);
   return { moves, hasMore: moves.length < all.length || pages.some(({ hasMore }) => hasMore) };
 }
 

@@ -6,7 +6,14 @@
 
 import type { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
 import { reviewAsks } from "../../../balancer/readiness/review.ts";
-import { causeOf, type Grant, isGrant, shownKind, type Step } from "../../../balancer/step.ts";
+import {
+  causeOf,
+  type Grant,
+  isEmptyCopy,
+  isGrant,
+  shownKind,
+  type Step,
+} from "../../../balancer/step.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
 import { defined } from "../../../base/assert.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
@@ -77,7 +84,7 @@ export class Executor {
     const isForLoad = reason === "load" || kind === "split";
     const grants = batch.filter(isGrant);
     const why = isForLoad ? "load" : grants[0]?.reason;
-    if (!(await this.submit(commandOf(shard, step, grants), why))) return false;
+    if (!(await this.submit(commandOf(shard, step, batch), why))) return false;
     if (reason === "rest") return true;
     if (kind === "split") this.#advisor.noteSplit(keyspace, step.keys, nowMs);
     if (isGrant(step)) this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + batch.length;
@@ -93,7 +100,7 @@ export class Executor {
 
 /**
  * Grants of one keyspace and one reason share a command. It is all or nothing, so a step that may
- * well be refused goes alone.
+ * well be refused goes alone. So do moves, except those of one keyspace's empty ranges to one node.
  */
 function batches<T extends Step>(
   shard: ShardState,
@@ -104,7 +111,8 @@ function batches<T extends Step>(
   for (const step of steps) {
     const { rangeId, reason } = step;
     const isAlone = !isGrant(step) || reason === "load" || goesAlone?.(step) === true;
-    const name = isAlone ? rangeId : `${reason} ${slotOf(shard, rangeId).keyspaceId}`;
+    const shared = isEmptyCopy(step) ? `to ${step.toNodeId}` : isAlone ? undefined : reason;
+    const name = shared === undefined ? rangeId : `${shared} ${slotOf(shard, rangeId).keyspaceId}`;
     const batch = byName.get(name) ?? [];
     batch.push(step);
     byName.set(name, batch);
@@ -112,8 +120,8 @@ function batches<T extends Step>(
   return [...byName.values()];
 }
 
-/** If the step is a grant, `grants` is its whole batch. */
-function commandOf(shard: ShardState, step: Step, grants: readonly Grant[]): ShardCommand {
+/** The step is the first of its batch. */
+function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): ShardCommand {
   const expected = (rangeId: string) => {
     const { descriptorRevision, epoch } = slotOf(shard, rangeId).record;
     return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
@@ -122,12 +130,16 @@ function commandOf(shard: ShardState, step: Step, grants: readonly Grant[]): Sha
   switch (step.kind) {
     case "grant":
     case "handOver": {
+      const grants = batch.filter(isGrant);
       const items = grants.map((one) => Object.assign(expected(one.rangeId), targetOf(shard, one)));
       const handOver = step.kind === "handOver";
       return { kind: "grant", items, onlyUnowned: !handOver, handOver };
     }
     case "move": {
       const { fromNodeId, toNodeId } = step;
+      if (step.isEmpty === true) {
+        return { kind: "copyEmpty", toNodeId, ranges: batch.map((one) => expected(one.rangeId)) };
+      }
       const move = { ...range, toNodeId, fromNodeId, addsCopy: fromNodeId === undefined };
       return { kind: "startMove", ...move, cause: causeOf(step), options: DEFAULT_MOVE_OPTIONS };
     }

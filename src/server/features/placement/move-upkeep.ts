@@ -10,6 +10,7 @@ import type { ViewSource } from "../../../balancer/view.ts";
 import { keyspaceProfile, nodeProfile, replicaCount } from "../../../machine/root/state.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import { isCleanUpDue } from "../../../machine/shard/moves/cleanup.ts";
+import type { AbortMove } from "../../../machine/shard/moves/commands.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { isBeforeCutover, MOVE_STEPS } from "../../../machine/shard/moves/records.ts";
 import type { Logger } from "../../../replica/ports.ts";
@@ -17,7 +18,11 @@ import type { Logger } from "../../../replica/ports.ts";
 const RANGES_PER_ENTRY = 1_000;
 
 export function moveUpkeep(source: ViewSource, view: CopiesView): ShardCommand[] {
-  return [...cleanUpDue(source), ...forbidden(view, source), ...hopeless(view)];
+  // The copies of empty ranges share their ids.
+  const aborts = new Map(
+    [...forbidden(view, source), ...hopeless(view)].map((one) => [one.moveId, one]),
+  );
+  return [...cleanUpDue(source), ...aborts.values()];
 }
 
 /** `sinceMs` is in log time. */
@@ -41,7 +46,7 @@ function cleanUpDue({ logTimeMs, root, shard }: ViewSource): ShardCommand[] {
 }
 
 /** A dead node's session outlasts its leases, and a repair should not wait for it to end. */
-function hopeless({ active, cluster }: CopiesView): ShardCommand[] {
+function hopeless({ active, cluster }: CopiesView): AbortMove[] {
   return active.flatMap(({ cause, moveId, progress, step, toNodeId }) => {
     const hasNotBegun = step === "prepare" || (step === "copy" && progress.copiedBytes === 0);
     const isSilent = cluster.nodes.get(toNodeId)?.health === "silent";
@@ -51,7 +56,7 @@ function hopeless({ active, cluster }: CopiesView): ShardCommand[] {
 }
 
 /** The shard does not know the root's rules, and they may change while a move runs (law 26). */
-function forbidden({ active, cluster }: CopiesView, { root, shard }: ViewSource): ShardCommand[] {
+function forbidden({ active, cluster }: CopiesView, { root, shard }: ViewSource): AbortMove[] {
   return active.filter(isBeforeCutover).flatMap(({ keyspaceId, moveId, toNodeId }) => {
     const node = cluster.nodes.get(toNodeId);
     const name = shard.keyspaces.get(keyspaceId)?.terms.name;
