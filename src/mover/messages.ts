@@ -12,6 +12,7 @@ import {
   decode,
   encode,
   list,
+  oneOf,
   optional,
   struct,
   text,
@@ -129,7 +130,23 @@ export type Question = { readonly session: string } & (
   | { readonly kind: "receipts"; readonly after: number }
 );
 
+/** The whole of a node's time, in the answer to a {@link ShareQuestion}. */
+export const SHARE_UNITS = 10_000;
+
+const COPY_NEEDS = ["repair", "other", "none"] as const;
+/** "none": the copy has all its pages. */
+export type CopyNeed = (typeof COPY_NEEDS)[number];
+
+/** Asks the receiver of a copy for what part of the time the copy may keep it busy. */
+export interface ShareQuestion {
+  readonly kind: "share";
+  readonly ownerId: string;
+  readonly rangeId: string;
+  readonly need: CopyNeed;
+}
+
 export type Request =
+  | ShareQuestion
   | Open
   | Reset
   | Batch
@@ -156,6 +173,7 @@ export type Reply =
   /** `hasReaders`: clients read from this node's copies, so it wants frequent heartbeats. */
   | { readonly kind: "done"; readonly hasReaders: boolean }
   | { readonly kind: "notYet" }
+  | { readonly kind: "share"; readonly units: number }
   | { readonly kind: "refused"; readonly why: string }
   /** For each batch, why it was refused. */
   | { readonly kind: "bundled"; readonly refusals: readonly (string | undefined)[] }
@@ -258,6 +276,7 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   touched: { tag: 9, fields: struct({ session: text, span, since: VERSION }) },
   compare: { tag: 10, fields: struct({ session: text, span, digest: byteString }) },
   receipts: { tag: 11, fields: struct({ session: text, after: uint }) },
+  share: { tag: 25, fields: struct({ ownerId: text, rangeId: text, need: oneOf(COPY_NEEDS) }) },
   leaving: { tag: 12, fields: struct({ nodeId: text, incarnation: uint }) },
   forks: { tag: 13, fields: struct({ namespace: text, span }) },
 };
@@ -276,6 +295,7 @@ export const REPLY: Codec<Reply> = union<Reply>({
   opened: [1, struct({ session: text, incarnation: uint, holdings })],
   done: [2, struct({ hasReaders: bool })],
   notYet: [3, struct({})],
+  share: [19, struct({ units: uint })],
   refused: [4, struct({ why: text })],
   bundled: [5, struct({ refusals: list(optional(text)) })],
   alive: [6, struct({ incarnation: uint, hasReaders: bool, isStoreFailing: bool })],
