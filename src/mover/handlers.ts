@@ -6,6 +6,7 @@
 
 import { type Bytes, bytesToHex } from "../base/bytes.ts";
 import { spanContains } from "../base/span.ts";
+import type { CopyPace } from "./copy-pace.ts";
 import { overlap } from "./holding.ts";
 import {
   type Change,
@@ -33,6 +34,7 @@ export interface Handler {
 
 export class Handlers {
   readonly #tail: Tail | undefined;
+  readonly #pace: CopyPace;
   readonly #running = new Set<Handler>();
   readonly #byReceipt = new Map<string, Handler>();
   /** By receipt id, until the receipt has been taken back in the store. */
@@ -40,7 +42,8 @@ export class Handlers {
   /** The tail has seen a write that no running handler accounts for. */
   #hasOtherWriters = false;
 
-  constructor(tail: Tail | undefined) {
+  constructor(tail: Tail | undefined, pace: CopyPace) {
+    this.#pace = pace;
     this.#tail = tail;
     if (tail === undefined) return;
     tail.screen = (change) => this.#screen(change);
@@ -77,6 +80,7 @@ export class Handlers {
   async run<T>(handler: Handler, work: () => T | Promise<T>): Promise<T> {
     const { isWrite, receiptId } = handler;
     this.#running.add(handler);
+    this.#pace.beginLive();
     if (receiptId !== undefined) this.#byReceipt.set(receiptId, handler);
     try {
       try {
@@ -87,6 +91,7 @@ export class Handlers {
       }
     } finally {
       this.#running.delete(handler);
+      this.#pace.endLive();
       if (receiptId !== undefined) this.#byReceipt.delete(receiptId);
     }
   }
