@@ -14,6 +14,7 @@ import type { Seat } from "../fence/seat.ts";
 import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
 import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
+import { CopyPace } from "./copy-pace.ts";
 import { Handlers } from "./handlers.ts";
 import { gapsIn, isComplete, overlap } from "./holding.ts";
 import {
@@ -82,14 +83,17 @@ export class Mover implements RangeCopies {
   constructor(parts: MoverParts) {
     const { keyspaces, seat, tail } = parts;
     const { incarnation, nodeId } = seat;
-    this.handlers = new Handlers(tail);
+    const pace = new CopyPace(parts.clock);
+    this.handlers = new Handlers(tail, pace);
     const isBusy = (range: KeyRange): boolean => this.handlers.areUsing(range);
     const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails: new Trails() };
     this.#parts = parts;
     this.#context = {
       ...context,
+      pace,
       links: new Links(context),
       reports: new Reports(context),
+      replicas: (keyspace) => keyspaces.get(keyspace)?.replicas ?? 1,
       minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
       storeError: () => this.#storeError,
       tenures: () => this.#tenures.values(),
@@ -148,10 +152,11 @@ export class Mover implements RangeCopies {
 
   /** Serves another node's frame. */
   async serve(frame: Frame, callerId: string | undefined): Promise<Frame> {
-    const { stopped, tail } = this.#context;
+    const { pace, stopped, tail } = this.#context;
     try {
       stopped.throwIfAborted();
-      const reply = await this.#answer(fromFrame(REQUEST, frame), callerId);
+      const request = fromFrame(REQUEST, frame);
+      const reply = await pace.serve(request, () => this.#answer(request, callerId));
       // Received receipts enter the log, and the tail must not fall behind it.
       if (reply.kind === "done" || reply.kind === "bundled") tail?.pull().catch(() => {});
       return toFrame(REPLY, reply);
@@ -183,7 +188,9 @@ export class Mover implements RangeCopies {
 
   onRecord({ descriptor }: RangeRecord): void {
     const tenure = this.#tenures.get(descriptor.rangeId);
-    if (tenure !== undefined && isOf(tenure, descriptor)) tenure.update(descriptor);
+    if (tenure === undefined || !isOf(tenure, descriptor)) return;
+    tenure.update(descriptor);
+    this.#checkIns.get(descriptor.group)?.onRange(tenure);
   }
 
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
@@ -273,6 +280,7 @@ export class Mover implements RangeCopies {
     if ((callerId ?? senderId) !== senderId) throw new Error(`the caller is not node ${senderId}`);
     if (request.kind === "open") return receiver.open(request);
     if (request.kind === "bundle") return receiver.serveAll(request, callerId);
+    if (request.kind === "share") return this.#context.pace.answer(request);
     if (request.kind === "forks") return this.#forksOf(request);
     if (request.kind === "leaving") {
       links.find(request.nodeId)?.onLeaving(request.incarnation as Incarnation);
@@ -338,7 +346,8 @@ export class Mover implements RangeCopies {
     this.#tenures.set(rangeId, tenure);
     this.#byKey.add(keyspace, tenure);
     const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
-    tenure.start(isLocal, needsNoData).then(onReady, warn);
+    const tell = (): void => this.#checkIns.get(tenure.members.group)?.onRange(tenure);
+    tenure.start(isLocal, needsNoData).then(onReady).then(tell, warn);
   }
 
   #end(rangeId: string): void {
