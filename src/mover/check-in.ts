@@ -8,12 +8,11 @@ import type { Epoch, GroupId } from "../base/brands.ts";
 import { COPIES_PROTOCOL } from "../base/cluster-version.ts";
 import { Waker } from "../client/wait.ts";
 import type { CheckInAnswer, Deletion, DeletionRef, ReportHoldingsRequest } from "../wire/api.ts";
-import { ITEMS_MAX } from "../wire/limits.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
 import { type Holding, isComplete } from "./holding.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
-import { emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
+import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { Tenure } from "./owner/tenure.ts";
 import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
@@ -62,7 +61,7 @@ export class CheckIns {
   /** The tenure has begun, or its record has changed. */
   onRange(tenure: Tenure): void {
     const { rangeId } = tenure.descriptor;
-    if (this.#emptyIds.has(rangeId) || this.#emptyIds.size >= ITEMS_MAX) return;
+    if (this.#emptyIds.has(rangeId) || this.#emptyIds.size >= EMPTY_RANGES_MAX) return;
     if (!wantsEmptyCopy(this.#with, tenure)) return;
     this.#emptyIds.add(rangeId);
     this.wake();

@@ -83,7 +83,7 @@ class DiskWorld extends MoverWorld {
     return there((await this.cadastre.client.directory.listRanges({ keyspace })).ranges[0]);
   }
 
-  /** One client keeps the node's disk busy. The result stops it, and returns its share of the disk. */
+  /** A client keeps the disk busy. The result stops it, and returns its share of the disk. */
   async keepBusy(id: string, keyspace = `of-${id}`, writeBytes = 0): Promise<() => number> {
     const { epoch } = (await this.recordOf(keyspace)).descriptor;
     const store = this.store(id) as DiskStore;

@@ -43,7 +43,7 @@ export interface CopiedKeyspace {
    * `copyCount` otherwise. Only "all" looks at the whole keyspace in one round.
    */
   damaged(search: "urgent" | "routine" | "all", accepts: RangeFilter): Iterable<CopiedRange>;
-  /** The ranges that lack a copy, get none at present, and are empty as far as their owners know. */
+  /** The ranges that lack a copy, have no move, and were reported as empty. */
   readonly empty: Iterable<CopiedRange>;
   /** Owned ranges that have enough copies, but not on all their intended replicas. */
   readonly withStandIns: Iterable<CopiedRange>;

@@ -4,9 +4,11 @@
 
 import type { GroupId } from "../../base/brands.ts";
 import { compareStrings } from "../../base/ordered-map.ts";
-import { ITEMS_MAX } from "../../wire/limits.ts";
 import type { OwnerContext } from "./context.ts";
 import type { Tenure } from "./tenure.ts";
+
+/** What one check-in may list. */
+export const EMPTY_RANGES_MAX = 1_000;
 
 /**
  * Whether the range lacks a copy and was never written. A claim counts a range as unwritten only if
@@ -30,7 +32,7 @@ export function emptyRangeIds(
   const rangeIds: string[] = [];
   for (const tenure of tenures) {
     if (tenure.members.group !== group || !wantsEmptyCopy(context, tenure)) continue;
-    if (rangeIds.push(tenure.descriptor.rangeId) === ITEMS_MAX) break;
+    if (rangeIds.push(tenure.descriptor.rangeId) === EMPTY_RANGES_MAX) break;
   }
   return rangeIds.toSorted(compareStrings);
 }

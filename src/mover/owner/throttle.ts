@@ -102,7 +102,7 @@ export class Throttle {
     return hadRested;
   }
 
-  /** Not while the range refuses writes, nor while the copy is behind and has to gain on the log. */
+  /** Not while the range refuses writes, nor while the copy has to gain on the log. */
   get #mayRest(): boolean {
     const { appliedBytes, changedBytes } = this.#progress;
     return this.#mayYield && !this.#of.members.refusesWrites && changedBytes <= appliedBytes;
