@@ -105,7 +105,7 @@ function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void
     ["hashFunction", record.hashFunction, options.hashFunction],
     ["data", record.dataKind, options.data],
     ["mode", record.leaseMode, options.mode],
-    ["replicas", record.replicas ?? 1, options.replicas],
+    ["replicas", record.replicas ?? 1, record.replicasUpdated ? undefined : options.replicas],
   ] as const;
   for (const [option, actual, wanted] of settings) {
     if (wanted === undefined || wanted === actual) continue;
@@ -117,7 +117,9 @@ function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void
   }
   const { minInSync = 1, name } = record;
   const wanted = options.minInSync ?? 1;
-  if (minInSync >= wanted) return;
+  // An operator who has lowered the replicas that far had to lower the minimum too.
+  const isOverruled = record.replicasUpdated === true && (record.replicas ?? 1) < wanted;
+  if (minInSync >= wanted || isOverruled) return;
   throw localError(
     "ALREADY_EXISTS",
     `keyspace ${name} exists with minInSync ${minInSync}; raise it with ` +

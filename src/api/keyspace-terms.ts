@@ -22,7 +22,7 @@ import type { Host } from "./host.ts";
 /** Even with the longest keys, one lookup stays within the size limits of a call. */
 const KEYS_PER_LOOKUP = 100;
 
-/** An existing keyspace must match the first four and `replicas`, if they are given. */
+/** An existing keyspace must match the first four, if they are given. */
 export interface KeyspaceOptions extends PlacementSettings {
   /** Default: "hash", or "range" if `splitAt` is given. */
   readonly kind?: KeyspaceKind | undefined;
@@ -40,7 +40,10 @@ export interface KeyspaceOptions extends PlacementSettings {
   readonly splitAt?: readonly Key[] | undefined;
   /** 1,500 to 600,000. A dead node's ranges move after this long. Default: 10,000. */
   readonly leaseMs?: number | undefined;
-  /** Copies of each range, the owner's included, 1 to 7. The nodes need a mover. Default: 1. */
+  /**
+   * Copies of each range, the owner's included, 1 to 7. The nodes need a mover. An existing
+   * keyspace must match, unless `keyspace update` has changed its number. Default: 1.
+   */
   readonly replicas?: number | undefined;
   /**
    * Writes are refused while a range has fewer in-sync copies than this. At most `replicas`; use 2
@@ -60,7 +63,6 @@ type CheckedElsewhere =
   | "hashFunction"
   | "data"
   | "mode"
-  | "replicas"
   | "partitions"
   | "splitAt";
 
@@ -80,6 +82,7 @@ export async function warnOfUnappliedTerms(
     placement: record.placement ?? "manual",
     reassignAfterMs,
     requiredLabels: record.requiredLabels ?? {},
+    replicas: record.replicas ?? 1,
     minInSync: record.minInSync ?? 1,
     repairAfterMs: record.repairAfterMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT),
   } satisfies Record<Exclude<keyof KeyspaceOptions, CheckedElsewhere>, unknown>;

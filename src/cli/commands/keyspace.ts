@@ -27,6 +27,7 @@ import { parseLease } from "../keyspace/lease-options.ts";
 import { listKeyspaces } from "../keyspace/list.ts";
 import * as balancing from "../keyspace/balancing-options.ts";
 import * as copies from "../keyspace/copy-options.ts";
+import * as resizing from "../keyspace/change-replicas.ts";
 import { addExamples } from "../help.ts";
 import { shardOption } from "../keyspace/shard-option.ts";
 import { readSplitKeys } from "../keyspace/split-keys.ts";
@@ -56,7 +57,6 @@ interface CreateOptions extends PlacementOptions, copies.Options {
   readonly data: DataKind;
   readonly splitAt?: string;
   readonly splitFile?: string;
-  readonly replicas?: number;
   readonly shard?: GroupId;
   readonly ifNotExists?: boolean;
 }
@@ -177,7 +177,7 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
   update.addOption(
     new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
   );
-  copies.addOptions(update);
+  copies.addOptions(update.addOption(copies.replicasOption("unchanged")));
   balancing.addOptions(update);
   keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
     updateKeyspace(world, context, name, options),
@@ -204,7 +204,7 @@ async function updateKeyspace(
   const changesTerms = (options.lease ?? options.renew) !== undefined;
   if (
     !changesTerms &&
-    (options.minInSync ?? options.repairAfter) === undefined &&
+    (options.replicas ?? options.minInSync ?? options.repairAfter) === undefined &&
     !balancing.settingsOf(options) &&
     placementOf(options, { placement: "auto" }) === undefined
   ) {
@@ -214,15 +214,20 @@ async function updateKeyspace(
     const before = await findKeyspace(client, name, { ...call, withCounts: true });
     const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
     const placement = placementOf(options, before);
-    const copying = copies.settingsOf(options, before.replicas);
-    const request = { keyspace: name, ...terms, ...placement, ...copying };
+    const copying = resizing.changeOf(before, options);
+    const request = { keyspace: name, ...terms, ...placement, ...copying?.now };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
-    const { keyspace } =
+    let { keyspace } =
       (terms ?? placement ?? copying)
         ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
             throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
           })
         : { keyspace: before };
+    for (const line of resizing.warnings(before, keyspace, options)) context.note(line);
+    if (copying?.minInSyncLater !== undefined) {
+      const parts = { world, context, client, call };
+      keyspace = await resizing.raiseMinimum(parts, name, copying.minInSyncLater);
+    }
     const leases =
       `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
       `${durationToText(keyspace.renewIntervalMs)} (previously ` +

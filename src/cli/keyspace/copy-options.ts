@@ -10,14 +10,15 @@ import { durationToText } from "../render/duration.ts";
 import { parseDelay } from "./placement-options.ts";
 
 export interface Options {
+  readonly replicas?: number;
   readonly minInSync?: number;
   readonly repairAfter?: number;
 }
 
 type Settings = Pick<KeyspaceRecord, "minInSync" | "repairAfterMs">;
 
-export function replicasOption(): Option {
-  const help = "copies of each range, the owner's included (default: 1)";
+export function replicasOption(byDefault = "1"): Option {
+  const help = `copies of each range, the owner's included (default: ${byDefault})`;
   return new Option("--replicas <n>", help).argParser(parseCount);
 }
 
@@ -48,7 +49,7 @@ export function settingsOf(
   if (minInSync !== undefined && minInSync > replicas) {
     throw usageError(
       `--min-in-sync: ${minInSync} is above the keyspace's --replicas ${replicas}`,
-      `give at most ${replicas}, or create a keyspace with more replicas`,
+      `give at most ${replicas}, or raise --replicas`,
     );
   }
   if (repairAfter !== undefined && replicas === 1) {

@@ -58,14 +58,15 @@ function checkExisting(found: KeyspaceRecord, given: GivenOptions): void {
     ["--hash-function", found.hashFunction, given["hashFunction"]],
     ["--data", found.dataKind, given["data"]],
     ["--mode", found.leaseMode, given["mode"]],
-    ["--replicas", found.replicas ?? 1, given["replicas"]],
+    ["--replicas", found.replicas ?? 1, found.replicasUpdated ? undefined : given["replicas"]],
   ] as const;
   for (const [flag, actual, wanted] of fixed) {
     if (wanted === undefined || wanted === actual) continue;
     throw conflict(`exists with ${flag} ${actual}`, "change the option, or use another name");
   }
   const wanted = Number(given["minInSync"] ?? 1);
-  if (minInSync < wanted) {
+  const isOverruled = found.replicasUpdated === true && (found.replicas ?? 1) < wanted;
+  if (minInSync < wanted && !isOverruled) {
     const update = commandLine("keyspace update", [name], { "min-in-sync": wanted });
     throw conflict(`exists with --min-in-sync ${minInSync}`, `raise it with \`${update}\``);
   }

@@ -49,6 +49,7 @@ export const ROOT_REFUSALS = [
   "splitCommitted",
   "tooManyShards",
   "shardMoving",
+  "tooFewReplicas",
 ] as const;
 
 /** Nothing was changed. */

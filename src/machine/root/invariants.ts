@@ -121,7 +121,10 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
     if (!isSame) checkSettings({ ...now.settings, leaseDurationMs, renewIntervalMs }, settings);
     const updated = state.keyspaceUpdates.get(now.keyspaceId);
     const { minInSync } = state.keyspaceCopies.get(now.keyspaceId) ?? {};
-    const isAsBefore = isSame && minInSync === before.copies.get(now.keyspaceId)?.minInSync;
+    const isAsBefore =
+      isSame &&
+      minInSync === before.copies.get(now.keyspaceId)?.minInSync &&
+      state.replicaUpdates.get(now.keyspaceId) !== state.revision;
     const isNoted = updated === (isAsBefore ? before.updates.get(now.keyspaceId) : state.revision);
     assert(isNoted, "MR5: the revision that last changed the lease terms is kept");
     assert(now.createdRevision === earlier.createdRevision, "MR5: nor does the creation");

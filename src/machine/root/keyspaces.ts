@@ -6,11 +6,11 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import { bool, brandedUint, list, oneOf, optional, struct, uint } from "../../base/codec.ts";
 import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
-import { changeCopySettings, COPY_SETTINGS_TABLE } from "./copy-settings.ts";
+import { breaksMinimum, changeCopySettings, changeReplicas, COPY_SETTINGS_TABLE, REPLICA_UPDATES_TABLE } from "./copy-settings.ts";
 import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
 import {
@@ -66,13 +66,15 @@ export interface MarkKeyspaceReady {
 export interface UpdateKeyspace {
   readonly kind: "updateKeyspace";
   readonly keyspaceId: number;
-  /** 0, with a policy or copy settings: the lease terms stay as they are. */
+  /** 0, with any other setting: the lease terms stay as they are. */
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
   /** From cluster version 2. */
   readonly policy?: PlacementPolicy | undefined;
   /** From cluster version 4. */
   readonly copies?: CopySettings | undefined;
+  /** From cluster version 5. */
+  readonly replicas?: number | undefined;
 }
 
 /**
@@ -231,6 +233,17 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
             copies: copySettingsCodec,
           }),
         },
+        {
+          tag: 190,
+          version: GROWTH_VERSION,
+          when: "replicas",
+          fields: struct({
+            ...update,
+            policy: optional(placementPolicyCodec),
+            copies: optional(copySettingsCodec),
+            replicas: uint,
+          }),
+        },
       ],
       apply: updateKeyspace,
     },
@@ -262,7 +275,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       bytes: () => RECORD_BYTES,
     },
   },
-  tables: [keyspacesTable, profilesTable, replicasTable, COPY_SETTINGS_TABLE],
+  tables: [keyspacesTable, profilesTable, replicasTable, COPY_SETTINGS_TABLE, REPLICA_UPDATES_TABLE],
 };
 
 function createKeyspace(
@@ -318,15 +331,18 @@ function updateKeyspace(
   events: RootEvent[],
   command: UpdateKeyspace,
 ): RootResult {
-  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy, copies } = command;
+  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy, copies, replicas } = command;
   const known = state.keyspaces.get(keyspaceId);
   if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
+  if (breaksMinimum(state, keyspaceId, command))
+    return refuse("tooFewReplicas", known.settings.name);
+  if (replicas !== undefined) changeReplicas(state, keyspaceId, replicas);
   if (policy !== undefined) {
     const profile = { ...keyspaceProfile(state, keyspaceId), policy };
     state.keyspaceProfiles.set(keyspaceId, profile);
   }
   if (copies !== undefined) changeCopySettings(state, keyspaceId, copies);
-  const keepsTerms = (policy ?? copies) !== undefined && leaseDurationMs === 0;
+  const keepsTerms = (policy ?? copies ?? replicas) !== undefined && leaseDurationMs === 0;
   const { settings } = known;
   const isSame =
     settings.leaseDurationMs === leaseDurationMs && settings.renewIntervalMs === renewIntervalMs;
@@ -360,6 +376,7 @@ function deleteKeyspace(
     state.keyspaceUpdates.delete(keyspaceId);
     state.keyspaceProfiles.delete(keyspaceId);
     state.keyspaceReplicas.delete(keyspaceId);
+    state.replicaUpdates.delete(keyspaceId);
     state.keyspaceCopies.delete(keyspaceId);
     state.keyspaceBalancing.delete(keyspaceId);
   }

@@ -52,12 +52,14 @@ export interface RootState {
   readonly shardPlacements: OrderedMap<GroupId, ShardPlacement>;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
   readonly keyspaceIds: OrderedMap<string, number>;
-  /** By keyspace id: the revision that last changed its lease terms or `minInSync`, if any has. */
+  /** By keyspace id: the revision that last changed its lease terms or a number of copies. */
   readonly keyspaceUpdates: OrderedMap<number, Revision>;
   /** By keyspace id. Read it through {@link keyspaceProfile}. */
   readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
   /** By keyspace id. Read it through {@link replicaCount}. */
   readonly keyspaceReplicas: OrderedMap<number, number>;
+  /** By keyspace id: the revision that last changed its number of replicas, if any has. */
+  readonly replicaUpdates: OrderedMap<number, Revision>;
   /** By keyspace id. */
   readonly keyspaceCopies: OrderedMap<number, CopySettings>;
   /** By keyspace id. Read it through `balancingOf`. */
@@ -113,6 +115,7 @@ export function emptyRoot(
     keyspaceUpdates: numberMap(),
     keyspaceProfiles: numberMap(),
     keyspaceReplicas: numberMap(),
+    replicaUpdates: numberMap(),
     keyspaceCopies: numberMap(),
     keyspaceBalancing: numberMap(),
     balancerPauses: numberMap(),

@@ -16,6 +16,7 @@ import { IMPORTS } from "./keyspaces/imports.ts";
 import { KEYSPACES } from "./keyspaces/keyspaces.ts";
 import { LEASES } from "./leases/due.ts";
 import { MOVES } from "./moves/feature.ts";
+import { SURPLUS } from "./moves/surplus.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
@@ -43,6 +44,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   restore: RESTORE,
   digestMark: digestMark(80),
   moves: MOVES,
+  surplus: SURPLUS,
   split: SPLIT,
 };
 

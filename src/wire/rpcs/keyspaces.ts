@@ -5,7 +5,7 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import {
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
@@ -100,6 +100,8 @@ export interface KeyspaceRecord extends PlacementSettings, CopySettings {
   readonly deleting?: boolean | undefined;
   /** Copies of each range, the owner's included. Absent: one. */
   readonly replicas?: number | undefined;
+  /** An update has changed `replicas` since the keyspace was created. */
+  readonly replicasUpdated?: boolean | undefined;
   /** In-sync copies that the ranges lack together. Absent: none. */
   readonly missingCopies?: number | undefined;
   /** Only if shard splits have divided it: in key order. `group` is then that of the first. */
@@ -161,6 +163,7 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   spans: optional(list(spanInShard)),
   partitions: optional(uint32()),
   uncounted: flag,
+  replicasUpdated: flag,
 });
 
 export interface CreateKeyspaceRequest extends PlacementSettings, CopySettings {
@@ -245,9 +248,18 @@ export interface UpdateKeyspaceRequest extends PlacementSettings, CopySettings {
   readonly keyspace: string;
   readonly leaseDurationMs: number;
   readonly renewIntervalMs: number;
+  /** Copies of each range, the owner's included. Default: unchanged. */
+  readonly replicas?: number | undefined;
 }
 
 export type UpdateKeyspaceAnswer = CreateKeyspaceAnswer;
+
+const updateFields: Fields<UpdateKeyspaceRequest> = {
+  requestId,
+  keyspace: name,
+  ...changeableSettings,
+  replicas: optional(uint32({ max: REPLICAS_MAX })),
+};
 
 /** Changes the lease terms, the placement or the copy settings; see the proto. */
 export const updateKeyspace: Rpc<
@@ -261,17 +273,18 @@ export const updateKeyspace: Rpc<
   retry: "requestId",
   group: "root",
   needs: (request) => {
+    if (request.replicas) return [GROWTH_VERSION, "changing the number of replicas"];
     if (request.minInSync) return [COPIES_VERSION, "a minimum of in-sync copies"];
     if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
     return request.placement && [PLACEMENT_VERSION, "automatic placement"];
   },
   onSplit: "byHandler",
-  request: refined(message({ requestId, keyspace: name, ...changeableSettings }), (request) => {
+  request: refined(message(updateFields), (request) => {
     const { leaseDurationMs, placement, renewIntervalMs } = request;
     if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
       return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
     }
-    const other = placement ?? request.minInSync ?? request.repairAfterMs;
+    const other = placement ?? request.minInSync ?? request.repairAfterMs ?? request.replicas;
     const keepsTerms = other !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
     return keepsTerms ? request : withLeaseTerms(request);
   }),

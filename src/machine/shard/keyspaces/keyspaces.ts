@@ -7,10 +7,10 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, GROWTH_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
 import { bool, byteString, list, optional, struct, uint } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
-import { setMinInSync } from "../moves/in-sync.ts";
+import { minInSyncOf, setMinInSync } from "../moves/in-sync.ts";
 import { newKeyspace, publishMap } from "../ranges/ranges.ts";
 import type { EntryScope, ShardFeature, ShardState } from "../state.ts";
 import { type KeyspaceTerms, keyspaceTermsCodec, revisionCodec } from "../types.ts";
@@ -52,6 +52,8 @@ export interface UpdateKeyspace {
   readonly recordedRevision: Revision;
   /** From cluster version 4. */
   readonly minInSync?: number | undefined;
+  /** The storage nodes must read the keyspace's record again. From cluster version 5. */
+  readonly tellsNodes?: boolean | undefined;
 }
 
 /** Sets the boundaries of a keyspace in which nothing was ever granted. */
@@ -112,6 +114,12 @@ export const KEYSPACES: ShardFeature<"keyspaces"> = {
           version: COPIES_VERSION,
           when: "minInSync",
           fields: struct({ ...update, minInSync: uint }),
+        },
+        {
+          tag: 190,
+          version: GROWTH_VERSION,
+          when: "tellsNodes",
+          fields: struct({ ...update, minInSync: optional(uint), tellsNodes: bool }),
         },
       ],
       apply: updateKeyspace,
@@ -174,6 +182,11 @@ function updateKeyspace(
     keyspace.updatedRevision = recordedRevision;
     keyspace.terms = { ...keyspace.terms, leaseDurationMs, renewIntervalMs };
     setMinInSync(state, keyspaceId, command.minInSync);
+    if (command.tellsNodes === true) {
+      // Check-ins are answered with the latest revision of any minimum, which older nodes heed too.
+      const count = minInSyncOf(state, keyspaceId);
+      state.moves.minimums.set(keyspaceId, { count, revision: state.revision });
+    }
   }
   return { kind: "done" };
 }

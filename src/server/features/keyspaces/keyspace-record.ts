@@ -32,6 +32,7 @@ export function toKeyspaceRecord(
     requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
     deleting: isDeleting || undefined,
     replicas,
+    replicasUpdated: groups.rootState.replicaUpdates.has(keyspaceId) || undefined,
     minInSync: minInSync === 1 ? undefined : minInSync,
     repairAfterMs,
     missingCopies: sum((part) => part.missingCount) || undefined,

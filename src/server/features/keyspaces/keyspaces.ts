@@ -92,16 +92,21 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
 
 /** As a creation: recorded at the root, and waited for until it is in force in every span. */
 export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request, context) => {
-  const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs } = request;
+  const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs, replicas } = request;
   const policy = request.placement === undefined ? undefined : policyOf(request);
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
+  const { dataKind, leaseMode } = groups.rootState.keyspaces.get(keyspaceId)?.settings ?? {};
+  if ((replicas ?? 1) > 1 && (dataKind !== "local" || leaseMode !== "exclusive")) {
+    const message = `replicas need local data and exclusive leases; keep ${name} at one copy`;
+    return failed(refusal("INVALID", message, { field: "replicas" }));
+  }
   const unfit = await refuseMinInSync(groups, request, context);
   if (unfit !== undefined) return failed(unfit);
   const copies = copySettingsOf(request);
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy, copies } as const;
+  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy, copies, replicas } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
@@ -192,7 +197,7 @@ export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
 };
 
 export const ROOT_ERRORS: Phrases<
-  "keyspaceExists" | "keyspaceNotFound" | "tooManyKeyspaces" | "groupNotFound"
+  "keyspaceExists" | "keyspaceNotFound" | "tooManyKeyspaces" | "tooFewReplicas" | "groupNotFound"
 > = {
   keyspaceExists: {
     reason: "ALREADY_EXISTS",
@@ -204,6 +209,11 @@ export const ROOT_ERRORS: Phrases<
     reason: "INVALID",
     text: () => "the cluster has reached its limit of keyspaces; use an existing one",
     field: "name",
+  },
+  tooFewReplicas: {
+    reason: "INVALID",
+    text: (name) => `${name} would have fewer replicas than min_in_sync; lower min_in_sync too`,
+    field: "replicas",
   },
   groupNotFound: { reason: "WRONG_GROUP", text: (group) => `there is no metadata shard ${group}` },
 };

@@ -4,6 +4,7 @@
  * descriptor revision that it expects, so a late or deposed controller changes nothing.
  */
 
+import { SurplusCopies } from "../../../balancer/copies/surplus.ts";
 import type { CopiesView } from "../../../balancer/copies/types.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import type { Bytes } from "../../../base/bytes.ts";
@@ -39,6 +40,7 @@ export class PlacementController {
   readonly #contact: RootContact;
   readonly #advisor: LoadAdvisor;
   readonly #observations = new Observations();
+  readonly #surplus = new SurplusCopies();
   readonly #policiesDueAtMs = new Map<Policy, number>();
   readonly #copySearches = { cursors: new Map(), copyCursors: new Map() };
   readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
@@ -178,6 +180,7 @@ export class PlacementController {
     if (source.nowMs - atMs < UPKEEP_EVERY_MS) return [];
     this.#lastUpkeep = { atMs: source.nowMs, logTimeMs: source.shard.timeMs };
     logAborts(source, logTimeMs, this.#logger);
-    return moveUpkeep(source, copies).map((command) => this.executor.submit(command));
+    const commands = [...moveUpkeep(source, copies), ...this.#surplus.next(source, copies.cluster)];
+    return commands.map((command) => this.executor.submit(command));
   }
 }
