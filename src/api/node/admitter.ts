@@ -157,7 +157,7 @@ export class Admitter {
       admission.finish();
       return refused;
     }
-    if (options.readOnly !== true && this.#canFailOverInPart(contexts)) {
+    if (options.readOnly !== true && this.#canFailOverInPart(contexts, admissions)) {
       admission.finish();
       const message =
         "the keys lie in several ranges with replicas, and a failover could keep part of the " +
@@ -231,10 +231,13 @@ export class Admitter {
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
-  #canFailOverInPart(contexts: readonly RequestContext[]): boolean {
-    return (
-      contexts.some(({ rangeId }) => rangeId !== contexts[0]?.rangeId) &&
-      contexts.some(({ keyspace }) => (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1)
+  #canFailOverInPart(contexts: readonly RequestContext[], admitted: readonly Admission[]): boolean {
+    if (contexts.every(({ rangeId }) => rangeId === contexts[0]?.rangeId)) return false;
+    // While the number of replicas changes, the copies may be ahead of the record or behind it.
+    return admitted.some(
+      ({ descriptor: { keyspace, replicas } }) =>
+        (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1 ||
+        replicas.filter(({ inSync }) => inSync).length > 1,
     );
   }
 }
