@@ -11,6 +11,7 @@ import { toError } from "../api/errors.ts";
 import { Rejection } from "../api/node/request.ts";
 import { ChangeLog, type LogEdit } from "../mover/change-log.ts";
 import { type Bounds, fromStored, LOG_BOUNDS, logName, toStored } from "./layout.ts";
+import { WriteBuffer } from "./write-buffer.ts";
 
 const REOPEN_INTERVAL_MS = 250;
 const SPARE_BYTES = 1024 * 1024;
@@ -31,6 +32,7 @@ export class Database {
   readonly #dir: string;
   readonly #logBytes: number;
   readonly #db: Db;
+  readonly #buffer: WriteBuffer;
   #log = new ChangeLog();
   #writing: { readonly rows: Rows; readonly done: Promise<void> } | undefined;
   #failure: Rejection | undefined;
@@ -42,6 +44,7 @@ export class Database {
   private constructor(dir: string, logBytes: number) {
     this.#dir = dir;
     this.#logBytes = logBytes;
+    this.#buffer = new WriteBuffer(dir, WRITE_BUFFER_BYTES);
     this.#db = new Level(dir, { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES });
   }
 
@@ -77,8 +80,9 @@ export class Database {
     }
   }
 
-  sizeBytes({ gte, lt }: Bounds): Promise<number> {
-    return this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+  async sizeBytes({ gte, lt }: Bounds): Promise<number> {
+    const flushed = await this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+    return flushed + (await this.#buffer.sizeBytes({ gte, lt }));
   }
 
   /** Unlike `get` and `each`, this can see a batch that is not in the log yet. */
@@ -98,7 +102,10 @@ export class Database {
     for (const [name, stored] of rows) {
       if (stored === undefined) batch.del(name);
       else batch.put(name, stored);
+      this.#buffer.add(name, stored);
     }
+    for (const [position, record] of edit.put) this.#buffer.add(logName(position), record);
+    for (const position of edit.remove) this.#buffer.add(logName(position), undefined);
     for (const [position, record] of edit.put) batch.put(logName(position), toStored(record));
     for (const position of edit.remove) batch.del(logName(position));
     const done = batch.write({ sync: true }).then(
@@ -149,6 +156,7 @@ export class Database {
 
   async #load(options: { readonly createIfMissing: boolean }): Promise<void> {
     await this.#db.open(options);
+    this.#buffer.clear();
     const log = new ChangeLog({ maxBytes: this.#logBytes });
     await visitRows(this.#db, LOG_BOUNDS, (_name, stored) => {
       log.load(fromStored(stored));
