@@ -32,6 +32,7 @@ import { messageOf, type MoverContext } from "./ports.ts";
 import { type DataRange, type KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
+import type { RangeSizes } from "./sizes.ts";
 import { SpanIndex } from "./span-index.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
@@ -48,6 +49,7 @@ export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy" | "tra
   };
   /** A range has become ready for requests. */
   readonly onReady: () => void;
+  readonly sizes?: RangeSizes | undefined;
 }
 
 /** A key that a request uses, as spans see it. */
@@ -339,6 +341,7 @@ export class Mover implements RangeCopies {
     this.#byKey.add(keyspace, tenure);
     const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
     tenure.start(isLocal, needsNoData).then(onReady, warn);
+    this.#parts.sizes?.begin(tenure, () => keyspaces.get(keyspace));
   }
 
   #end(rangeId: string): void {
@@ -346,6 +349,7 @@ export class Mover implements RangeCopies {
     this.#needNoData.delete(rangeId);
     if (tenure === undefined) return;
     tenure.end();
+    this.#parts.sizes?.end(rangeId);
     this.#tenures.delete(rangeId);
     this.#byKey.delete(tenure.range.keyspace, tenure);
   }

@@ -4,6 +4,7 @@
  */
 
 import type { EpochMemory } from "../../../fence/epochs/epochs.ts";
+import type { OwnMeasures } from "../../../fence/load/own-measures.ts";
 import { DRAIN_MS, type Seat } from "../../../fence/seat.ts";
 import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { SeatOptions } from "../../../fence/seat-options.ts";
@@ -11,6 +12,7 @@ import type { GroupId } from "../../../base/brands.ts";
 import { defined } from "../../../base/assert.ts";
 import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
+import { RangeSizes } from "../../../mover/sizes.ts";
 import { openStore } from "../../../mover/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import { TlsError } from "../../../tls/read-text.ts";
@@ -44,13 +46,14 @@ interface Parts {
   readonly epochs: EpochMemory;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
+  readonly measures: OwnMeasures | undefined;
   readonly stopped: AbortSignal;
 }
 
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { epochs, host, keyspaces, life, stopped }: Parts,
+  { epochs, host, keyspaces, life, measures, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
@@ -106,7 +109,8 @@ export async function attachMover(
         vacate: life.vacate,
       };
       const onReady = (): void => life.waiting.wake();
-      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady });
+      const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
+      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });
       mover.start(groups);
       return { mover, ranges };
     },
