@@ -8,6 +8,7 @@ import type { Readable } from "node:stream";
 import { ok, type Result } from "../../base/result.ts";
 import { refusalToHttp } from "../../client/http-signals.ts";
 import type { Patience } from "../../fence/guard/request-queue.ts";
+import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
@@ -69,6 +70,7 @@ export type HttpForwarder = (
 export interface HttpNode {
   readonly gate: Gate;
   readonly forward: HttpForwarder;
+  readonly measures?: OwnMeasures | undefined;
   readonly warn: (error: Error) => void;
 }
 
@@ -78,7 +80,7 @@ export function isReadMethod(method: string | undefined): boolean {
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
-  { forward, gate, warn }: HttpNode,
+  { forward, gate, measures, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
@@ -106,12 +108,13 @@ export function httpResponder<Request extends ServedRequest>(
     const { method } = request;
     return await gate.run(
       claim.value,
-      async (context) =>
-        resultToResponse(
-          await handler(Object.assign(context, { body }), request),
-          method,
-          warnOnce,
-        ),
+      async (context) => {
+        const result = await handler(Object.assign(context, { body }), request);
+        const response = await resultToResponse(result, method, warnOnce);
+        const bytes = body.length + Buffer.byteLength(response.body);
+        measures?.add(context.rangeId, "networkBytes", bytes);
+        return response;
+      },
       {
         scope: routeOf(request),
         readOnly: isReadMethod(method),

@@ -120,6 +120,7 @@ export class Admitter {
       const admitted = seat.guard({
         keyspace,
         key: position,
+        name: claim.key,
         epoch: claim.epoch as Epoch,
         nodeId,
         isGated: true,
