@@ -109,6 +109,8 @@ test("an old replica replays a new owner's operations, and a new replica an old 
 
 test("the nodes keep their receipts while the first server is upgraded", async () => {
   await expectReplayedAfter(() => upgradeServers(1));
+  const { stderr } = await cli.run(`keyspace update ${KEYSPACE} --replicas 4`);
+  expect(stderr).toContain("needs cluster version 5");
 });
 
 test("on mixed servers, a full copy takes the receipts to an old node and on to a new one", async () => {
@@ -132,6 +134,12 @@ test("the last node catches up on the operations that it missed before its upgra
     await nodes.start("c", TODAY);
     await nodes.handOver(["c"]);
   });
+});
+
+test("the last release's CLI and library accept cluster version 5", async () => {
+  const { stdout } = await new Verbs(released.binary, cluster.endpoints).run("status");
+  expect(stdout).toMatch(/, cluster version 5$/m);
+  expect(await old.ensureKeyspace(KEYSPACE, { replicas: 3 })).toMatchObject({ minInSync: 2 });
 });
 
 test("every write has been answered, and every counter is exact on every copy", async () => {

@@ -131,8 +131,8 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
 
   test("after the last server, the version rises and an old node's ranges fail over", async () => {
     await restart(3, "current");
-    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 4, WAIT_MS);
-    expect(await newCli.must("status")).toMatch(/, cluster version 4$/m);
+    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 5, WAIT_MS);
+    expect(await newCli.must("status")).toMatch(/, cluster version 5$/m);
     await newCli.must("keyspace update kv --placement auto");
     await newCli.must("keyspace delete padding --yes");
     const owners = async (): Promise<string> => {
