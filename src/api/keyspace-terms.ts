@@ -58,13 +58,7 @@ export interface KeyspaceOptions extends PlacementSettings {
 }
 
 /** A difference in one of these is an error, or concerns the ranges. */
-type CheckedElsewhere =
-  | "kind"
-  | "hashFunction"
-  | "data"
-  | "mode"
-  | "partitions"
-  | "splitAt";
+type CheckedElsewhere = "kind" | "hashFunction" | "data" | "mode" | "partitions" | "splitAt";
 
 export async function warnOfUnappliedTerms(
   host: Host,

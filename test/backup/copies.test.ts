@@ -246,3 +246,26 @@ test.each(["root", "shard"])("a recovery keeps a keyspace that the %s missed", a
   await site.make();
   expect(await site.append("2")).toBe("12");
 });
+
+test("a changed number of replicas holds in every shard, and after a restore", async () => {
+  const site = await new Site().start("abc");
+  await site.make(HALVES);
+  await splitShard(site, 1);
+  await site.append("1");
+  const copiesAfter = async (replicas: number): Promise<number[]> => {
+    await site.run(site.client.keyspaces.updateKeyspace({ keyspace: "kv", replicas }));
+    await site.pass(60_000);
+    return (await site.ranges()).map(({ descriptor }) => descriptor.replicas.length);
+  };
+  expect(await copiesAfter(3)).toEqual([3, 3]);
+  const backup = await backupOf(site.cluster);
+  await site.append("2");
+  await site.stop();
+  await restore(site.cluster, backup, STOPPED);
+  await site.start("abc");
+  const { keyspaces } = await site.run(site.client.keyspaces.listKeyspaces({}));
+  expect(keyspaces).toMatchObject([{ replicas: 3, replicasUpdated: true }]);
+  expect(await copiesAfter(1)).toEqual([1, 1]);
+  expect(await site.append("3")).toBe("123");
+  expect(site.keepers()).toHaveLength(1);
+});

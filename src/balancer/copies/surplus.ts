@@ -86,7 +86,8 @@ function leastUseful(
 ): string | undefined {
   const owner = nodes.get(record.owner?.nodeId ?? "");
   if (owner === undefined || !isSound(owner) || !isAtRest(shard, record)) return undefined;
-  if (observations.ageMs(record.epoch as number as Revision, nowMs) < OWNED_MS_MIN) return undefined;
+  if (observations.ageMs(record.epoch as number as Revision, nowMs) < OWNED_MS_MIN)
+    return undefined;
   const rules = { name: terms.name, policy: keyspaceProfile(root, terms.keyspaceId).policy };
   const zoneOf = (nodeId: string): string => shard.moves.movers.get(nodeId)?.zone ?? "";
   const ids = record.replicas.map(({ nodeId }) => nodeId);

@@ -85,13 +85,15 @@ export async function raiseMinimum(
     if (missing === 0) break;
     if (polls % POLLS_PER_NOTE === 0 && missing < Infinity)
       context.note(`Missing copies: ${missing}. --min-in-sync is raised when there are none.`);
-    const isBusy = missing < fewest || (await poll(context, done, () => hasMoves(waiting, keyspace)));
+    const isBusy =
+      missing < fewest || (await poll(context, done, () => hasMoves(waiting, keyspace)));
     [idlePolls, fewest] = [isBusy ? 0 : idlePolls + 1, Math.min(fewest, missing)];
     if (idlePolls === IDLE_POLLS_MAX) {
       const again = { replicas: keyspace.replicas ?? 1, "min-in-sync": minInSync };
+      const line = commandLine("keyspace update", [name], again);
       throw new CliError({
-        message: `${done}, but --min-in-sync is not, because the missing copies are not being built`,
-        remedy: `see \`cadastre status\`, then run \`${commandLine("keyspace update", [name], again)}\``,
+        message: `${done}, but --min-in-sync is not, because copies are not being built`,
+        remedy: `see \`cadastre status\`, then run \`${line}\``,
         exit: EXIT.unavailable,
       });
     }

@@ -4,15 +4,20 @@
  * marked "ready" here.
  */
 
-import type { GroupId, Revision } from "../../base/brands.ts";
+import type { GroupId } from "../../base/brands.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../base/cluster-version.ts";
 import { bool, brandedUint, list, oneOf, optional, struct, uint } from "../../base/codec.ts";
-import { lastOf, mapTable, table } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
-import { breaksMinimum, changeCopySettings, changeReplicas, COPY_SETTINGS_TABLE, REPLICA_UPDATES_TABLE } from "./copy-settings.ts";
+import { breaksMinimum, changeCopySettings, changeReplicas } from "./copy-settings.ts";
 import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
 import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
+import { KEYSPACE_TABLES } from "./stored-keyspaces.ts";
 import {
   type CopySettings,
   copySettingsCodec,
@@ -112,55 +117,6 @@ const options = {
 };
 const deletion = { keyspaceId: uint, step: oneOf(DELETION_STEPS) };
 const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
-
-type StoredKeyspace =
-  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceRecord }
-  /** Follows a keyspace whose lease terms were changed. */
-  | { readonly kind: "update"; readonly revision: Revision };
-
-const keyspacesTable = table<RootState, StoredKeyspace>({
-  position: 3,
-  records: {
-    keyspace: {
-      tag: 2,
-      after: ["start", "keyspace", "update"],
-      fields: struct({ keyspace: keyspaceRecordCodec }),
-    },
-    update: { tag: 8, after: ["keyspace"], fields: struct({ revision: brandedUint<Revision>() }) },
-  },
-  cut: ({ keyspaces, keyspaceUpdates }) =>
-    keyspaces.toValues().flatMap((keyspace): StoredKeyspace[] => {
-      const revision = keyspaceUpdates.get(keyspace.keyspaceId);
-      const stored = { kind: "keyspace", keyspace } as const;
-      return revision === undefined ? [stored] : [stored, { kind: "update", revision }];
-    }),
-  load: (state) => ({
-    take: (stored) =>
-      stored.kind === "keyspace"
-        ? loadKeyspace(state, stored.keyspace)
-        : loadUpdate(state, stored.revision),
-  }),
-});
-
-const profilesTable = mapTable({
-  tag: 11,
-  version: PLACEMENT_VERSION,
-  map: (state: RootState) => state.keyspaceProfiles,
-  key: uint,
-  value: keyspaceProfileCodec,
-  loaded: (state, keyspaceId) =>
-    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
-});
-
-const replicasTable = mapTable({
-  tag: 30,
-  version: MOVES_VERSION,
-  map: (state: RootState) => state.keyspaceReplicas,
-  key: uint,
-  value: uint,
-  loaded: (state, keyspaceId) =>
-    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
-});
 
 export const KEYSPACES: RootFeature<"keyspaces"> = {
   commands: {
@@ -275,7 +231,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
       bytes: () => RECORD_BYTES,
     },
   },
-  tables: [keyspacesTable, profilesTable, replicasTable, COPY_SETTINGS_TABLE, REPLICA_UPDATES_TABLE],
+  tables: KEYSPACE_TABLES,
 };
 
 function createKeyspace(
@@ -386,22 +342,4 @@ function deleteKeyspace(
 function putKeyspace(state: RootState, events: RootEvent[], keyspace: KeyspaceRecord): void {
   state.keyspaces.set(keyspace.keyspaceId, keyspace);
   events.push({ kind: "keyspaceChanged", keyspace });
-}
-
-function loadKeyspace(state: RootState, keyspace: KeyspaceRecord): string | undefined {
-  const { keyspaces, keyspaceIds, lastKeyspaceId } = state;
-  const { keyspaceId, settings } = keyspace;
-  const isInOrder = keyspaceId > (keyspaces.last()?.[0] ?? 0) && keyspaceId <= lastKeyspaceId;
-  if (!isInOrder) return "keyspace ids are not in order";
-  if (keyspaceIds.has(settings.name)) return "two keyspaces have one name";
-  keyspaces.set(keyspaceId, keyspace);
-  keyspaceIds.set(settings.name, keyspaceId);
-  return undefined;
-}
-
-function loadUpdate(state: RootState, updated: Revision): string | undefined {
-  const { keyspaceId, createdRevision } = lastOf(state.keyspaces);
-  state.keyspaceUpdates.set(keyspaceId, updated);
-  const isInOrder = updated > createdRevision && updated <= state.revision;
-  return isInOrder ? undefined : "MR5: an update follows a creation";
 }

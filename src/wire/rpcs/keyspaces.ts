@@ -5,7 +5,12 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { COPIES_VERSION, GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../base/cluster-version.ts";
 import {
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,

@@ -87,3 +87,33 @@ test("`range check --data` outwaits --timeout, but not --wait", async () => {
     stderr: "waiting for 2 nodes\n",
   });
 });
+
+test("one command goes from one copy to three, and sets the minimum once they are there", async () => {
+  const movers = new Movers();
+  await movers.start("a", "b", "c");
+  const { operator } = movers;
+  await operator.must("keyspace create kv --lease 3s --placement auto --split-at m");
+  await operator.wait(3_000);
+  const grown = await operator.run("keyspace update kv --replicas 3 --min-in-sync 2");
+  expect(grown.stdout).toContain("3 replicas, at least 2 in sync");
+  expect(grown.stderr).toMatch(/before 0\.4\.0[^]*runAll[^]*Missing copies/);
+  expect((await movers.layout()).join(" ")).toMatch(/^.:abc .:abc$/);
+  const refused = await operator.run("keyspace update kv --replicas 1");
+  expect(failureOf(refused, 2)).toContain("below the keyspace's --min-in-sync 2");
+  await operator.must("keyspace update kv --replicas 1 --min-in-sync 1");
+  await operator.must("keyspace create kv --replicas 3 --min-in-sync 2 --if-not-exists");
+  await operator.wait(60_000);
+  expect((await movers.layout()).join(" ")).toMatch(/^(.):\1 (.):\2$/);
+  expect(["a", "b", "c"].reduce((sum, id) => sum + movers.disk(id).size, 0)).toBe(2);
+});
+
+test("the minimum stays as it is if no node can take the new copies", async () => {
+  const { operator } = await replicated();
+  const { exitCode, stderr } = await operator.run(
+    "keyspace update kv --replicas 3 --min-in-sync 3",
+  );
+  expect([exitCode, stderr]).toEqual([5, expect.stringContaining("are not being built")]);
+  expect(await operator.json("keyspace list")).toMatchObject({
+    keyspaces: [{ replicas: 3, minInSync: 1 }],
+  });
+});

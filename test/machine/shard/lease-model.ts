@@ -252,6 +252,7 @@ export class LeaseModel {
       case "markDigest":
       case "paceGrants":
       case "recordFindings":
+      case "dropCopies":
       case "reportCopies":
       case "reportEpochs":
       case "reportClaims":

@@ -7,7 +7,11 @@
 
 import type { Revision } from "../../../base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../base/bytes.ts";
-import { COPIES_VERSION, GROWTH_VERSION, PLACEMENT_VERSION } from "../../../base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../base/cluster-version.ts";
 import { bool, byteString, list, optional, struct, uint } from "../../../base/codec.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { minInSyncOf, setMinInSync } from "../moves/in-sync.ts";

@@ -72,7 +72,11 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
       const { minInSync } = groups.rootState.keyspaceCopies.get(keyspace.keyspaceId) ?? {};
       const update = { keyspaceId: keyspace.keyspaceId, ...terms, minInSync, recordedRevision };
       const tellsNodes = groups.rootState.replicaUpdates.has(keyspace.keyspaceId) || undefined;
-      const told = await submitStep(shard.access, { kind: "updateKeyspace", ...update, tellsNodes });
+      const told = await submitStep(shard.access, {
+        kind: "updateKeyspace",
+        ...update,
+        tellsNodes,
+      });
       if (told.kind === "failed") return;
       const { result } = told.answer;
       if (result.kind === "refused" && result.reason === "shardSplitting") return;

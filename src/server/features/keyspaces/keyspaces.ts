@@ -106,7 +106,14 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   if (unfit !== undefined) return failed(unfit);
   const copies = copySettingsOf(request);
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = { kind: "updateKeyspace", keyspaceId, ...terms, policy, copies, replicas } as const;
+  const command = {
+    kind: "updateKeyspace",
+    keyspaceId,
+    ...terms,
+    policy,
+    copies,
+    replicas,
+  } as const;
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
