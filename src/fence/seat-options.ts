@@ -8,6 +8,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { WaitOptions } from "../client/until-available.ts";
 import type { EpochMemory } from "./epochs/epochs.ts";
+import type { OwnMeasures } from "./load/own-measures.ts";
 import type { ProcessStart } from "./process/process-start.ts";
 import type { OpenSender } from "./renewal/renewal-sender.ts";
 import type { EventRange, SeatEvent } from "./seat-events.ts";
@@ -92,6 +93,8 @@ export interface SeatOptions extends WaitOptions {
   readonly copies?: RangeCopies | undefined;
   /** Set by `cadastre.join`, whose listeners and workers use the ranges too. */
   readonly users?: RangeUsers | undefined;
+  /** Set by `cadastre.join`, which measures sizes and bytes for the load reports. */
+  readonly measures?: OwnMeasures | undefined;
   /** Deadline of the registration, in ms. Default: 30,000. */
   readonly registerDeadlineMs?: number | undefined;
   /** Closes the seat without releasing its ranges. */
@@ -124,6 +127,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   isHealthy: true,
   copies: true,
   users: true,
+  measures: true,
   registerDeadlineMs: true,
   signal: true,
   wait: true,

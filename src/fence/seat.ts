@@ -111,7 +111,8 @@ export class Seat {
       stopped,
       onTold: (range, key) => groups.get(range.group)?.onTold(range, key),
     });
-    const meter = options.reportLoad === true ? new LoadMeter(this.#prng.clone()) : undefined;
+    const meter =
+      options.reportLoad === true ? new LoadMeter(this.#prng.clone(), options.measures) : undefined;
     this.#positions = new KeyPositions({ client, timers, stopped, groups: this.#groups });
     this.#guardWorld = {
       positions: this.#positions,

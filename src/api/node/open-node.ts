@@ -7,6 +7,7 @@ import { knownOptions } from "../../base/unknown-options.ts";
 import { untilAvailable } from "../../client/until-available.ts";
 import { SEAT_OPTIONS } from "../../fence/seat-options.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
+import { OwnMeasures } from "../../fence/load/own-measures.ts";
 import { type Seat, takeSeat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { Host } from "../host.ts";
@@ -27,6 +28,8 @@ export interface NodeParts {
   readonly life: RangeLife;
   readonly observer: NodeObserver;
   readonly attachment: MoverAttachment | undefined;
+  /** undefined: the node does not report its load. */
+  readonly measures: OwnMeasures | undefined;
   /** Closes what was opened for the seat. */
   readonly release: () => Promise<void>;
 }
@@ -47,10 +50,8 @@ export async function openNode<Node>(
   checkJoinOptions(options, hooks.isWorker);
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };
-  const records = await untilAvailable(
-    () => keyspacesByName(client, { signal: options.signal }),
-    world,
-  );
+  const { signal } = options;
+  const records = await untilAvailable(() => keyspacesByName(client, { signal }), world);
   const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
@@ -73,18 +74,20 @@ export async function openNode<Node>(
     onHealth: (held) => observer.onHealth(held.range, held.sickness),
   });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
+  const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
   let seat: Seat | undefined;
   try {
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     const epochs = options.epochs ?? data;
-    attachment = await attachMover(options, { host, epochs, keyspaces, life, stopped });
+    attachment = await attachMover(options, { host, epochs, keyspaces, life, measures, stopped });
     seat = await takeSeat({
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,
       dataUuid: data.dataUuid,
       start: data.start,
       nodeId: options.id,
-      reportLoad: options.reportLoad ?? true,
+      reportLoad: measures !== undefined,
+      measures,
       addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
       epochs,
       users: life,
@@ -101,7 +104,7 @@ export async function openNode<Node>(
         observer.onSeatEvent(event);
       },
     });
-    return build({ host, options, seat, keyspaces, life, observer, attachment, release });
+    return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
   } catch (error) {
     await seat?.close({ release: true });
     await release();

@@ -104,6 +104,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#http = {
       gate: this.#gate,
       forward: httpForwarder(host.agent),
+      measures: parts.measures,
       warn: (error) => this.#warn(error),
     };
     this.#fronts = new NodeFronts({

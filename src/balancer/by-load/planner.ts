@@ -129,7 +129,7 @@ class Reshaping {
   #split(range: LoadedRange, reason: "load" | "size", parts: number): boolean {
     const room = Math.min(TUNING.splitsMax, TUNING.rangesMax - this.#picture.rangeCount);
     if (this.steps.length >= room || !this.#isFree(range)) return false;
-    const known = range.load?.splitKeys ?? [];
+    const known = (reason === "size" ? range.middleKeys : undefined) ?? range.load?.splitKeys ?? [];
     const count = Math.min(known.length + 1, Math.max(2, Math.ceil(parts)));
     const places = Array.from({ length: count - 1 }, (_, at) =>
       Math.round(((at + 1) * (known.length + 1)) / count),

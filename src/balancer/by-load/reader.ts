@@ -168,6 +168,7 @@ export class PictureReader {
       nodeId: nextId ?? nodeId,
       load: isKnown ? new LazyMeasured(mean, window, wishMs >= REFUSAL_MS, this.effort) : undefined,
       bytes: mean[STORED_BYTES] ?? 0,
+      middleKeys: middleKeysOf(window, wishMs >= REFUSAL_MS),
       copyBytes: 0,
       // The epoch is the revision of the grant, and a split keeps it (law 3).
       residentMs: observations.ageMs(epoch as number as Revision, nowMs),
@@ -185,6 +186,11 @@ export class PictureReader {
       ? withCopies(range, copies, this.#view, copies.rangeOf(this.#keyspace, slot))
       : range;
   }
+}
+
+function middleKeysOf(window: RangeWindow | undefined, maySplit: boolean): Bytes[] | undefined {
+  if (window?.findsMiddle !== true) return undefined;
+  return maySplit && window.middleKey !== undefined ? [window.middleKey] : [];
 }
 
 /** Analyzing a range's keys takes long, and a plan needs it for few of the ranges that it reads. */

@@ -26,6 +26,8 @@ export interface LoadedRange {
   readonly load: Measured | undefined;
   /** 0: not reported. */
   readonly bytes: number;
+  /** Where its owner would halve its data: one key, or none yet. undefined: it cannot tell. */
+  readonly middleKeys?: readonly Bytes[] | undefined;
   /** A change of owner has to copy its data. */
   readonly needsCopy?: boolean;
   /** What a move would copy. 0 for a hand-over. */

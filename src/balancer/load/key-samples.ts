@@ -4,11 +4,13 @@
  */
 
 import { type Bytes, bytesToHex, compareBytes } from "../../base/bytes.ts";
-import type { KeyFacts } from "./loads.ts";
+import type { HotKey, KeyFacts } from "./loads.ts";
 
 /** A key that stands for `weight` requests. */
 export interface KeySample {
   readonly key: Bytes;
+  /** In a hash keyspace, the key whose position `key` is. Absent or empty: unknown. */
+  readonly name?: Bytes | undefined;
   readonly weight: number;
 }
 
@@ -48,6 +50,24 @@ export function analyzeKeys(samples: readonly KeySample[]): KeyFacts {
     splitKeys: isEnough ? quantileKeys(keys, total, samples.length) : [],
     isAppendOnly: isEnough && newHighs >= APPEND_SHARE_MIN * samples.length,
   };
+}
+
+/** The hot keys by name, because several can share a position, as in a Redis slot. */
+export function namedHotKeys(samples: readonly KeySample[]): HotKey[] {
+  const byName = new Map<string, HotKey & { share: number; hits: number }>();
+  const total = samples.reduce((sum, { weight }) => sum + weight, 0);
+  for (const sample of samples) {
+    const [key, name] = [sample.key, sample.name?.length ? sample.name : undefined];
+    const id = name === undefined ? bytesToHex(key) : `name ${bytesToHex(name)}`;
+    const sum = byName.get(id) ?? { key, name, share: 0, hits: 0 };
+    byName.set(id, sum);
+    sum.share += sample.weight / total;
+    sum.hits++;
+  }
+  return [...byName.values()]
+    .filter(({ hits }) => hits >= HOT_HITS_MIN)
+    .toSorted((a, b) => b.share - a.share)
+    .slice(0, HOT_KEYS_MAX);
 }
 
 function quantileKeys(keys: readonly KeySample[], total: number, sampleCount: number): Bytes[] {

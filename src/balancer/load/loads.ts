@@ -12,6 +12,8 @@ export const LOAD_WINDOW_MS = 60_000;
 export interface HotKey {
   /** In a hash keyspace, the key's position. */
   readonly key: Bytes;
+  /** In a hash keyspace, the key itself, if it is known. */
+  readonly name?: Bytes | undefined;
   /** Of the range's requests, from 0 to 1. */
   readonly share: number;
 }

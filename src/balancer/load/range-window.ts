@@ -13,6 +13,7 @@ interface Slice {
   readonly elapsedMs: number;
   readonly usage: Usage;
   readonly keys: readonly Bytes[];
+  readonly names?: readonly Bytes[] | undefined;
 }
 
 /** A row has the time of a report, its interval, and then its amounts. */
@@ -29,6 +30,9 @@ export class RangeWindow {
   mean: Vector = ZERO;
   /** A move is planned, so the window must not make room for another before this time. */
   keptUntilMs = 0;
+  /** As of the last report: whether the owner can find the middle of the data, and where it is. */
+  findsMiddle = false;
+  middleKey: Bytes | undefined;
   /** One row for each report. An object for each would take several times the memory. */
   readonly #rows: number[] = [];
   /** The few reports that came with keys. */
@@ -103,9 +107,10 @@ export class RangeWindow {
 
   /** Returns the samples in the order of their requests. */
   samples(): KeySample[] {
-    return this.#sampled.flatMap(({ keys, usage }): KeySample[] =>
-      usage.requests > 0 ? keys.map((key) => ({ key, weight: usage.requests / keys.length })) : [],
-    );
+    return this.#sampled.flatMap(({ keys, names, usage }): KeySample[] => {
+      const weight = usage.requests / keys.length;
+      return weight > 0 ? keys.map((key, at) => ({ key, name: names?.[at], weight })) : [];
+    });
   }
 
   keyFacts(): KeyFacts {

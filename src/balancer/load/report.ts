@@ -13,6 +13,9 @@ interface Listed {
   readonly rangeId: string;
   readonly usage: Usage;
   readonly keys: readonly Bytes[];
+  readonly names?: readonly Bytes[] | undefined;
+  readonly findsMiddle?: boolean | undefined;
+  readonly middleKey?: Bytes | undefined;
 }
 
 export interface Report {
@@ -39,12 +42,12 @@ export function partsOf(
   hottestMax: number,
 ): Map<number, Part> {
   const listed = new Map<number, Part["hottest"][number][]>();
-  for (const { keys, rangeId, usage } of report.ranges) {
-    const record = shard.rangesById.get(rangeId)?.record;
+  for (const range of report.ranges) {
+    const record = shard.rangesById.get(range.rangeId)?.record;
     if (record?.owner?.nodeId !== nodeId) continue;
     const { endKey, keyspaceId, startKey } = record;
     const ranges = listed.get(keyspaceId) ?? [];
-    ranges.push({ rangeId, usage, keys, span: { startKey, endKey } });
+    ranges.push({ ...range, span: { startKey, endKey } });
     listed.set(keyspaceId, ranges);
   }
   const rests = new Map(report.rests?.map(({ keyspace, usage }) => [keyspace, vectorOf(usage)]));

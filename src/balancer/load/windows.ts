@@ -4,6 +4,7 @@
  * split or merge restarts its window, because what was measured under other bounds says little.
  */
 
+import { type Bytes, bytesEqual } from "../../base/bytes.ts";
 import { spanContains, spansEqual } from "../../base/span.ts";
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../base/usage.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
@@ -159,7 +160,7 @@ export class LoadWindows {
   #track(
     nodeId: string,
     account: Account,
-    { keys, rangeId, span, usage }: Part["hottest"][number],
+    { findsMiddle, keys, middleKey, names, rangeId, span, usage }: Part["hottest"][number],
     { atMs, elapsedMs }: Interval,
   ): void {
     let window = this.#ranges.get(rangeId);
@@ -172,8 +173,15 @@ export class LoadWindows {
       account.windows.add(window);
     }
     // Decoded keys may be views that would keep the whole request in memory.
-    const own = keys.filter((key) => spanContains(span, key)).map((key) => new Uint8Array(key));
-    window.add({ atMs, elapsedMs, usage, keys: own });
+    const inSpan = (all: readonly Bytes[]): Bytes[] =>
+      all
+        .filter((_, at) => spanContains(span, keys[at] as Bytes))
+        .map((one) => new Uint8Array(one));
+    window.add({ atMs, elapsedMs, usage, keys: inSpan(keys), names: names && inSpan(names) });
+    const isInside =
+      middleKey && spanContains(span, middleKey) && !bytesEqual(middleKey, span.startKey);
+    window.findsMiddle = findsMiddle === true;
+    window.middleKey = isInside ? new Uint8Array(middleKey) : undefined;
   }
 
   #drop(account: Account, window: RangeWindow): void {

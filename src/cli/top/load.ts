@@ -1,7 +1,9 @@
 // `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
 // holds. All come from one GetLoad call per shard of the keyspace.
+import type { Bytes } from "../../base/bytes.ts";
 import { headroomOf } from "../../base/headroom.ts";
 import type { CallOptions, Client } from "../../client/index.ts";
+import { isHashed } from "../../keys/position.ts";
 import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../wire/api.ts";
 import type { JsonValue } from "../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
@@ -38,9 +40,9 @@ export async function readLoad(
 ): Promise<KeyspaceLoad> {
   const { limit, separator } = flags;
   const keyspace = await findKeyspace(client, flags.keyspace, call);
-  if (separator !== undefined && keyspace.kind === "hash") {
+  if (separator !== undefined && keyspace.hashFunction === "given") {
     throw new CliError({
-      message: `${keyspace.name} is a hash keyspace, which hides prefixes; use \`top keys\``,
+      message: `${keyspace.name} has tokens as keys, which have no prefixes; use \`top keys\``,
     });
   }
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
@@ -97,15 +99,16 @@ export const keysView: LoadView = (load, color) => {
   return {
     json: () => ({
       ...summaryJson(load),
-      keys: load.keys.map((one) => ({
+      keys: load.keys.map(({ name, ...one }) => ({
         ...one,
         key: keyJson(one.key, kind),
+        name: name === undefined ? null : keyJson(name, "range"),
         nodeId: one.nodeId || null,
       })),
     }),
     text: () => {
-      const rows = load.keys.map(({ key, nodeId, rangeId, requestsPerSecond }) => [
-        keyText(key, kind),
+      const rows = load.keys.map(({ key, name, nodeId, rangeId, requestsPerSecond }) => [
+        name === undefined ? unnamedText(key, load.keyspace) : keyText(name, "range"),
         rangeId,
         nodeId || "-",
         ...rateCells(load, requestsPerSecond),
@@ -114,6 +117,11 @@ export const keysView: LoadView = (load, color) => {
     },
   };
 };
+
+/** A name can consist of digits too, so a token that stands in for one says what it is. */
+function unnamedText(key: Bytes, { hashFunction, kind }: KeyspaceRecord): string {
+  return isHashed(hashFunction) ? `(token ${keyText(key, kind)})` : keyText(key, kind);
+}
 
 export const tenantsView: LoadView = (load, color) => ({
   json: () => ({

@@ -9,7 +9,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, concatBytes } from "../../base/bytes.ts";
-import type { WithKey } from "../../base/key.ts";
+import type { Key, WithKey } from "../../base/key.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import type { Span } from "../../base/span.ts";
 import { localRefusal } from "../../client/errors.ts";
@@ -43,6 +43,8 @@ export interface GuardRequest {
   readonly isGated?: boolean | undefined;
   /** The request has passed the guard before, so it does not count as load again. */
   readonly isCounted?: boolean | undefined;
+  /** If `key` is a position: the key that was hashed, by which `cadastre top` names it. */
+  readonly name?: Key | undefined;
 }
 
 /** What the guard looks at. */
@@ -94,7 +96,7 @@ export function admit(
       const message = `${rangeOf(hold)} is unhealthy or being handed over; try it again`;
       return failed(behind(message, metadataOf(hold, request)));
     }
-    if (given.isCounted !== true) world.meter?.count(hold, key);
+    if (given.isCounted !== true) world.meter?.count(hold, key, given.name ?? given.key);
     const isFree = reuse instanceof GuardAdmission && reuse.isFinished;
     const admission = isFree ? reuse : new GuardAdmission(world, group, hold);
     return admission.begin(group, hold, key).accepted;

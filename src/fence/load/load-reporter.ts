@@ -13,7 +13,7 @@ import type { LoadMeter } from "./load-meter.ts";
 const DEADLINE_MS = 2_000;
 
 export async function reportLoads(
-  { client, clock, maxRequestsPerSecond = 0, timers }: SeatOptions,
+  { client, clock, maxRequestsPerSecond = 0, measures, timers }: SeatOptions,
   parts: {
     readonly meter: LoadMeter;
     readonly groups: readonly GuardedGroup[];
@@ -29,6 +29,7 @@ export async function reportLoads(
     // A follower's answer has told the client who leads.
     if (!answer.isLeader) answer = await client.ownership.reportLoad(report, options);
     wantedByGroup.set(report.group, Math.min(REPORT_RANGES_MAX, answer.rangesWanted ?? Infinity));
+    for (const rangeId of answer.middlesWanted ?? []) measures?.onMiddleWanted(rangeId);
   };
   let sinceMs = clock.nowMs();
   for (let sequence = 1; ; sequence++) {
@@ -51,6 +52,6 @@ export async function reportLoads(
           ...measured.listing(group, wantedByGroup.get(group) ?? REPORT_RANGES_MAX),
         }),
       ),
-    );
+    ).then(() => measures?.onReported());
   }
 }

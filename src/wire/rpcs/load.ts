@@ -24,6 +24,11 @@ export interface RangeUsage {
   readonly rangeId: string;
   readonly usage: Usage;
   readonly keys: readonly Bytes[];
+  /** In a hash keyspace, what each of `keys` is the hash of. An empty one is unknown. */
+  readonly names?: readonly Bytes[] | undefined;
+  /** The node finds the middle of the range's data when `middlesWanted` asks for it. */
+  readonly findsMiddle?: boolean | undefined;
+  readonly middleKey?: Bytes | undefined;
 }
 
 export interface ReportLoadRequest {
@@ -43,6 +48,8 @@ export interface ReportLoadAnswer {
   readonly isLeader: boolean;
   /** The next report need not list more ranges than this. */
   readonly rangesWanted?: number | undefined;
+  /** Ranges that are above their keyspace's split size. */
+  readonly middlesWanted?: readonly string[] | undefined;
 }
 
 export interface GetLoadRequest {
@@ -67,6 +74,8 @@ export interface BusyRange {
 
 export interface BusyKey {
   readonly key: Bytes;
+  /** In a hash keyspace, the key that `key` is the hash of, if its node has named it. */
+  readonly name?: Bytes | undefined;
   readonly rangeId: string;
   readonly nodeId: string;
   readonly requestsPerSecond: number;
@@ -79,7 +88,7 @@ export interface BusyNode {
   readonly maxRequestsPerSecond: number;
 }
 
-export interface GetLoadAnswer extends Omit<ReportLoadAnswer, "rangesWanted"> {
+export interface GetLoadAnswer extends Omit<ReportLoadAnswer, "rangesWanted" | "middlesWanted"> {
   readonly isWarm: boolean;
   readonly requestsPerSecond: number;
   readonly ranges: readonly BusyRange[];
@@ -126,12 +135,20 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
           rangeId: name,
           usage,
           keys: list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX }),
+          names: optional(list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX })),
+          findsMiddle: flag,
+          middleKey: optional(bytes(SAMPLED_KEY_BYTES_MAX)),
         }),
         { max: REPORT_RANGES_MAX },
       ),
       rests: optional(list(message({ keyspace: name, usage }), { max: REPORT_KEYSPACES_MAX })),
     }),
-    answer: message({ header, isLeader: bool, rangesWanted: optional(uint32()) }),
+    answer: message({
+      header,
+      isLeader: bool,
+      rangesWanted: optional(uint32()),
+      middlesWanted: optional(list(name)),
+    }),
   },
 );
 
@@ -170,7 +187,15 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
           splitKey: optional(key),
         }),
       ),
-      keys: list(message({ key, rangeId: name, nodeId: string, requestsPerSecond: uint64() })),
+      keys: list(
+        message({
+          key,
+          name: optional(key),
+          rangeId: name,
+          nodeId: string,
+          requestsPerSecond: uint64(),
+        }),
+      ),
       tenants: list(message({ prefix: key, requestsPerSecond: uint64() })),
       forecastPercent: present(uint64()),
       nodes: list(

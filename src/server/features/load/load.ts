@@ -3,8 +3,11 @@
  * A follower says that it is not the leader, and its header names the leader.
  */
 
+import { LOAD_TUNING } from "../../../balancer/by-load/types.ts";
+import { type KeySample, namedHotKeys } from "../../../balancer/load/key-samples.ts";
 import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
 import { tenantLoads } from "../../../balancer/load/tenants.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { largest } from "../../../base/largest.ts";
 import { failed, ok } from "../../../base/result.ts";
 import {
@@ -14,6 +17,10 @@ import {
   RESOURCES,
   type Usage,
 } from "../../../base/usage.ts";
+import { isHashed } from "../../../keys/position.ts";
+import { balancingOf } from "../../../machine/root/balancing.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../wire/api.ts";
 import { refusal } from "../../../wire/refusal.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
@@ -53,8 +60,27 @@ export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
     if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
   }
   const rangesWanted = isLeader ? loads.windows.rangesWanted(owner.nodeId) : undefined;
-  return ok({ header: headerOf(groups, group), isLeader, rangesWanted });
+  const middlesWanted = isLeader ? oversized(groups.rootState, shard.state, report) : undefined;
+  return ok({ header: headerOf(groups, group), isLeader, rangesWanted, middlesWanted });
 };
+
+/** The largest ranges that should be split by size, and whose middle the report lacks. */
+function oversized(
+  root: RootState,
+  shard: ShardState,
+  { ranges }: api.ReportLoadRequest,
+): string[] | undefined {
+  const lacking = ranges.filter(({ findsMiddle, middleKey, rangeId, usage }) => {
+    if (findsMiddle !== true || middleKey !== undefined) return false;
+    const { balanceBy, splitBytes } = balancingOf(
+      root,
+      shard.rangesById.get(rangeId)?.keyspaceId ?? 0,
+    );
+    return balanceBy === "load" && splitBytes > 0 && usage.storedBytes > splitBytes;
+  });
+  const wanted = largest(lacking, LOAD_TUNING.splitsMax, ({ usage }) => usage.storedBytes);
+  return wanted.length === 0 ? undefined : wanted.map(({ rangeId }) => rangeId);
+}
 
 function flawOf(report: api.ReportLoadRequest): string | undefined {
   const { elapsedMs, maxRequestsPerSecond, nodeRequests, ranges } = report;
@@ -66,7 +92,9 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
     return "a node's requests per second must be 0 to 10^9";
   }
   let [keyCount, requests] = [0, 0];
-  for (const { keys, rangeId, usage } of ranges) {
+  for (const { keys, names = keys, rangeId, usage } of ranges) {
+    if (names.length !== keys.length)
+      return `range ${rangeId} must have a name for each key, or none`;
     const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
     if (bad !== undefined) return `${bad} of range ${rangeId} must be 0 to 10^15`;
     keyCount += keys.length;
@@ -98,6 +126,7 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     },
   );
   busiest.sort((a, b) => b.requests - a.requests);
+  const hasNames = isHashed(groups.rootState.keyspaces.get(keyspaceId)?.settings.hashFunction);
   const ranges: api.BusyRange[] = [];
   const keys: api.BusyKey[] = [];
   for (const { rates, record, requests, window } of busiest) {
@@ -108,8 +137,10 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     const nodeId = record.owner?.nodeId ?? "";
     const span = { startKey: record.startKey, endKey: record.endKey };
     ranges.push({ ...facts, rangeId, nodeId, span, rates: rounded(rates) });
-    for (const { key, share } of hotKeys) {
-      keys.push({ key, rangeId, nodeId, requestsPerSecond: share * requests });
+    const samples = hasNames && hotKeys.length > 0 ? window.samples() : undefined;
+    if (samples !== undefined) await groups.readSlices.turn(costOfRecords(samples.length));
+    for (const { key, name, share } of samples ? namedHotKeys(samples) : hotKeys) {
+      keys.push({ key, name, rangeId, nodeId, requestsPerSecond: share * requests });
     }
   }
   const shown = limit === 0 ? SHOWN_BY_DEFAULT : limit;
@@ -118,7 +149,7 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     separator === undefined
       ? []
       : tenantLoads(
-          busiest.map((one) => ({ ...one, samples: one.window.samples() })),
+          busiest.map((one) => ({ ...one, samples: named(one.window.samples(), hasNames) })),
           separator,
         );
   const growth = shardLoads(groups, shard).trend.growth();
@@ -134,6 +165,13 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     nodes: busyNodes(groups, shard, keyspace),
   });
 };
+
+/** A position says nothing about its key's prefix, so a key without a name has no tenant. */
+function named(samples: readonly KeySample[], hasNames: boolean): readonly KeySample[] {
+  return hasNames
+    ? samples.map(({ name = EMPTY_BYTES, weight }) => ({ key: name, weight }))
+    : samples;
+}
 
 function rounded(rates: Usage): Usage {
   const whole = { ...rates };
