@@ -29,6 +29,7 @@ import { type Db, hasCode, openChecked, type Opened, visitRows } from "./opening
 import { scrubRegularly } from "./scrubber.ts";
 import type { UncheckedTables } from "./unchecked.ts";
 import { WrittenFile } from "./written.ts";
+import { WriteBuffer } from "./write-buffer.ts";
 
 const REOPEN_INTERVAL_MS = 250;
 const SPARE_BYTES = 1024 * 1024;
@@ -54,6 +55,7 @@ export class Database {
   #written: WrittenFile | undefined;
   #checksFiles = true;
   readonly #rottenNames = new Set<string>();
+  readonly #buffer: WriteBuffer;
   #writing: { readonly rows: Rows; readonly done: Promise<void> } | undefined;
   #failure: Rejection | undefined;
   #reopening: Promise<void> | undefined;
@@ -63,6 +65,7 @@ export class Database {
   private constructor(dir: string, logBytes: number) {
     this.#dir = dir;
     this.#logBytes = logBytes;
+    this.#buffer = new WriteBuffer(dir, WRITE_BUFFER_BYTES);
     this.#db = new Level(dir, { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES });
   }
 
@@ -153,8 +156,9 @@ export class Database {
     }
   }
 
-  sizeBytes({ gte, lt }: Bounds): Promise<number> {
-    return this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+  async sizeBytes({ gte, lt }: Bounds): Promise<number> {
+    const flushed = await this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
+    return flushed + (await this.#buffer.sizeBytes({ gte, lt }));
   }
 
   /** Unlike `get` and `each`, this can see a batch that is not in the log yet. */
@@ -175,14 +179,18 @@ export class Database {
   async write(rows: Rows, edit: LogEdit): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     const [batch, state] = [this.#db.batch(), this.#state];
-    const put = (name: string, row: Buffer): void => void batch.put(name, seal(name, row));
-    for (const [name, stored] of rows) {
+    const put = (name: string, row: Buffer | undefined): void => {
+      const stored = row && seal(name, row);
       if (stored === undefined) batch.del(name);
-      else put(name, stored);
+      else batch.put(name, stored);
+      this.#buffer.add(name, stored);
+    };
+    for (const [name, stored] of rows) {
+      put(name, stored);
       if (state.damage.lostAt(name) > 0) put(knownName(name), countToRow(state.damage.serial));
     }
     for (const [position, record] of edit.put) put(logName(position), toStored(record));
-    for (const position of edit.remove) batch.del(logName(position));
+    for (const position of edit.remove) put(logName(position), undefined);
     if (batch.length > 0) put(BATCH_COUNT, countToRow(++state.batchCount));
     const done = batch.write({ sync: true }).then(
       () => {
@@ -270,6 +278,7 @@ export class Database {
       ...found,
     });
     this.#rottenNames.clear();
+    this.#buffer.clear();
     [this.#checksFiles, this.#isReadable] = [false, true];
   }
 }

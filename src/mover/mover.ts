@@ -35,6 +35,7 @@ import { messageOf, type MoverContext } from "./ports.ts";
 import { type DataRange, type KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
+import type { RangeSizes } from "./sizes.ts";
 import { SpanIndex } from "./span-index.ts";
 import { emptiedWarning } from "./store/emptied.ts";
 import { probeRegularly } from "./store/health.ts";
@@ -52,6 +53,7 @@ export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy" | "tra
   };
   /** A range has become ready for requests. */
   readonly onReady: () => void;
+  readonly sizes?: RangeSizes | undefined;
 }
 
 /** A key that a request uses, as spans see it. */
@@ -374,6 +376,7 @@ export class Mover implements RangeCopies {
     const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
     const tell = (): void => this.#checkIns.get(tenure.members.group)?.onRange(tenure);
     tenure.start(isLocal, needsNoData).then(onReady).then(tell, warn);
+    this.#parts.sizes?.begin(tenure, () => keyspaces.get(keyspace));
   }
 
   #end(rangeId: string): void {
@@ -381,6 +384,7 @@ export class Mover implements RangeCopies {
     this.#needNoData.delete(rangeId);
     if (tenure === undefined) return;
     tenure.end();
+    this.#parts.sizes?.end(rangeId);
     this.#tenures.delete(rangeId);
     this.#byKey.delete(tenure.range.keyspace, tenure);
   }

@@ -254,6 +254,7 @@ export class LeaseModel {
       case "noteEmpty":
       case "copyEmpty":
       case "recordFindings":
+      case "dropCopies":
       case "reportCopies":
       case "reportEpochs":
       case "reportClaims":
