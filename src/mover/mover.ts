@@ -66,6 +66,8 @@ export interface ReplicaRead {
 
 export class Mover implements RangeCopies {
   readonly handlers: Handlers;
+  /** Is called before the tenures in a range end because of a later owner. */
+  beforeSuperseded: (range: KeyRange) => void = () => {};
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
@@ -194,6 +196,10 @@ export class Mover implements RangeCopies {
   isReady(rangeId: string, isWrite: boolean): boolean {
     const tenure = this.#tenures.get(rangeId);
     return tenure?.isReady === true && !(isWrite && tenure.isSplitting());
+  }
+
+  tenureAt(keyspace: string, position: Bytes): Tenure | undefined {
+    return this.#byKey.at(keyspace, position);
   }
 
   /** See `Tenure.obstacle`. */
@@ -352,6 +358,7 @@ export class Mover implements RangeCopies {
 
   /** The seat may not know yet. The tenure stays listed, so that it is not begun again. */
   #endBefore({ keyspace, span }: KeyRange, epoch: number, namespace?: string): void {
+    this.beforeSuperseded({ keyspace, span });
     for (const tenure of this.#byKey.overlapping(keyspace, span)) {
       const isMeant = namespace === undefined || namespace === tenure.range.namespace;
       if (isMeant && tenure.descriptor.epoch < epoch) tenure.end();
