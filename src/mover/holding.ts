@@ -42,6 +42,8 @@ export interface Holding extends SharedHolding {
   quiet?: Quiet | undefined;
   /** The descriptor revision at which the data was last known to have every acknowledged write. */
   verifiedAt?: number | undefined;
+  /** It is what a split has left of a larger holding. */
+  readonly wasCut?: boolean | undefined;
   /** Another in-sync copy was seen to be ahead of this one. */
   isBehind?: boolean | undefined;
   /**

@@ -212,7 +212,7 @@ function restOf(old: readonly Holding[], { span: taken }: Holding): Holding[] {
   return old
     .filter((one) => !spansEqual(one.span, taken))
     .flatMap((one) =>
-      gapsIn(one.span, [common(one.span, taken)]).map((span) => ({ ...one, span })),
+      gapsIn(one.span, [common(one.span, taken)]).map((span) => ({ ...one, span, wasCut: true })),
     );
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { Revision } from "../../base/brands.ts";
-import type { Span } from "../../base/span.ts";
+import { type Span, spanCovers } from "../../base/span.ts";
 import { limited, sleep } from "../../client/wait.ts";
 import type { RangeCopies } from "../../fence/group/hand-over.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
@@ -72,6 +72,11 @@ export class Tenure implements FollowedRange<Follower> {
 
   get isReady(): boolean {
     return this.#isStarted && !this.hasEnded;
+  }
+
+  /** Resolves when the tenure is ready, or has ended. */
+  get started(): Promise<void> {
+    return this.#started;
   }
 
   get wroteAt(): number {
@@ -291,9 +296,16 @@ export class Tenure implements FollowedRange<Follower> {
     const { range } = this;
     // The lock waits for the last owner's batches, and none is stored after them.
     this.parts = await holdings.locked(range, async () => ownParts(this.#with, range));
+    const isOfLargerRange = holdings
+      .overlapping(range)
+      .some((one) => one.role === "copy" && (one.wasCut ?? !spanCovers(range.span, one.span)));
     this.update(this.descriptor);
     const isVerified = tail === undefined || this.parts.every((part) => this.#isVerified(part));
     const isProven = (isVerified || (await this.#verification.run(ended))) && !needsNoData;
+    // The other half may go to a member that has one more write to both. This half needs it too.
+    if (isVerified && isOfLargerRange && this.members.isUpgraded) {
+      await this.#verification.run(ended, true);
+    }
     while (this.#claim === undefined && !ended.aborted) {
       const isAlone = this.members.fellows.length === 0;
       try {

@@ -43,13 +43,15 @@ export class Verification {
 
   /**
    * Resolves when the owner may serve or has ended, with whether it has every acknowledged write.
+   * `isProven`: that is known already, so it waits only for the members that it can reach.
    */
-  async run(ended: AbortSignal): Promise<boolean> {
+  async run(ended: AbortSignal, isProven = false): Promise<boolean> {
     const { clock, holdings, minInSync, timers } = this.#with;
     const { members, range } = this.#of;
     let askAtMs = 0;
     for (let waitedMs = 0; !ended.aborted; waitedMs += LOOK_MS) {
       const answers = members.fellows.map((one) => this.#answerOf(one));
+      if (isProven) answers.push("notAhead");
       const own = holdings.overlapping(range);
       if (answers.includes("ahead")) for (const one of own) one.isBehind = true;
       const isImpatient = minInSync(range.keyspace) === 1 && waitedMs >= ALONE_AFTER_MS;
