@@ -133,12 +133,20 @@ export class Receiver {
       { deadlineMs: copyTimeoutMs, signal: stopped },
     );
     const { descriptor, epochFloor } = record;
-    const { epoch, keyspace, span } = descriptor;
+    const { epoch, keyspace } = descriptor;
+    const namespace = namespaceOf({ keyspace, epochFloor });
+    // After a split, an owner may finish its writes under the bounds that this copy has from it.
+    const held = holdings.at(namespace, descriptor.span.startKey);
+    const isUnsplit =
+      held?.epoch === epoch &&
+      spansEqual(held.span, open.span) &&
+      spanCovers(held.span, descriptor.span);
+    const { span } = isUnsplit ? open : descriptor;
     const isOwner = descriptor.owner?.nodeId === open.ownerId && open.ownerId !== owner.nodeId;
     if (!isOwner || epoch !== open.epoch || !spansEqual(span, open.span)) {
       throw new Error(`the directory has another owner, epoch or span for range ${open.rangeId}`);
     }
-    const range = { keyspace, span, namespace: namespaceOf({ keyspace, epochFloor }) };
+    const range = { keyspace, span, namespace };
     this.#onSuperseded(range, epoch);
     return holdings.locked(range, async () => {
       if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
