@@ -12,6 +12,7 @@ export type { HttpAnswer, HttpResult } from "./api/http/response.ts";
 export type { AttemptControl } from "./client/routing/types.ts";
 export type { FetchOptions } from "./api/http/prepare.ts";
 export type { RoutedResponse } from "./api/http/received.ts";
+export { type RoutedPage, type ScanBounds, scanHeaders } from "./api/http/scan.ts";
 export type { GrpcOptions } from "./api/node/grpc-handler.ts";
 export type { JoinOptions } from "./api/node/join-options.ts";
 export type { OwnedRange } from "./api/node/life/held-range.ts";
@@ -34,7 +35,14 @@ export type {
   ProxyStats,
   ShardingOptions,
 } from "./api/proxy/options.ts";
-export type { GrpcTarget, Routes, RoutesOptions, SendOptions, Target } from "./api/routes.ts";
+export type {
+  GrpcTarget,
+  RoutedScanOptions,
+  Routes,
+  RoutesOptions,
+  SendOptions,
+  Target,
+} from "./api/routes.ts";
 export type { WorkContext, WorkFunction } from "./api/work/runs.ts";
 export type { WorkOptions } from "./api/work/work-options.ts";
 export type { Worker } from "./api/work/worker.ts";

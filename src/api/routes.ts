@@ -6,6 +6,7 @@
 import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
 import { type Key, keyToBytes } from "../base/key.ts";
 import { failed, type Result } from "../base/result.ts";
+import type { Span } from "../base/span.ts";
 import { knownOptions, optionCheck, warnOfIgnored } from "../base/unknown-options.ts";
 import { callNode } from "../client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "../client/option-names.ts";
@@ -28,7 +29,7 @@ import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts
 import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
-import { sendRequest } from "./http/fetch.ts";
+import { sendRequest, type Transport } from "./http/fetch.ts";
 import { type FetchOptions, plainRequest, prepareRequest } from "./http/prepare.ts";
 import {
   type Presenter,
@@ -37,6 +38,16 @@ import {
   toWebResponse,
 } from "./http/received.ts";
 import { RESPONSE_BYTES_MAX } from "./http/response.ts";
+import {
+  isExhausted,
+  pageOf,
+  positionOfStored,
+  type RoutedPage,
+  SCAN_HEADER,
+  type ScanBounds,
+  scanToHeader,
+  spanOfScan,
+} from "./http/scan.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
 
 const SEND = {
@@ -64,6 +75,19 @@ const warnOfFetchOptions = optionCheck<FetchOptions & SendOptions & Pick<Request
     ...SEND,
   },
 );
+const warnOfScanOptions = optionCheck<RoutedScanOptions>("routes.scan", {
+  startKey: true,
+  endKey: true,
+  prefix: true,
+  cursor: true,
+  path: true,
+  headers: true,
+  deadlineMs: true,
+  attemptMs: true,
+  hopsMax: true,
+  maxStalenessMs: true,
+  signal: true,
+});
 
 const IGNORED_ID =
   "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
@@ -92,6 +116,13 @@ export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax">
   readonly maxStalenessMs?: number | undefined;
   readonly signal?: AbortSignal | null | undefined;
 }
+
+/** The options of `routes.scan`. Those of a request, such as `deadlineMs`, apply to each page. */
+export interface RoutedScanOptions
+  extends
+    ScanBounds,
+    Pick<FetchOptions, "path" | "headers">,
+    Omit<SendOptions, "operationId" | "operationAgeMs"> {}
 
 /** Where one attempt goes. Send `claim` along and pass it to `node.run` on the other side. */
 export interface Target extends Destination {
@@ -171,6 +202,34 @@ export class Routes {
   }
 
   /**
+   * Lists the keyspace with one GET for each page, which the handler answers from `store.scan`. A
+   * key that exists throughout is in exactly one page, whatever splits, merges or moves meanwhile.
+   * A page may be empty. A response that is no page, such as status 403, throws.
+   *
+   * @example
+   * for await (const { body } of routes.scan({ path: "/keys" })) console.log(JSON.parse(body));
+   */
+  async *scan(options: RoutedScanOptions = {}): AsyncIterableIterator<RoutedPage, void> {
+    warnOfScanOptions(options, this.#host.log);
+    const { attemptMs, deadlineMs, headers = {}, hopsMax, maxStalenessMs, path, signal } = options;
+    const limits = { attemptMs, deadlineMs, hopsMax, maxStalenessMs, signal };
+    const { isHashed } = this.#cache;
+    let rest: Span | undefined = spanOfScan(options, isHashed);
+    const given = await prepareRequest({ headers, path });
+    const transport = this.#transport(toRoutedResponse);
+    while (rest !== undefined && !isExhausted(rest)) {
+      const asked = { ...given.headers, [SCAN_HEADER]: scanToHeader(rest, isHashed) };
+      const send: SendTo<RoutedResponse> = (to, control) =>
+        sendRequest(transport, to, { ...given, headers: asked }, control);
+      const position = positionOfStored(rest.startKey, isHashed);
+      const { value } = await this.#route(position, send, limits, { isPosition: true });
+      const [page, after] = pageOf(value, rest);
+      rest = after;
+      yield page;
+    }
+  }
+
+  /**
    * Calls a unary method that the key's owner serves with `node.grpc`. Create the stubs with
    * `"grpc.enable_retries": 0`, or a write that was applied could be reported as never sent.
    */
@@ -233,20 +292,20 @@ export class Routes {
     if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
       warnOfIgnored(IGNORED_ID, this.#host.log);
     }
-    const transport = {
-      agent: this.#host.agent,
-      maxResponseBytes: this.#maxResponseBytes,
-      present,
-    };
+    const transport = this.#transport(present);
     const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
-    return (await this.#route(key, send, options, ageIn(headers))).value;
+    return (await this.#route(key, send, options, { headerAgeMs: ageIn(headers) })).value;
+  }
+
+  #transport<Value>(present: Presenter<Value>): Transport<Value> {
+    return { agent: this.#host.agent, maxResponseBytes: this.#maxResponseBytes, present };
   }
 
   #route<Value>(
     given: Key,
     send: SendTo<Value>,
     options: SendOptions,
-    headerAgeMs = 0,
+    { headerAgeMs = 0, isPosition = false } = {},
   ): Promise<Routed<Value>> {
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
     const { maxStalenessMs = 0 } = options;
@@ -268,7 +327,15 @@ export class Routes {
     // Our own repeats must go on counting from the stated age.
     if (operationId && ageMs > 0) noteUncertain(operationId, clock, clock.nowMs() - ageMs);
     const signal = options.signal ?? undefined;
-    const limits = { attemptMs, deadlineMs, hopsMax, operationId, signal, maxStalenessMs };
+    const limits = {
+      attemptMs,
+      deadlineMs,
+      hopsMax,
+      operationId,
+      signal,
+      maxStalenessMs,
+      isPosition,
+    };
     return this.#observer.request(attempt, (observed) =>
       this.#cache.withReplica(key, observed, limits),
     );

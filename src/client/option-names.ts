@@ -89,6 +89,7 @@ export const warnOfRouteOptions: OptionCheck = optionCheck<ReplicaOptions>("a ro
   hopsMax: true,
   operationId: true,
   isFirstTry: true,
+  isPosition: true,
   signal: true,
   maxStalenessMs: true,
 });

@@ -25,6 +25,7 @@ import {
   resultToResponse,
   toResponse,
 } from "./response.ts";
+import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
@@ -97,6 +98,9 @@ export function httpResponder<Request extends ServedRequest>(
   ): Promise<Result<HttpResponse, Refusal>> => {
     const claim = headersToClaim(request.headers);
     if (!claim.ok) return claim;
+    const asked = headerToScan(request.headers[SCAN_HEADER], isReadMethod(request.method));
+    if (!asked.ok) return asked;
+    const scan = asked.value;
     if (stream.readableDidRead) {
       throw new Error("the request body was already read; mount the node before any body parser");
     }
@@ -106,13 +110,13 @@ export function httpResponder<Request extends ServedRequest>(
     const { method } = request;
     return await gate.run(
       claim.value,
-      async (context) =>
-        resultToResponse(
-          await handler(Object.assign(context, { body }), request),
-          method,
-          warnOnce,
-        ),
+      async (context) => {
+        if (scan) Object.assign(context, scanFacts(context, scan, gate.isHashed(context.keyspace)));
+        const result = await handler(Object.assign(context, { body }), request);
+        return resultToResponse(result, method, warnOnce);
+      },
       {
+        isPosition: scan !== undefined,
         scope: routeOf(request),
         readOnly: isReadMethod(method),
         caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),

@@ -5,6 +5,7 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Result } from "../../base/result.ts";
+import type { Span } from "../../base/span.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Destination } from "../../client/routing/types.ts";
 import type { Signal } from "../../client/signals.ts";
@@ -41,6 +42,8 @@ export interface RequestContext {
   readonly operationAgeMs?: number | undefined;
   /** The request was declared read-only, so no write of it would be replicated in time. */
   readonly readOnly?: boolean | undefined;
+  /** Set for a page of `routes.scan`: the stored keys that it asks for, within the range. */
+  readonly scan?: Span | undefined;
   /** For `receiptOf`. Only a node with a mover sets it. */
   readonly receiptId?: string | undefined;
 }

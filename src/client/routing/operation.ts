@@ -122,7 +122,8 @@ export class Operation<Value> {
     if (!(this.#restMs >= 1)) throw this.#timedOut();
     const { map, terms } = this.#known;
     // Anew each time: a saved map may turn out to be of a keyspace with another function.
-    this.#position = positionOf(terms.hashFunction, this.#task.key);
+    const { isPosition, key } = this.#task;
+    this.#position = isPosition === true ? key : positionOf(terms.hashFunction, key);
     if (this.#position.length > KEY_BYTES_MAX) {
       const message = `a key has at most ${KEY_BYTES_MAX} bytes, not ${this.#position.length}`;
       throw this.#refused(localRefusal("INVALID", message, { field: "key" }));

@@ -4,7 +4,7 @@
  */
 
 import { type Key, keyToBytes } from "../../base/key.ts";
-import { positionOf } from "../../keys/position.ts";
+import { isHashed, positionOf } from "../../keys/position.ts";
 import type { CallOptions } from "../call.ts";
 import {
   warnOfCacheOptions,
@@ -82,6 +82,11 @@ export class RouteCache {
     return cache;
   }
 
+  /** Whether the keyspace's keys are hashed, so that they have no order. */
+  get isHashed(): boolean {
+    return isHashed(this.#known.terms.hashFunction);
+  }
+
   /**
    * The cached route of a key, which is hashed first in a hash keyspace; undefined if there is
    * none. Never waits and never sends a request.
@@ -131,6 +136,7 @@ export class RouteCache {
       send,
       operationId,
       isFirstTry,
+      isPosition: options.isPosition,
       signal: linked?.signal ?? closed,
     } satisfies Record<keyof Task<Value>, unknown>;
     try {

@@ -96,6 +96,8 @@ export interface RouteOptions {
   readonly operationId?: OperationId | undefined;
   /** Declares that the given id was never sent. Otherwise no error can promise that nothing ran. */
   readonly isFirstTry?: boolean | undefined;
+  /** The key is a position already, and is not hashed. Default: false. */
+  readonly isPosition?: boolean | undefined;
   /** Cancels the wait. An attempt in flight may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
