@@ -5,13 +5,20 @@
 import { serialize } from "node:v8";
 import { receiptWith } from "../api/node/moving/receipts.ts";
 import { Rejection, type RequestContext } from "../api/node/request.ts";
+import { type Writer, WRITERS } from "../api/node/writer.ts";
 import { type Bytes, bytesEqual, compareBytes, concatBytes, prefixEnd } from "../base/bytes.ts";
 import type { Key } from "../base/key.ts";
 import { compareEndKeys, type Span, spanContains } from "../base/span.ts";
 import { type Change, changeBytes, namespaceOf } from "../mover/range-mover.ts";
+import { KEY_BYTES_MAX } from "../wire/limits.ts";
 
 const WRITE_BYTES_MAX = 8 * 1024 * 1024;
 const SCAN_LIMIT_MAX = 100_000;
+/**
+ * A scan begins at the start of its range, whatever the request's key. A key with this ending says
+ * that it is to begin at the rest of that key. The zeros keep both in the same range.
+ */
+const RESUME_MARK = Buffer.from("\0\0\0\0cadastre-resume");
 
 /** Status 200 to `node.http`, and an empty message to `node.grpc`, which cannot send undefined. */
 export const DEFAULT_RESULT: object = Object.freeze({});
@@ -34,8 +41,13 @@ export interface ScanPage {
   readonly entries: readonly { readonly key: Buffer; readonly value: Buffer }[];
   /** Continues the scan in this range. undefined: the range has no more. */
   readonly cursor: Buffer | undefined;
-  /** The position at which the next range begins, if the scan's bounds reach into it. */
+  /**
+   * The position at which the next range begins, if the scan's bounds reach into it. If a split has
+   * taken the cursor's keys away, it is a key whose scan goes on at the cursor.
+   */
   readonly nextRangeKey: Buffer | undefined;
+  /** For a page of `routes.scan`: the headers that the handler's response must have. */
+  readonly headers?: Record<string, string>;
 }
 
 /** In a range keyspace, and with `isPosition`, the key is its own position and needs no prefix. */
@@ -78,9 +90,16 @@ export function changeOf(
   const receipt = receiptWith(first, encoded);
   const change = { namespace: namespaceOf(first), entries, receipt };
   if (changeBytes(change) > WRITE_BYTES_MAX) {
-    throw new Rejection("INVALID", "the write exceeds 8 MiB with its keys and result; write less");
+    const message = "the write exceeds 8 MiB with its keys and result; write less";
+    const hasWritten = WRITERS.get(first.fenceToken)?.hasWritten === true;
+    throw hasWritten ? new RangeError(message) : new Rejection("INVALID", message);
   }
   return change;
+}
+
+/** The requests that the fence tokens or the receipt come from. */
+export function writersOf(marks: readonly (object | undefined)[]): Writer[] {
+  return [...new Set(marks.flatMap((mark) => (mark && WRITERS.get(mark)) ?? []))];
 }
 
 /** What a scan reads of the admitted range. Its options often come from a client, hence INVALID. */
@@ -97,18 +116,37 @@ export function planScan(
   }
   const admitted = context.fenceToken.span;
   // Copied, because `prefixEnd` would modify a Buffer in place.
-  const [from, to, common, resume] = [startKey, endKey, prefix, cursor].map((key) =>
+  const given = [startKey, endKey, prefix, resumeKeyOf(context, cursor)];
+  const [from, to, common, resume] = given.map((key) =>
     key === undefined ? undefined : new Uint8Array(toBytes("bound of the scan", key)),
   );
   if (resume !== undefined && !spanContains(admitted, resume)) {
+    const isSplitOff = prefixLength(context) === 0 && compareBytes(resume, admitted.startKey) > 0;
+    const nextRangeKey = Buffer.concat([resume, RESUME_MARK]);
+    if (isSplitOff && nextRangeKey.length <= KEY_BYTES_MAX) {
+      return { span: { startKey: resume, endKey: resume }, limit, nextRangeKey };
+    }
     const message = "the cursor lies outside the range, which may have been split; scan again";
     throw new Rejection("INVALID", message);
   }
   let start = admitted.startKey;
-  for (const key of [from, common, resume]) if (key && compareBytes(key, start) > 0) start = key;
+  for (const key of [from, common, resume, context.scan?.startKey]) {
+    if (key && compareBytes(key, start) > 0) start = key;
+  }
   const afterPrefix = common && prefixEnd(common);
   const end = compareEndKeys(to, afterPrefix) < 0 ? to : afterPrefix;
   const cut = compareEndKeys(admitted.endKey, end) < 0 ? admitted.endKey : undefined;
-  const span = { startKey: start, endKey: cut ?? end };
+  const stop = cut ?? end;
+  const asked = context.scan?.endKey;
+  const span = { startKey: start, endKey: compareEndKeys(asked, stop) < 0 ? asked : stop };
   return { span, limit, nextRangeKey: cut && Buffer.from(cut) };
+}
+
+/** A client may send `nextRangeKey` as the key alone, or as the cursor too. */
+function resumeKeyOf(context: RequestContext, cursor: Bytes | undefined): Bytes | undefined {
+  const { keyBytes, scan } = context;
+  const isMarked = RESUME_MARK.equals(keyBytes.subarray(-RESUME_MARK.length));
+  if (!isMarked || scan !== undefined || prefixLength(context) > 0) return cursor;
+  const isAtMark = cursor === undefined || bytesEqual(toBytes("cursor", cursor), keyBytes);
+  return isAtMark ? keyBytes.subarray(0, -RESUME_MARK.length) : cursor;
 }

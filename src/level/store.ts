@@ -4,13 +4,17 @@
  */
 
 import { checkLimits } from "../api/errors.ts";
+import { nextHeaders } from "../api/http/scan.ts";
+import { lostLease, type Write, WRITE_FENCES } from "../api/node/moving/write-fence.ts";
 import type { RequestContext } from "../api/node/request.ts";
+import type { Writer } from "../api/node/writer.ts";
+import { compareBytes } from "../base/bytes.ts";
 import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
 import type { EpochMemory } from "../fence/index.ts";
 import { type Change, isVoid, namespaceOf, voidReceipt } from "../mover/range-mover.ts";
 import { Database } from "./database.ts";
 import { loadEpochs } from "./epochs.ts";
-import { type Batch, GroupCommit } from "./group-commit.ts";
+import { type Batch, GroupCommit, type Job } from "./group-commit.ts";
 import { fromStored, RECEIPT_CLOCK, toStored, valueName } from "./layout.ts";
 import { LevelMover, readPage } from "./mover.ts";
 import { LevelReceipts } from "./receipts.ts";
@@ -23,6 +27,7 @@ import {
   type ScanPage,
   storedKey,
   toBytes,
+  writersOf,
 } from "./requests.ts";
 
 const LOG_BYTES = 32 * 1024 * 1024;
@@ -105,7 +110,8 @@ export async function openLevelStore(
 
 /**
  * An operation may call one of `put`, `delete`, `update` and `putAll`, once, with up to 8 MiB. The
- * write is on disk when it resolves. If the disk fails, it rejects with the Rejection UNCERTAIN.
+ * write is on disk when it resolves. If the disk fails, or the node has lost the lease since it
+ * admitted the request, the write rejects with the Rejection UNCERTAIN.
  */
 export class LevelStore extends LevelMover {
   /** For the `epochs` option of `join`: keeps the fencing high-water marks with the data. */
@@ -177,21 +183,22 @@ export class LevelStore extends LevelMover {
   ): Promise<Result> {
     checkWrite(options);
     const result = resultOf(options);
-    await this.write(changeOf(writes, result));
+    const change = changeOf(writes, result);
+    await this.#write(change, writersOf(writes.map(([context]) => context.fenceToken)));
     return result;
   }
 
   /**
    * The write beneath the others, as in MemoryStore. The caller supplies the position prefixes and
-   * the receipt, and keeps to the admitted range and to the size limit.
+   * the receipt, and keeps to the size limit. Nothing is written if an entry lies outside the
+   * ranges of the receipt's request, or in a range that this node holds but does not own.
    *
    * @example
    * const receipt = receiptOf(context, answer);
    * await store.write({ namespace: namespaceOf(context), entries, receipt });
    */
   write(change: Change): Promise<void> {
-    const names = change.entries.map(({ key }) => valueName(change.namespace, key));
-    return this.#commits.submit({ names, addTo: (batch) => this.#add(batch, change, names) });
+    return this.#write(change, writersOf([change.receipt]));
   }
 
   /**
@@ -225,15 +232,19 @@ export class LevelStore extends LevelMover {
       result = resultOf(next);
       this.#add(batch, changeOf([[context, next.value]], result), [name]);
     };
-    await this.#commits.submit({ names: [name], isUpdate: true, addTo });
+    const [keys, writers] = [[storedKey(context)], writersOf([context.fenceToken])];
+    const write = { namespace: namespaceOf(context), keys, writers };
+    await this.#submit(write, { names: [name], isUpdate: true, addTo });
     return result as Result;
   }
 
   /**
    * One consistent page of the range that admitted the request. It never reads outside that range.
+   * In a request of `routes.scan`, the page begins where the client's listing stands.
    *
    * @example
-   * const { entries, cursor } = await store.scan(context, { prefix: context.key, limit: 100 });
+   * const { entries, headers } = await store.scan(context, { limit: 100 });
+   * return { headers, body: JSON.stringify(entries.map(({ key }) => String(key))) };
    */
   async scan(context: RequestContext, options: ScanOptions = {}): Promise<ScanPage> {
     checkScan(options);
@@ -242,13 +253,42 @@ export class LevelStore extends LevelMover {
     const page = await readPage(this.#database, range, SCAN_BYTES, limit);
     const skipped = prefixLength(context);
     const entries = page.entries.map(({ key, value }) => ({ key: key.subarray(skipped), value }));
-    return { entries, cursor: page.nextKey, nextRangeKey };
+    const result = { entries, cursor: page.nextKey, nextRangeKey };
+    if (context.scan === undefined) return result;
+    // The handler's own bounds may begin some ranges further on.
+    const isAhead = nextRangeKey !== undefined && compareBytes(span.startKey, nextRangeKey) > 0;
+    const next = page.nextKey ?? (isAhead ? span.startKey : nextRangeKey);
+    return { ...result, headers: nextHeaders(next) };
   }
 
   /** Finishes the writes that were started, and closes the database. Let the node leave first. */
   async close(): Promise<void> {
     await this.#commits.close();
     await this.#database.close();
+  }
+
+  #write(change: Change, writers: readonly Writer[]): Promise<void> {
+    const { entries, namespace, receipt } = change;
+    const keys = entries.map(({ key }) => key);
+    const names = keys.map((key) => valueName(namespace, key));
+    if (receipt !== undefined) keys.push(receipt.key);
+    const addTo = (batch: Batch): void => this.#add(batch, change, names);
+    return this.#submit({ namespace, keys, writers }, { names, addTo });
+  }
+
+  /** The lease and the bounds may change while a job is queued, so they are checked in its turn. */
+  #submit(write: Write, job: Job): Promise<void> {
+    const fence = WRITE_FENCES.get(this);
+    const preparation = fence?.preparation(write);
+    if (preparation !== undefined) return preparation.then(() => this.#submit(write, job));
+    const addTo = (batch: Batch): void => {
+      if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
+      fence?.admit(write, synced);
+      job.addTo(batch);
+      for (const writer of write.writers) writer.hasWritten = true;
+    };
+    const synced: Promise<void> = this.#commits.submit({ ...job, addTo });
+    return synced;
   }
 
   #add(batch: Batch, change: Change, names: readonly string[]): void {

@@ -23,6 +23,22 @@ const SHOWN_KEY_BYTES = 32;
 
 export class StrayWrite extends Error {
   override readonly name = "StrayWrite";
+  /** False only if the store is known to have nothing of the operation. */
+  readonly mayHaveLanded: boolean;
+
+  constructor(message: string, mayHaveLanded = true) {
+    super(message);
+    this.mayHaveLanded = mayHaveLanded;
+  }
+
+  static of(key: Bytes, mayHaveLanded: boolean): StrayWrite {
+    return new StrayWrite(
+      `the handler wrote key 0x${bytesToHex(key.subarray(0, SHOWN_KEY_BYTES))}, but every ` +
+        "entry of a change must lie in a range that its request was admitted to; in a hash " +
+        "keyspace, begin each key with context.position, or use put of cadastre/level",
+      mayHaveLanded,
+    );
+  }
 }
 
 export interface Handler {
@@ -60,6 +76,13 @@ export class Handlers {
     return [...this.#running].some((one) => one.isWrite && uses(one, range));
   }
 
+  /** Whether one handler may write to more than one of the ranges. */
+  areWritingAcross(ranges: readonly KeyRange[]): boolean {
+    return [...this.#running].some(
+      (one) => one.isWrite && ranges.filter((range) => uses(one, range)).length > 1,
+    );
+  }
+
   async receipt(id: string, keys: readonly StoredKey[]): Promise<Receipt | undefined> {
     const receipt = this.#tail && (await findReceipt(this.#tail.store, id, keys));
     return isVoid(receipt) ? undefined : receipt;
@@ -91,6 +114,15 @@ export class Handlers {
     }
   }
 
+  /** As `run`, for one write of the store, which may outlast its handler. It never rejects. */
+  async track(ranges: readonly KeyRange[], synced: Promise<unknown>): Promise<void> {
+    const handler = { ranges, isWrite: true, receiptId: undefined };
+    this.#running.add(handler);
+    await synced.catch(() => {});
+    await this.#tail?.pull().catch(this.#onUnseenWrites);
+    this.#running.delete(handler);
+  }
+
   /** Tries once more, and never throws: the operation would be forgotten, and could run twice. */
   readonly #onUnseenWrites = async (): Promise<void> => {
     await this.#tail?.pull().catch(() => (this.#hasOtherWriters = true));
@@ -102,23 +134,26 @@ export class Handlers {
     // Otherwise a repeat of the operation would be acknowledged from its receipt.
     await this.#tail?.store.apply([stray.undo]);
     this.#strays.delete(receiptId);
-    throw new StrayWrite(
-      `the handler wrote key 0x${bytesToHex(stray.key.subarray(0, SHOWN_KEY_BYTES))}, but every ` +
-        "entry of a change must lie in a range that its request was admitted to; in a hash " +
-        "keyspace, begin each key with context.position, or use cadastre/level",
-    );
+    throw StrayWrite.of(stray.key, true);
   }
 
   #screen(change: LoggedChange): LoggedChange {
     const { entries, namespace, receipt } = change;
     const ranges = receipt && this.#byReceipt.get(receipt.id)?.ranges;
     if (receipt === undefined || ranges === undefined) return change;
-    const stray = entries.find(({ key }) => !ranges.some(({ span }) => spanContains(span, key)));
+    const stray = strayKeyOf(
+      entries.map(({ key }) => key),
+      ranges,
+    );
     if (stray === undefined) return change;
     const undo = { namespace, entries: [], receipt: voidReceipt(receipt) };
-    this.#strays.set(receipt.id, { key: stray.key, undo });
+    this.#strays.set(receipt.id, { key: stray, undo });
     return { ...change, receipt: undo.receipt };
   }
+}
+
+export function strayKeyOf(keys: readonly Bytes[], ranges: readonly KeyRange[]): Bytes | undefined {
+  return keys.find((key) => !ranges.some(({ span }) => spanContains(span, key)));
 }
 
 function uses({ ranges }: Handler, range: KeyRange): boolean {

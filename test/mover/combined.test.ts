@@ -30,7 +30,7 @@ test("a split waits for a running write, so that a failover keeps all of it", as
   expect(world.contents("b")).toEqual({ apple: "1", zebra: "1" });
 });
 
-test("a write that a forced split cuts in two waits for both halves", async () => {
+test("a write that a forced split overtakes is acknowledged only with both halves", async () => {
   const world = await MoverWorld.start("abc", SAFE);
   const { open, opened } = latch();
   const run = world
@@ -40,7 +40,8 @@ test("a write that a forced split cuts in two waits for both halves", async () =
   await world.split("m", true);
   await world.pass(50);
   open();
-  expect(await run).toMatchObject({ error: { reason: "UNCERTAIN" } });
+  expect(await run).toEqual({ ok: true, value: "done" });
+  for (const id of "bc") expect(world.contents(id)).toEqual({ apple: "1", zebra: "1" });
 });
 
 test("a scan across a split shows no lone write", async () => {

@@ -166,7 +166,8 @@ test.each([1, 3])(
     const answers = [await write("a"), await write("a")];
     await world.move("b");
     for (const answer of [...answers, await write("b")]) {
-      expect(answer).toMatchObject({ error: { reason: "INVALID" } });
+      // The store has the entry, so the reason must be one whose outcome is unknown.
+      expect(answer).toMatchObject({ error: { reason: "INTERNAL" } });
       expect(JSON.stringify(answer)).toContain("context.position");
     }
   },

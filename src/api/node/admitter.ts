@@ -23,6 +23,7 @@ import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Occurrence, Operations } from "./operations.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import { noteWriter } from "./writer.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
@@ -51,6 +52,8 @@ export interface Admitted extends Occurrence {
   readonly request: RunningRequest;
   readonly contexts: Some<RequestContext>;
   readonly ranges: readonly HeldRange[];
+  /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
+  readonly isParted: boolean;
 }
 
 export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "seat"> {
@@ -129,7 +132,8 @@ export class Admitter {
       admissions.push(admitted.value);
       const { rangeId } = admitted.value.descriptor;
       const isWrite = options.readOnly !== true;
-      const obstacle = moving?.mover.obstacle(rangeId, isWrite);
+      const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
+      const obstacle = moving?.mover.obstacle(servedId, isWrite);
       if (obstacle !== undefined) {
         const metadata = { rangeId, cause: "copies" };
         return notReady(
@@ -140,7 +144,11 @@ export class Admitter {
       }
       const held = life.ranges.get(rangeId);
       if (held?.isReady === false) held.isWanted = true;
-      if (!isKnown || held?.isReady !== true || moving?.mover.isReady(rangeId, isWrite) === false) {
+      if (
+        !isKnown ||
+        held?.isReady !== true ||
+        moving?.mover.isReady(servedId, isWrite) === false
+      ) {
         return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
       }
       const fenceToken = admitted.value.fenceToken();
@@ -157,15 +165,10 @@ export class Admitter {
       admission.finish();
       return refused;
     }
-    if (options.readOnly !== true && this.#canFailOverInPart(contexts)) {
-      admission.finish();
-      const message =
-        "the keys lie in several ranges with replicas, and a failover could keep part of the " +
-        "write; write each range separately, or merge them";
-      return failed(localRefusal("INVALID", message));
-    }
+    if (options.readOnly !== true) noteWriter(admission, contexts, request.startMs);
+    const isParted = options.readOnly !== true && this.#canFailOverInPart(contexts);
     const all = contexts as unknown as Some<RequestContext>;
-    return this.#enter({ admission, request, ranges, contexts: all }, options);
+    return this.#enter({ admission, request, ranges, contexts: all, isParted }, options);
   }
 
   /** The age that the claim states, plus the time that the request has waited here. */
@@ -213,7 +216,7 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    { admission, contexts, ranges, request }: Omit<Admitted, keyof Occurrence>,
+    { admission, contexts, isParted, ranges, request }: Omit<Admitted, keyof Occurrence>,
     { caller, isPassage, scope = "" }: AdmitOptions,
   ): Result<Admitted, Refusal> {
     const { operations } = this.#parts;
@@ -227,7 +230,7 @@ export class Admitter {
       return objection;
     }
     for (const { requests } of ranges) requests.add(request);
-    return ok({ admission, request, contexts, id, epoch, caller, ranges });
+    return ok({ admission, request, contexts, id, epoch, caller, ranges, isParted });
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */

@@ -14,6 +14,7 @@ import { bytesToHex } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
+import { isHashed } from "../../keys/position.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
 import type { Refusal } from "../../wire/api.ts";
@@ -68,6 +69,12 @@ export class Gate {
 
   nowMs(): number {
     return this.#parts.host.clock.nowMs();
+  }
+
+  /** undefined: the node does not know the keyspace. */
+  isHashed(keyspace: string): boolean | undefined {
+    const record = this.#parts.keyspaces.get(keyspace);
+    return record && isHashed(record.hashFunction);
   }
 
   /** Runs a request in its turn, or rejects it with OVERLOADED. */
@@ -160,16 +167,17 @@ export class Gate {
   }
 
   async #work<T>(
-    { admission, contexts, id, ranges, request }: Admitted,
+    { admission, contexts, id, isParted, ranges, request }: Admitted,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     { replay = (result) => result as T, serial }: GateOptions<T>,
     keeping: Keeping,
   ): Promise<T> {
     const { moving, serialKeys } = this.#parts;
     const run = (): T | Promise<T> => {
-      if (moving === undefined) return handler(contexts);
+      const [first, repeat] = isParted ? [refuseParted, doubtParted] : [handler, replay];
+      if (moving === undefined) return first(contexts);
       const operation = keeping === "all" ? id : undefined;
-      return runWithReceipt(moving.mover, operation, contexts, handler, replay);
+      return runWithReceipt(moving.mover, operation, contexts, first, repeat);
     };
     const signals = ranges.map(({ signal }) => signal);
     const isInterrupted = (): boolean =>
@@ -266,7 +274,7 @@ export class Gate {
         );
       if (!(error instanceof StrayWrite)) throw error;
       warn(error);
-      return failed(localRefusal("INVALID", error.message));
+      return failed(localRefusal(error.mayHaveLanded ? "INTERNAL" : "INVALID", error.message));
     }
     if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
     if (!held.ok) return held;
@@ -285,6 +293,21 @@ function operationOf({ claim, headers }: Arrival): string | undefined {
   return typeof id === "string" && typeof key === "string" ? `${id} ${key}` : undefined;
 }
 
+function refuseParted(): never {
+  const message =
+    "the keys lie in several ranges with replicas, and a failover could keep part of the " +
+    "write; write each range separately, or merge them";
+  throw new Rejection("INVALID", message);
+}
+
+/** The receipt lies in one of the ranges, and cannot vouch for the others. */
+function doubtParted(): never {
+  const message =
+    "an earlier attempt wrote before a split came between the keys; read the data to check it";
+  throw new Rejection("EXPIRED_ID", message);
+}
+
 function mayBeOfStore(thrown: unknown): boolean {
+  if (thrown instanceof StrayWrite) return false;
   return !(thrown instanceof Rejection) || thrown.refusal.reason === "UNCERTAIN";
 }

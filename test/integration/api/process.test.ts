@@ -4,8 +4,12 @@ import { createServer } from "node:http";
 import { connect as connectTcp } from "node:net";
 import { Client, credentials, Server, ServerCredentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { expectedOf } from "../../../src/client/expected-range.ts";
 import { type Cadastre, connect, Rejection, type StorageNode } from "../../../src/index.ts";
+import { positionOf } from "../../../src/keys/index.ts";
+import { openLevelStore } from "../../../src/level/index.ts";
 import { activeSpanId, registerSdk } from "../../api/observe/sdk.ts";
+import { there } from "../../there.ts";
 import { cleanUp, freshFolder, scriptPath, start, until } from "../cli/processes.ts";
 import { freePorts, RealCluster } from "../support/real-cluster.ts";
 
@@ -151,4 +155,46 @@ test("a trace crosses HTTP and gRPC, and the handler runs inside the node's span
     sdk.spans("cadastre.send").map((span) => ({ ...span.spanContext(), isRemote: true })),
   );
   await Promise.all([web.node.leave(), rpc.node.leave()]);
+});
+
+test("routes.scan lists a hash keyspace over sockets, across a split", async () => {
+  const [port = 0] = await freePorts(1);
+  await cadastre.ensureKeyspace("listed", { partitions: 2 });
+  const store = await openLevelStore(freshFolder());
+  const node = await cadastre.join({
+    id: "listed",
+    address: `127.0.0.1:${port}`,
+    transferAddress: `127.0.0.1:${(await freePorts(1))[0]}`,
+    keyspaces: ["listed"],
+    dataDir: freshFolder(),
+    mover: store,
+    leaveOnSignals: false,
+  });
+  const server = createServer(
+    node.http(async (context, { method }) => {
+      if (method === "PUT") return store.put(context, "v");
+      const { entries, headers } = await store.scan(context, { limit: 4 });
+      return { headers, body: JSON.stringify(entries.map(({ key }) => String(key))) };
+    }),
+  );
+  try {
+    await once(server.listen(port, "127.0.0.1"), "listening");
+    const routes = await cadastre.routes("listed");
+    // The longest keys make the longest cursors.
+    const keys = Array.from({ length: 30 }, (_, at) => `ü${at}`.padEnd(at % 2 ? 0 : 4_095, "x"));
+    await Promise.all(keys.map((key) => routes.request(key, { method: "PUT" })));
+    const listed: string[] = [];
+    for await (const { body } of routes.scan({ path: "/keys" })) {
+      if (listed.push(...(JSON.parse(String(body)) as string[])) !== 4) continue;
+      const last = there(listed.at(-1));
+      const range = there(routes.peek(last)).descriptor;
+      const split = { range: expectedOf(range), splitKey: positionOf("xxh64", last), atOnce: true };
+      await cadastre.client.ownership.splitRange({ group: range.group, ...split });
+    }
+    expect([new Set(listed), listed.length, node.ranges().length]).toEqual([new Set(keys), 30, 3]);
+  } finally {
+    await node.abandon();
+    server.close().closeAllConnections();
+    await store.close();
+  }
 });

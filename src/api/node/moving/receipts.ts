@@ -15,6 +15,7 @@ import { namespaceOf, type Receipt } from "../../../mover/range-mover.ts";
 import { toStorable } from "../../http/response.ts";
 import { AGE_MARGIN_MS, isSameCaller, otherCaller } from "../../operation.ts";
 import { Rejection, type RequestContext, type Some } from "../request.ts";
+import { WRITERS } from "../writer.ts";
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
@@ -22,7 +23,10 @@ import { Rejection, type RequestContext, type Some } from "../request.ts";
  */
 export function receiptOf(context: RequestContext, result: unknown): Receipt | undefined {
   if (context.receiptId === undefined) return undefined;
-  return receiptWith(context, serialize(toStorable(result)));
+  const receipt = receiptWith(context, serialize(toStorable(result)));
+  const writer = WRITERS.get(context.fenceToken);
+  if (receipt !== undefined && writer !== undefined) WRITERS.set(receipt, writer);
+  return receipt;
 }
 
 /** As `receiptOf`, for a result that is serialized already. */

@@ -1,0 +1,150 @@
+/**
+ * The check that the ready store makes as a write joins its batch (law 38). A write to keys that
+ * the node does not own would reach no other copy, and a part of a write could be lost alone.
+ *
+ * From the check until the tail has read it, the write counts as a running handler. So the range is
+ * neither handed over without it, nor overwritten by its next owner before it.
+ */
+
+import type { Bytes } from "../../../base/bytes.ts";
+import { spanContains } from "../../../base/span.ts";
+import type { Clock } from "../../../client/ports.ts";
+import { StrayWrite, strayKeyOf } from "../../../mover/handlers.ts";
+import { overlap } from "../../../mover/holding.ts";
+import type { Holdings } from "../../../mover/holdings.ts";
+import type { Mover } from "../../../mover/mover.ts";
+import type { Tenure } from "../../../mover/owner/tenure.ts";
+import type { KeyRange } from "../../../mover/range-mover.ts";
+import type { SplitDrains } from "../../../mover/split-drains.ts";
+import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import type { RangeLife } from "../life/range-life.ts";
+import { Rejection } from "../request.ts";
+import type { Writer } from "../writer.ts";
+
+/** By store: the fence of the node that has last joined with it as its mover. */
+export const WRITE_FENCES: WeakMap<object, WriteFence> = new WeakMap();
+
+export interface Write {
+  readonly namespace: string;
+  /** Those of its entries and of its receipt. */
+  readonly keys: readonly Bytes[];
+  /** Empty for a change without a receipt, such as a worker's. */
+  readonly writers: readonly Writer[];
+}
+
+export interface WriteFenceParts {
+  readonly mover: Pick<Mover, "handlers" | "tenureAt">;
+  readonly holdings: Holdings;
+  readonly splits: SplitDrains;
+  readonly life: Pick<RangeLife, "owns">;
+  readonly keyspaces: Pick<KnownKeyspaces, "get">;
+  readonly clock: Clock;
+  readonly stopped: AbortSignal;
+}
+
+export class WriteFence {
+  readonly #with: WriteFenceParts;
+  readonly #syncing = new Set<{ ranges: readonly KeyRange[]; done: Promise<void> }>();
+  /** When the last write without a writer was let through. Any running handler may have made it. */
+  #anonymousAtMs = -Infinity;
+
+  constructor(parts: WriteFenceParts) {
+    this.#with = parts;
+  }
+
+  /**
+   * Set while the node is taking one of the write's ranges over. An `acquired` listener may run
+   * before that has ended, and a write from before the claim would not count as this owner's.
+   */
+  preparation({ keys, namespace }: Write): Promise<unknown> | undefined {
+    for (const key of keys) {
+      const tenure = this.#tenureAt(namespace, key);
+      if (tenure?.isReady === false) return tenure.started;
+    }
+    return undefined;
+  }
+
+  /** Throws to refuse the write. `synced` settles with the write's batch. */
+  admit(write: Write, synced: Promise<unknown>): void {
+    const { clock, holdings, mover, stopped } = this.#with;
+    const { keys, namespace, writers } = write;
+    // The library copies nothing of these keys: they are being preloaded, or are not local.
+    if (keys.every((key) => holdings.at(namespace, key) === undefined)) return;
+    if (stopped.aborted) {
+      // The next start reads the log, but only for the spans that were owned last.
+      if (keys.every((key) => holdings.at(namespace, key)?.since !== undefined)) return;
+      throw lostLease();
+    }
+    const ranges = this.#rangesOf(write);
+    if (writers.length === 0) this.#anonymousAtMs = clock.nowMs();
+    const syncing = { ranges, done: mover.handlers.track(ranges, synced) };
+    this.#syncing.add(syncing);
+    void syncing.done.then(() => this.#syncing.delete(syncing));
+  }
+
+  /** Set while writes to the range are being synced. It never rejects. */
+  pending(range: KeyRange): Promise<unknown> | undefined {
+    const writes = [...this.#syncing].filter(({ ranges }) =>
+      ranges.some((one) => overlap(one, range)),
+    );
+    return writes.length === 0 ? undefined : Promise.all(writes.map(({ done }) => done));
+  }
+
+  /** The owned ranges that the write goes to. */
+  #rangesOf({ keys, namespace, writers }: Write): KeyRange[] {
+    const { keyspaces, splits } = this.#with;
+    const admitted = writers.flatMap(({ contexts }) => contexts.map((one) => one.fenceToken));
+    const stray = writers.length === 0 ? undefined : strayKeyOf(keys, admitted);
+    if (stray !== undefined) {
+      const hasWritten = writers.some(
+        (one) => one.hasWritten || one.startMs <= this.#anonymousAtMs,
+      );
+      throw StrayWrite.of(stray, hasWritten);
+    }
+    const ranges: KeyRange[] = [];
+    let unowned: Bytes | undefined;
+    for (const key of keys) {
+      if (ranges.some(({ span }) => spanContains(span, key))) continue;
+      const tenure = this.#tenureAt(namespace, key);
+      const range = tenure && splits.rangeAt(tenure, key);
+      if (range && this.#isWritable(tenure, key, writers)) ranges.push(range);
+      else unowned = key;
+    }
+    const [first, second] = ranges;
+    const isReplicated = (keyspaces.get(first?.keyspace ?? "")?.replicas ?? 1) > 1;
+    const parted = unowned ?? (isReplicated ? second?.span.startKey : undefined);
+    if (parted === undefined) return ranges;
+    if (first !== undefined && writers.length === 0) {
+      const message =
+        "the change has keys in several ranges, and a failover or a move could keep part of it; " +
+        "write each range separately";
+      throw new StrayWrite(message);
+    }
+    if (first === undefined) throw lostLease();
+    throw new Rejection("UNCERTAIN", "the range was split before the write; repeat the operation");
+  }
+
+  #isWritable(tenure: Tenure, key: Bytes, writers: readonly Writer[]): boolean {
+    const { holdings, life } = this.#with;
+    const { keyspace, namespace } = tenure.range;
+    if (!tenure.isReady && holdings.at(namespace, key)?.since === undefined) return false;
+    const contexts = writers.flatMap((writer) => writer.contexts);
+    // The store has checked the lease on a request's own keys. After a split, that says nothing of
+    // the other half, which may have been away and come back.
+    if (contexts.some(({ position }) => spanContains(tenure.span, position))) return true;
+    const { epoch } = tenure.descriptor;
+    const isSameTenure = contexts.some(({ fenceToken }) => fenceToken.epoch === epoch);
+    return (isSameTenure || writers.length === 0) && life.owns(keyspace, key);
+  }
+
+  #tenureAt(namespace: string, key: Bytes): Tenure | undefined {
+    const tenure = this.#with.mover.tenureAt(namespace.replace(/@.*/, ""), key);
+    return tenure?.hasEnded === false && tenure.range.namespace === namespace ? tenure : undefined;
+  }
+}
+
+export function lostLease(): Rejection {
+  const message =
+    "this node has lost the lease on the keys, so the write was not made; send it to their owner";
+  return new Rejection("UNCERTAIN", message);
+}

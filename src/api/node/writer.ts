@@ -1,0 +1,27 @@
+/**
+ * The admitted request behind a write. A write may come long after its handler has returned, so the
+ * ready store finds the request by what the write carries: a fence token, or a receipt.
+ */
+
+import type { JointAdmission } from "../../fence/guard/admission.ts";
+import type { RequestContext } from "./request.ts";
+
+export interface Writer {
+  readonly admission: Pick<JointAdmission, "assertStillHeld">;
+  readonly contexts: readonly RequestContext[];
+  readonly startMs: number;
+  /** The store has taken one of its writes, so a later one cannot be refused as "not applied". */
+  hasWritten: boolean;
+}
+
+/** By fence token and by receipt. The token survives when a program copies its context. */
+export const WRITERS: WeakMap<object, Writer> = new WeakMap();
+
+export function noteWriter(
+  admission: Writer["admission"],
+  contexts: Writer["contexts"],
+  startMs: number,
+): void {
+  const writer = { admission, contexts, startMs, hasWritten: false };
+  for (const { fenceToken } of contexts) WRITERS.set(fenceToken, writer);
+}

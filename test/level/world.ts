@@ -1,0 +1,106 @@
+// Storage nodes with ready stores on a test cluster. Virtual time stands still while a disk works,
+// so a slow machine causes no timeouts.
+import { onTestFinished, vi } from "vitest";
+import { spanContains } from "../../src/base/span.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import type { KeyspaceOptions, Routes, StorageNode } from "../../src/index.ts";
+import { Database } from "../../src/level/database.ts";
+import type { LevelStore } from "../../src/level/index.ts";
+import type { Descriptor } from "../../src/wire/api.ts";
+import { World } from "../api/world.ts";
+import { there } from "../there.ts";
+import { ALL, freshFolder, open } from "./stores.ts";
+
+export class LevelWorld extends World {
+  readonly nodes = new Map<string, StorageNode>();
+  readonly stores = new Map<string, LevelStore>();
+  readonly warnings: string[] = [];
+  routes!: Routes;
+
+  /** Node "a" owns all of keyspace "kv". A PUT stores its body, and a GET lists keys. */
+  static async start(ids: string, terms: KeyspaceOptions, first?: LevelStore): Promise<LevelWorld> {
+    const stores = [];
+    for (const id of ids) stores.push((id === "a" && first) || (await open(freshFolder())));
+    const world = new LevelWorld();
+    world.#waitForDisks();
+    const kind = terms.partitions === undefined ? "range" : "hash";
+    await world.keyspace({ kind, data: "local", ...terms });
+    for (const [at, store] of stores.entries()) await world.#serve(ids.charAt(at), store);
+    await world.grant(world.node("a"));
+    await world.inSync(terms.replicas ?? 0);
+    world.routes = await world.cadastre.routes("kv");
+    return world;
+  }
+
+  node(id: string): StorageNode {
+    return there(this.nodes.get(id));
+  }
+
+  store(id: string): LevelStore {
+    return there(this.stores.get(id));
+  }
+
+  async contents(id: string): Promise<Record<string, string>> {
+    const { entries } = await this.store(id).snapshot(ALL, 1e6);
+    return Object.fromEntries(entries.map(({ key, value }) => [String(key), String(value)]));
+  }
+
+  async put(key: string, body: string): Promise<void> {
+    const { status } = await this.routes.request(key, { method: "PUT", body });
+    if (status !== 200) throw new Error(`the write got status ${status}`);
+  }
+
+  async rangeOf(position: string | Uint8Array): Promise<Descriptor> {
+    const bytes = Buffer.from(position);
+    return there((await this.ranges()).find(({ span }) => spanContains(span, bytes)));
+  }
+
+  inSync(count: number): Promise<void> {
+    return this.until(async () =>
+      (await this.ranges()).every(
+        ({ replicas }) => replicas.filter(({ inSync }) => inSync).length >= count,
+      ),
+    );
+  }
+
+  async move(toNodeId: string, position: string | Uint8Array): Promise<void> {
+    const { moves } = this.cadastre.client;
+    const range = expectedOf(await this.rangeOf(position));
+    const { moveId } = (await moves.startMove({ ...range, toNodeId, settleMs: 100 })).move;
+    await this.until(async () => {
+      const { reason, step } = (await moves.getMove({ moveId })).move;
+      if (step === "aborted") throw new Error(`the move was aborted: ${reason}`);
+      return step === "done";
+    });
+  }
+
+  async #serve(id: string, store: LevelStore): Promise<void> {
+    const node = await this.join(id, { dataDir: id, mover: store });
+    this.stores.set(id, store);
+    this.nodes.set(id, node);
+    node.on("warning", ({ message }) => void this.warnings.push(message));
+    node.http(async (context, { method }) => {
+      if (method === "PUT") return store.put(context, context.body);
+      const { entries, headers } = await store.scan(context, { limit: 5 });
+      return { headers, body: JSON.stringify(entries.map(({ key }) => String(key))) };
+    });
+  }
+
+  #waitForDisks(): void {
+    const working = new Set<Promise<unknown>>();
+    for (const name of ["read", "write"] as const) {
+      const original = Database.prototype[name] as (...args: unknown[]) => Promise<never>;
+      const spy = vi.spyOn(Database.prototype, name);
+      spy.mockImplementation(function (this: Database, ...args: unknown[]) {
+        const work = original.apply(this, args);
+        const end = (): boolean => working.delete(work);
+        working.add(work);
+        work.then(end, end);
+        return work;
+      });
+      onTestFinished(() => spy.mockRestore());
+    }
+    const advance = this.clock.advance.bind(this.clock);
+    this.clock.advance = (ms) => Promise.allSettled(working).then(() => advance(ms));
+  }
+}
