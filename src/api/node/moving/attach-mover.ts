@@ -4,13 +4,16 @@
  */
 
 import type { EpochMemory } from "../../../fence/epochs/epochs.ts";
+import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.ts";
 import { DRAIN_MS, type Seat } from "../../../fence/seat.ts";
 import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { SeatOptions } from "../../../fence/seat-options.ts";
 import type { GroupId } from "../../../base/brands.ts";
 import { defined } from "../../../base/assert.ts";
+import { limited } from "../../../client/wait.ts";
 import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
+import { SplitDrains } from "../../../mover/split-drains.ts";
 import { openStore } from "../../../mover/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import { TlsError } from "../../../tls/read-text.ts";
@@ -20,6 +23,7 @@ import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RangeLife } from "../life/range-life.ts";
 import { MovingRanges } from "./moving-ranges.ts";
 import { certificateProblem, transferAddressesOf } from "./transfer-port.ts";
+import { WRITE_FENCES, WriteFence } from "./write-fence.ts";
 
 const COPY_TIMEOUT_MS = 2_000;
 
@@ -27,6 +31,7 @@ const COPY_TIMEOUT_MS = 2_000;
 export interface Moving {
   readonly mover: Mover;
   readonly ranges: MovingRanges;
+  readonly splits: SplitDrains;
 }
 
 export interface MoverAttachment {
@@ -59,6 +64,8 @@ export async function attachMover(
   const opened = await openStore(store, epochs, id, clock);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
+  let splits: SplitDrains | undefined;
+  let fence: WriteFence | undefined;
   let groups: readonly GroupId[] = [];
   const endpoint = await host.openTransfer(
     advertised,
@@ -69,27 +76,22 @@ export async function attachMover(
   return {
     seatOptions: {
       epochs: withCopies(opened),
-      decideBounds: async (wished) => {
-        const decision = await life.decideBounds(wished);
-        if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
-        const isDrained = await mover?.drainForSplit(
-          wished.range.rangeId,
-          options.drainMs ?? DRAIN_MS,
-        );
-        const why = "its writes did not finish and reach the replicas in time; try it again";
-        return isDrained === false ? { kind: "refused", why } : decision;
-      },
+      decideBounds: (wished) => decideBounds(wished, life, mover, options),
       copies: {
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
         prepare: async (group, records) => mover?.prepare(group, records),
         provenEpoch: (record) => provenEpoch(opened, record),
         onRecord: (record) => mover?.onRecord(record),
-        handOver: (record, ask) => defined(mover, "no range is held yet").handOver(record, ask),
+        handOver: async (record, ask) => {
+          const syncing = fence?.pending(record.descriptor);
+          if (syncing !== undefined) await limited(syncing, timers, copyTimeoutMs, stopped);
+          return defined(mover, "no range is held yet").handOver(record, ask);
+        },
       },
     },
     onEvent: (event) => {
       if (event.kind === "registered") groups = event.groups;
-      mover?.onEvent(event);
+      splits?.onEvent(event);
       ranges.onEvent(event);
     },
     start: (seat, warn) => {
@@ -107,8 +109,11 @@ export async function attachMover(
       };
       const onReady = (): void => life.waiting.wake();
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady });
+      splits = new SplitDrains(mover, { ...world, seat });
+      fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
+      WRITE_FENCES.set(store, fence);
       mover.start(groups);
-      return { mover, ranges };
+      return { mover, ranges, splits };
     },
     sayLeaving: async () => mover?.sayLeaving(),
     close: async () => {
@@ -116,4 +121,17 @@ export async function attachMover(
       await opened.holdings.whenIdle();
     },
   };
+}
+
+async function decideBounds(
+  wished: WishedBounds,
+  life: RangeLife,
+  mover: Mover | undefined,
+  { drainMs = DRAIN_MS }: JoinOptions,
+): Promise<BoundsDecision> {
+  const decision = await life.decideBounds(wished);
+  if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
+  const isDrained = await mover?.drainForSplit(wished.range.rangeId, drainMs);
+  const why = "its writes did not finish and reach the replicas in time; try it again";
+  return isDrained === false ? { kind: "refused", why } : decision;
 }
