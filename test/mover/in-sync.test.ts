@@ -173,6 +173,22 @@ test.each([1, 3])(
   },
 );
 
+test("an HTTP client is told to check a write that has crossed a boundary", async () => {
+  const world = await MoverWorld.start("a", { splitAt: ["m"] });
+  const node = world.node("a").on("warning", () => {});
+  node.http((context) => {
+    const entries = ["apple", "zebra"].map((key) => ({
+      key: utf8ToBytes(key),
+      value: context.body,
+    }));
+    world.store("a").write({ namespace: "kv", entries, receipt: receiptOf(context, {}) });
+    return {};
+  });
+  const put = (await world.cadastre.routes("kv")).request("apple", { method: "PUT", body: "1" });
+  await expect(put).rejects.toMatchObject({ reason: "INTERNAL", advice: "check" });
+  expect(world.contents("a")).toEqual({ apple: "1", zebra: "1" });
+});
+
 test("an owner's failed write that shows up when its store recovers is taken back", async () => {
   const world = await MoverWorld.start("abc", SAFE);
   await world.append("apple", "1");

@@ -11,7 +11,7 @@ import type { Patience } from "../../fence/guard/request-queue.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
-import type { Gate } from "../node/gate.ts";
+import { type Gate, STRAY_WRITE } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
 import { routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
@@ -141,10 +141,11 @@ export function httpResponder<Request extends ServedRequest>(
       patience,
     );
     if (result.ok) return result.value;
-    const { reason } = result.error;
+    const { metadata, reason } = result.error;
     const response = refusalToHttp(result.error);
     // A handler that threw is an ordinary status 500 to the caller.
-    const final = reason === "INTERNAL" && { [ANSWERED_HEADER]: "1" };
+    const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
+    const final = hasThrown && { [ANSWERED_HEADER]: "1" };
     return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
   };
 }

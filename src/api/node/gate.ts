@@ -39,6 +39,8 @@ import type { SerialKeys } from "./serial.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
+/** The `cause` of the error for a change that left its request's ranges. */
+export const STRAY_WRITE = "stray";
 
 export interface GateOptions<Value> extends RunOptions<Value>, Patience, Origin {
   /** Whether a result turns the caller's credentials down. */
@@ -274,7 +276,8 @@ export class Gate {
         );
       if (!(error instanceof StrayWrite)) throw error;
       warn(error);
-      return failed(localRefusal(error.mayHaveLanded ? "INTERNAL" : "INVALID", error.message));
+      const reason = error.mayHaveLanded ? "INTERNAL" : "INVALID";
+      return failed(localRefusal(reason, error.message, { metadata: { cause: STRAY_WRITE } }));
     }
     if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
     if (!held.ok) return held;
