@@ -140,14 +140,17 @@ export function httpResponder<Request extends ServedRequest>(
       () => serve(request, stream, patience, arrivedAtMs),
       patience,
     );
-    if (result.ok) return result.value;
-    const { metadata, reason } = result.error;
-    const response = refusalToHttp(result.error);
-    // A handler that threw is an ordinary status 500 to the caller.
-    const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
-    const final = hasThrown && { [ANSWERED_HEADER]: "1" };
-    return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
+    return result.ok ? result.value : refusalToResponse(result.error);
   };
+}
+
+function refusalToResponse(refusal: Refusal): HttpResponse {
+  const { metadata, reason } = refusal;
+  const response = refusalToHttp(refusal);
+  // A handler that threw is an ordinary status 500 to the caller.
+  const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
+  const final = hasThrown && { [ANSWERED_HEADER]: "1" };
+  return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
 }
 
 function rawOf(request: ServedRequest): IncomingMessage {
