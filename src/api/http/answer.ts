@@ -12,7 +12,7 @@ import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
-import type { Gate } from "../node/gate.ts";
+import { type Gate, STRAY_WRITE } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
 import { routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
@@ -26,6 +26,7 @@ import {
   resultToResponse,
   toResponse,
 } from "./response.ts";
+import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
 
 /** How long the client waits for the response, in ms. */
 export const TIMEOUT_HEADER = "cadastre-timeout";
@@ -99,6 +100,9 @@ export function httpResponder<Request extends ServedRequest>(
   ): Promise<Result<HttpResponse, Refusal>> => {
     const claim = headersToClaim(request.headers);
     if (!claim.ok) return claim;
+    const asked = headerToScan(request.headers[SCAN_HEADER], isReadMethod(request.method));
+    if (!asked.ok) return asked;
+    const scan = asked.value;
     if (stream.readableDidRead) {
       throw new Error("the request body was already read; mount the node before any body parser");
     }
@@ -109,6 +113,7 @@ export function httpResponder<Request extends ServedRequest>(
     return await gate.run(
       claim.value,
       async (context) => {
+        if (scan) Object.assign(context, scanFacts(context, scan, gate.isHashed(context.keyspace)));
         const result = await handler(Object.assign(context, { body }), request);
         const response = await resultToResponse(result, method, warnOnce);
         const bytes = body.length + Buffer.byteLength(response.body);
@@ -116,6 +121,7 @@ export function httpResponder<Request extends ServedRequest>(
         return response;
       },
       {
+        isPosition: scan !== undefined,
         scope: routeOf(request),
         readOnly: isReadMethod(method),
         caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
@@ -139,13 +145,17 @@ export function httpResponder<Request extends ServedRequest>(
       () => serve(request, stream, patience, arrivedAtMs),
       patience,
     );
-    if (result.ok) return result.value;
-    const { reason } = result.error;
-    const response = refusalToHttp(result.error);
-    // A handler that threw is an ordinary status 500 to the caller.
-    const final = reason === "INTERNAL" && { [ANSWERED_HEADER]: "1" };
-    return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
+    return result.ok ? result.value : refusalToResponse(result.error);
   };
+}
+
+function refusalToResponse(refusal: Refusal): HttpResponse {
+  const { metadata, reason } = refusal;
+  const response = refusalToHttp(refusal);
+  // A handler that threw is an ordinary status 500 to the caller.
+  const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
+  const final = hasThrown && { [ANSWERED_HEADER]: "1" };
+  return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
 }
 
 function rawOf(request: ServedRequest): IncomingMessage {
