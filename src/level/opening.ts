@@ -136,11 +136,7 @@ export function hasCode(error: unknown, code: string): boolean {
   return ("code" in error && error.code === code) || hasCode(error.cause, code);
 }
 
-async function checkFiles({
-  db,
-  dir,
-  eagerBytes,
-}: Opening): Promise<{
+async function checkFiles({ db, dir, eagerBytes }: Opening): Promise<{
   readonly found?: FileDamage | undefined;
   readonly unchecked: UncheckedTables;
 }> {

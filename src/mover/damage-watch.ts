@@ -5,29 +5,21 @@
 
 import { exchange } from "./exchange.ts";
 import { isComplete } from "./holding.ts";
-import type { Tenure } from "./owner/tenure.ts";
-import type { MoverContext } from "./ports.ts";
-import type { Owners } from "./replica/owners.ts";
-import type { Receiver } from "./replica/receiver.ts";
+import type { Serving } from "./serving.ts";
 import { damageIn } from "./store/damage.ts";
-
-interface Parts {
-  readonly tenures: () => Iterable<Tenure>;
-  readonly receiver: Receiver;
-  readonly owners: Owners;
-  /** `loss` has changed. */
-  readonly onLoss: () => void;
-}
 
 export class DamageWatch {
   /** Set while the node owns a range that has lost data and has no other in-sync copy. */
   loss: string | undefined;
-  readonly #with: MoverContext & Parts;
+  readonly #with: Serving;
+  readonly #onLoss: () => void;
   #warnedOf: string | undefined;
   #isBusy = false;
 
-  constructor(context: MoverContext, parts: Parts) {
-    this.#with = { ...context, ...parts };
+  /** `onLoss` is called when `loss` has changed. */
+  constructor(serving: Serving, onLoss: () => void) {
+    this.#with = serving;
+    this.#onLoss = onLoss;
   }
 
   look(): void {
@@ -50,7 +42,7 @@ export class DamageWatch {
   }
 
   *#asOwner(): Generator<Promise<unknown> | undefined> {
-    const { onLoss, tail, tenures } = this.#with;
+    const { tail, tenures } = this.#with;
     this.warn();
     let loss: string | undefined;
     for (const tenure of tenures()) {
@@ -65,7 +57,7 @@ export class DamageWatch {
     }
     if (loss === this.loss) return;
     this.loss = loss;
-    onLoss();
+    this.#onLoss();
   }
 
   /** Only a new session repairs a copy, and an owner opens none for an idle range by itself. */

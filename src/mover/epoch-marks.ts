@@ -62,7 +62,8 @@ export function epochMarks(
     const [all, own] = [[...(namespaces?.values() ?? [])], namespaceAt(namespaces, mark.epoch)];
     for (const above of without(mark.span, all, ({ epoch }) => epoch >= mark.epoch)) {
       // An emptied store no longer has what was granted to the node before.
-      const granted = mark.epoch <= emptiedEpoch ? [] : without(above, own, (copy) => !isComplete(copy));
+      const granted =
+        mark.epoch <= emptiedEpoch ? [] : without(above, own, (copy) => !isComplete(copy));
       for (const span of granted) add(span, false);
       for (const span of gapsIn(above, granted)) add(span, true);
     }

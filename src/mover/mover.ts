@@ -4,7 +4,7 @@
  * request path when a handler may run and when its result may leave.
  */
 
-import type { GroupId, Incarnation } from "../base/brands.ts";
+import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { spansEqual } from "../base/span.ts";
 import { limited, sleep } from "../client/wait.ts";
@@ -18,23 +18,16 @@ import { type CheckInParts, CheckIns } from "./check-in.ts";
 import { CopyPace } from "./copy-pace.ts";
 import { DamageWatch } from "./damage-watch.ts";
 import { Handlers } from "./handlers.ts";
-import { gapsIn, isComplete, overlap } from "./holding.ts";
-import {
-  type Frame,
-  fromFrame,
-  REPLY,
-  type Reply,
-  REQUEST,
-  type Request,
-  toFrame,
-} from "./messages.ts";
+import { gapsIn, overlap } from "./holding.ts";
+import type { Frame } from "./messages.ts";
 import { Links } from "./owner/links.ts";
 import { Reports } from "./owner/reports.ts";
 import { type HandOverAsk, type HandOverEnd, KEPT, Tenure } from "./owner/tenure.ts";
-import { messageOf, type MoverContext } from "./ports.ts";
-import { type DataRange, type KeyRange } from "./range-mover.ts";
+import type { MoverContext } from "./ports.ts";
+import type { KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
+import { serveFrame, type Serving } from "./serving.ts";
 import type { RangeSizes } from "./sizes.ts";
 import { SpanIndex } from "./span-index.ts";
 import { emptiedWarning } from "./store/emptied.ts";
@@ -80,6 +73,7 @@ export class Mover implements RangeCopies {
   readonly #receiver: Receiver;
   readonly #owners: Owners;
   readonly #damage: DamageWatch;
+  readonly #serving: Serving;
   readonly #tenures = new Map<string, Tenure>();
   readonly #byKey = new SpanIndex<Tenure>();
   /** The ranges that are being accepted under a grant that asks for no data. */
@@ -126,9 +120,9 @@ export class Mover implements RangeCopies {
       if (!received.has(range.namespace)) keyspaces.refresh();
       received.add(range.namespace);
     });
-    const watched = { tenures: this.#context.tenures, owners: this.#owners };
-    const onLoss = (): void => this.#tellShards();
-    this.#damage = new DamageWatch(context, { ...watched, receiver: this.#receiver, onLoss });
+    const ends = { receiver: this.#receiver, owners: this.#owners, archives: this.archives };
+    this.#serving = { ...this.#context, ...ends, byKey: this.#byKey };
+    this.#damage = new DamageWatch(this.#serving, () => this.#tellShards());
   }
 
   /** Runs until the node stops. */
@@ -173,18 +167,8 @@ export class Mover implements RangeCopies {
   }
 
   /** Serves another node's frame. */
-  async serve(frame: Frame, callerId: string | undefined): Promise<Frame> {
-    const { pace, stopped, tail } = this.#context;
-    try {
-      stopped.throwIfAborted();
-      const request = fromFrame(REQUEST, frame);
-      const reply = await pace.serve(request, () => this.#answer(request, callerId));
-      // Received receipts enter the log, and the tail must not fall behind it.
-      if (reply.kind === "done" || reply.kind === "bundled") tail?.pull().catch(() => {});
-      return toFrame(REPLY, reply);
-    } catch (error) {
-      return toFrame(REPLY, { kind: "refused", why: messageOf(error) });
-    }
+  serve(frame: Frame, callerId: string | undefined): Promise<Frame> {
+    return serveFrame(this.#serving, frame, callerId);
   }
 
   onEvent(event: SeatEvent): void {
@@ -296,46 +280,6 @@ export class Mover implements RangeCopies {
     const { clusterId } = this.#context.client;
     const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor, clusterId };
     return isValid() ? { rangeId: descriptor.rangeId, fenceToken, isValid } : undefined;
-  }
-
-  #answer(request: Request, callerId: string | undefined): Reply | Promise<Reply> {
-    const { links, owner } = this.#context;
-    const receiver = this.#receiver;
-    if ("pass" in request) return this.archives.serve(request);
-    if (callerId === "") throw new Error("the caller is not a storage node");
-    const senderId =
-      "ownerId" in request ? request.ownerId : "nodeId" in request ? request.nodeId : callerId;
-    if ((callerId ?? senderId) !== senderId) throw new Error(`the caller is not node ${senderId}`);
-    if (request.kind === "open") return receiver.open(request);
-    if (request.kind === "bundle") return receiver.serveAll(request, callerId);
-    if (request.kind === "share") return this.#context.pace.answer(request);
-    if (request.kind === "forks") return this.#forksOf(request);
-    if (request.kind === "leaving") {
-      links.find(request.nodeId)?.onLeaving(request.incarnation as Incarnation);
-      return { kind: "done", hasReaders: false };
-    }
-    if (request.kind === "damaged") {
-      const sessions = new Set<string | undefined>(request.sessions);
-      for (const one of [...this.#tenures.values()].flatMap(({ members }) => members.followers))
-        if (one.name.nodeId === senderId && sessions.has(one.liveSession?.id)) one.onProcess(0);
-      return { kind: "done", hasReaders: false };
-    }
-    if (request.kind !== "heartbeat") return receiver.serve(request, callerId);
-    if (request.toNodeId !== owner.nodeId) throw new Error(`this is node ${owner.nodeId}`);
-    this.#owners.onHeartbeat(request, (id) => receiver.session(id, request.ownerId));
-    const state = {
-      hasReaders: receiver.hasReaders,
-      isStoreFailing: this.#storeError !== undefined,
-    };
-    return { kind: "alive", incarnation: owner.incarnation, ...state };
-  }
-
-  /** An owner knows its forks only once it has claimed the range. */
-  #forksOf(range: DataRange): Reply {
-    const held = this.#context.holdings.overlapping(range).filter(isComplete);
-    const tenure = held[0] && this.#byKey.at(held[0].keyspace, range.span.startKey);
-    if (tenure?.isReady !== true) throw new Error("this node does not serve the range");
-    return { kind: "forks", forks: held.flatMap(({ forks }) => forks ?? []) };
   }
 
   #checkInsOf(group: GroupId): CheckIns {

@@ -86,7 +86,9 @@ test.each(Object.entries(HARMS))(
     };
     const { store } = there(nodes.get(id));
     const patience = { timeout: 60_000, interval: 50 };
-    await expect.poll(() => valuesAt(store), patience).toEqual(KEYS.map(valueOf).toSorted(compareStrings));
+    await expect
+      .poll(() => valuesAt(store), patience)
+      .toEqual(KEYS.map(valueOf).toSorted(compareStrings));
     await expect.poll(isWhole, patience).toBe(true);
   },
   150_000,
