@@ -78,9 +78,7 @@ export async function openNode<Node>(
   let seat: Seat | undefined;
   try {
     if (options.renewalThread === true) renewals = host.startRenewalThread();
-    const epochs = options.epochs ?? data;
-    const parts = { host, data, epochs, keyspaces, life, measures, stopped };
-    attachment = await attachMover(options, parts);
+    attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
     seat = await takeSeat({
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,
@@ -90,7 +88,7 @@ export async function openNode<Node>(
       reportLoad: measures !== undefined,
       measures,
       addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
-      epochs,
+      epochs: options.epochs ?? data,
       users: life,
       isHealthy: life.health?.isRenewed,
       decideBounds: life.decideBounds,

@@ -49,8 +49,7 @@ export interface MoverAttachment {
 
 interface Parts {
   readonly host: Host;
-  readonly epochs: EpochMemory;
-  readonly data: StoreWitness;
+  readonly data: EpochMemory & StoreWitness;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
   readonly measures: OwnMeasures | undefined;
@@ -60,13 +59,13 @@ interface Parts {
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { data, epochs, host, keyspaces, life, measures, stopped }: Parts,
+  { data, host, keyspaces, life, measures, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const opened = await openStore(store, epochs, id, clock, host.moverLimits, data);
+  const opened = await openStore(store, options.epochs ?? data, id, clock, host.moverLimits, data);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let splits: SplitDrains | undefined;
@@ -103,16 +102,8 @@ export async function attachMover(
     start: (seat, warn) => {
       const problem = host.tls && certificateProblem(host.tls, id);
       if (problem !== undefined) warn(new TlsError(problem));
-      const world = {
-        client,
-        clock,
-        timers,
-        stopped,
-        warn,
-        endpoint,
-        copyTimeoutMs,
-        vacate: life.vacate,
-      };
+      const { vacate } = life;
+      const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
       const onReady = (): void => life.waiting.wake();
       const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });

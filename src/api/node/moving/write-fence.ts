@@ -103,15 +103,18 @@ export class WriteFence {
     }
     const ranges: KeyRange[] = [];
     let unowned: Bytes | undefined;
+    // After the number of replicas was lowered, the surplus copies remain for a while.
+    let hasFellows = false;
     for (const key of keys) {
       if (ranges.some(({ span }) => spanContains(span, key))) continue;
       const tenure = this.#tenureAt(namespace, key);
       const range = tenure && splits.rangeAt(tenure, key);
       if (range && this.#isWritable(tenure, key, writers)) ranges.push(range);
       else unowned = key;
+      hasFellows ||= (tenure?.members.fellows.length ?? 0) > 0;
     }
     const [first, second] = ranges;
-    const isReplicated = (keyspaces.get(first?.keyspace ?? "")?.replicas ?? 1) > 1;
+    const isReplicated = hasFellows || (keyspaces.get(first?.keyspace ?? "")?.replicas ?? 1) > 1;
     const parted = unowned ?? (isReplicated ? second?.span.startKey : undefined);
     if (parted === undefined) return ranges;
     if (first !== undefined && writers.length === 0) {
