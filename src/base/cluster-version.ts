@@ -7,7 +7,7 @@
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
  *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
  *      restore by position, packed entries
- *   5  changing a keyspace's number of replicas, copies of empty ranges in batches
+ *   5  changing the number of replicas, empty copies in batches, exports and imports of data
  */
 
 export const FIRST_VERSION = 1;

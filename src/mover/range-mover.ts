@@ -131,7 +131,7 @@ export interface RangeMover {
   readonly receiptTable?: ReceiptTable | undefined;
   /** Without it, the library trusts whatever the store returns. */
   readonly damage?: StoreDamage | undefined;
-  /** An estimate of the range's size, for the progress of a move. */
+  /** An estimate of the range's size, for the progress of a move and for splits by size. */
   sizeBytes?(range: DataRange): Promise<number>;
 }
 

@@ -1,5 +1,5 @@
 /**
- * A node's check of the passes that come with exports and imports (decision 0072). It asks the
+ * A node's check of the passes that come with exports and imports (decision 0070). It asks the
  * cluster about each pass once, and believes the answer for as long as the pass was valid then.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Passes for exports and imports of data (decision 0072). Only the servers can judge every kind of
+ * Passes for exports and imports of data (decision 0070). Only the servers can judge every kind of
  * credential, and a node must never see one that it could use itself. So an admin is given a secret
  * that is good for one keyspace at one node, and that node asks here what it allows.
  */
