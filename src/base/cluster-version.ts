@@ -35,3 +35,5 @@ export function upgradeNeededText(
 
 /** The replication protocol of storage nodes that keep law 38. Earlier nodes state none. */
 export const COPIES_PROTOCOL = 2;
+/** A node's store error begins so if the store works, but has lost data for good. */
+export const LOST_DATA = "it has lost data from the only copy of";

@@ -22,7 +22,7 @@ export async function acceptLoss(dir: string): Promise<string | undefined> {
   try {
     const { damage } = database;
     if (damage.levelOf(USER_BOUNDS) !== "lost") return undefined;
-    damage.acceptLoss();
+    damage.acceptLoss(USER_BOUNDS, damage.serial);
     await damage.save();
     return damage.what;
   } finally {

@@ -3,7 +3,7 @@
  * be durable before LevelDB opens them and wipes out the evidence.
  *
  * Values within **lost** bounds may be missing or stale, and are not read unless they were written
- * since. A **suspect** value can be read, but the library's records about it cannot be trusted.
+ * since. A **suspect** value can be read, but its witness and the library's records may be wrong.
  */
 
 import path from "node:path";
@@ -11,7 +11,7 @@ import { bool, decode, encode, list, struct, text, uint } from "../base/codec.ts
 import { crc32c } from "../base/crc32c.ts";
 import { readBytesIfPresent } from "../storage/paths.ts";
 import { replaceFile } from "./files.ts";
-import { ALL_BOUNDS, type Bounds, boundsOverlap, seal, unseal, USER_BOUNDS } from "./layout.ts";
+import { ALL_BOUNDS, type Bounds, boundsOverlap, seal, unseal, USER_BOUNDS, witnessName } from "./layout.ts";
 
 const FILE = "DAMAGE";
 const FORMAT = 1;
@@ -131,9 +131,10 @@ export class DamageRecord {
       .filter((one) => boundsOverlap(one, USER_BOUNDS))
       .map(({ gte, lt }) => ({ gte: later(gte, USER_BOUNDS.gte), lt: earlier(lt, USER_BOUNDS.lt) }))
       .map((one) => ({ ...one, serial, isLost: true }));
-    if (lost.some(({ gte }) => gte < USER_BOUNDS.gte)) {
+    const hasRecords = lost.some(({ gte }) => gte < USER_BOUNDS.gte);
+    if (hasRecords) [state.recordsSerial, state.isLogDamaged] = [serial, true];
+    if (hasRecords || lost.some(({ lt }) => lt > witnessName(USER_BOUNDS.gte))) {
       added.push({ ...USER_BOUNDS, serial, isLost: false });
-      [state.recordsSerial, state.isLogDamaged] = [serial, true];
     }
     [state.serial, state.what, state.damaged] = [serial, what, [...state.damaged, ...added]];
   }
@@ -142,14 +143,19 @@ export class DamageRecord {
     this.#state.isLogDamaged = false;
   }
 
-  /** What is lost can be read again as it is, and stays suspect. */
-  acceptLoss(): void {
-    this.#state.damaged = this.#state.damaged.map((one) => ({ ...one, isLost: false }));
+  /** What was lost within the bounds up to a serial can be read as it is, and stays suspect. */
+  acceptLoss(bounds: Bounds, serial: number): void {
+    this.#remove(bounds, serial);
+    this.#state.damaged = [...this.#state.damaged, { ...bounds, serial, isLost: false }];
   }
 
   /** Forgets the findings within the bounds up to a serial, and saves that. */
   async clear(bounds: Bounds, serial: number): Promise<void> {
-    if (this.levelOf(bounds) === undefined) return;
+    this.#remove(bounds, serial);
+    await this.save();
+  }
+
+  #remove(bounds: Bounds, serial: number): void {
     this.#state.damaged = this.#state.damaged.flatMap((one) => {
       if (one.serial > serial || !boundsOverlap(one, bounds)) return [one];
       const sides = [
@@ -158,7 +164,6 @@ export class DamageRecord {
       ];
       return sides.filter(({ gte, lt }) => gte < lt);
     });
-    await this.save();
   }
 
   /** Concurrent callers share one write. */

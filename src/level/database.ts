@@ -17,17 +17,21 @@ import type { DamageRecord } from "./damage.ts";
 import {
   BATCH_COUNT,
   type Bounds,
+  checksumIn,
   countToRow,
+  isUserName,
   knownName,
   logName,
   rowToCount,
   seal,
   toStored,
   unseal,
+  witnessName,
 } from "./layout.ts";
 import { type Db, hasCode, openChecked, type Opened, visitRows } from "./opening.ts";
 import { scrubRegularly } from "./scrubber.ts";
 import type { UncheckedTables } from "./unchecked.ts";
+import { isWitnessed, visitPairs } from "./witnesses.ts";
 import { WrittenFile } from "./written.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
@@ -55,6 +59,7 @@ export class Database {
   #written: WrittenFile | undefined;
   #checksFiles = true;
   readonly #rottenNames = new Set<string>();
+  readonly #disputedNames = new Set<string>();
   readonly #buffer: WriteBuffer;
   #writing: { readonly rows: Rows; readonly done: Promise<void> } | undefined;
   #failure: Rejection | undefined;
@@ -106,29 +111,28 @@ export class Database {
 
   /** Rejects if the row is lost. */
   async get(name: string): Promise<Buffer | undefined> {
-    const { unchecked } = this.#state;
-    const stored = await this.read(async (db) => {
-      if (!this.damage.isEmpty && (await this.#isLost(db, name))) throw this.#lostError();
-      return this.#checked(name, await db.get(name));
-    });
-    if (!unchecked.isDone) await checkTables(unchecked, { gte: name, lt: `${name}\0` });
+    const stored = (await this.getMany([name])).get(name);
+    if (stored instanceof Error) throw stored;
     // LevelDB shows a batch a moment before we hear that it is written and can log it.
     if (this.#writing?.rows.has(name) === true) await this.#writing.done;
     return stored;
   }
 
-  /** For the writer, between its batches. */
+  /** Unlike `get`, this can see a batch that is not in the log yet. */
   async getMany(names: string[]): Promise<ReadRows> {
     const { unchecked } = this.#state;
     for (const name of unchecked.isDone ? [] : names) {
       await checkTables(unchecked, { gte: name, lt: `${name}\0` });
     }
     return this.read(async (db) => {
-      const values = await db.getMany(names);
+      const witnessed = names.filter((gte) => this.#hasWitnesses({ gte, lt: `${gte}\0` }));
+      const values = await db.getMany([...names, ...witnessed.map(witnessName)]);
+      const witnesses = new Map(witnessed.map((name, at) => [name, values[names.length + at]]));
       const rows = new Map<string, Buffer | undefined | Error>();
       for (const [at, name] of names.entries()) {
         const isLost = !this.damage.isEmpty && (await this.#isLost(db, name));
         rows.set(name, isLost ? this.#lostError() : this.#checked(name, values[at]));
+        if (witnesses.has(name)) this.#checkWitness(name, rows.get(name) && values[at], witnesses.get(name));
       }
       return rows;
     });
@@ -142,11 +146,15 @@ export class Database {
     await this.read(async (db) => {
       const rest = last === undefined ? bounds : { ...bounds, gte: `${last}\0` };
       const lostFrom = this.damage.firstLost(rest);
-      await visitRows(db, { ...rest, lt: lostFrom ?? rest.lt }, (name, stored) => {
+      const hasWitnesses = this.#hasWitnesses(rest);
+      const onRow = (name: string, stored: Buffer | undefined, witness?: Buffer): boolean => {
         const row = this.#checked(name, stored);
+        if (hasWitnesses) this.#checkWitness(name, row && stored, witness);
         last = name;
         return row === undefined || (wantsMore = visit(name, row));
-      });
+      };
+      if (hasWitnesses) await visitPairs(db, rest, onRow);
+      else await visitRows(db, { ...rest, lt: lostFrom ?? rest.lt }, onRow);
       if (wantsMore && lostFrom !== undefined) throw this.#lostError();
     });
     const lt = wantsMore ? bounds.lt : `${last}\0`;
@@ -184,6 +192,11 @@ export class Database {
       if (stored === undefined) batch.del(name);
       else batch.put(name, stored);
       this.#buffer.add(name, stored);
+      if (!isUserName(name)) return;
+      const [witness, checksum] = [witnessName(name), stored && checksumIn(stored)];
+      if (checksum === undefined) batch.del(witness);
+      else batch.put(witness, checksum);
+      this.#buffer.add(witness, checksum);
     };
     for (const [name, stored] of rows) {
       put(name, stored);
@@ -239,6 +252,18 @@ export class Database {
     throw new RottenRow("a row has a wrong checksum");
   }
 
+  /** Ask before the read. Where there is damage, they are set right before it is forgotten. */
+  #hasWitnesses(bounds: Bounds): boolean {
+    const { damage } = this;
+    return isUserName(bounds.gte) && (damage.isEmpty || damage.levelOf(bounds) === undefined);
+  }
+
+  #checkWitness(name: string, stored: Buffer | undefined, witness: Buffer | undefined): void {
+    if (isWitnessed(stored, witness)) return;
+    this.#disputedNames.add(name);
+    throw new RottenRow("a value is missing or out of date");
+  }
+
   async #isLost(db: Db, name: string): Promise<boolean> {
     const [serial, known] = [this.damage.lostAt(name), knownName(name)];
     return serial > 0 && rowToCount(this.#checked(known, await db.get(known))) < serial;
@@ -268,7 +293,7 @@ export class Database {
     const [db, dir, logBytes] = [this.#db, this.#dir, this.#logBytes];
     // A new database would begin to open by itself, before its files have been checked.
     await db.close();
-    const found = { checksFiles: this.#checksFiles, rottenNames: [...this.#rottenNames] };
+    const found = { checksFiles: this.#checksFiles, rottenNames: [...this.#rottenNames], disputedNames: [...this.#disputedNames] };
     this.#opened = await openChecked({
       db,
       dir,
@@ -278,6 +303,7 @@ export class Database {
       ...found,
     });
     this.#rottenNames.clear();
+    this.#disputedNames.clear();
     this.#buffer.clear();
     [this.#checksFiles, this.#isReadable] = [false, true];
   }

@@ -7,6 +7,7 @@
  *   receipt/<namespace>/<key in hex>/<id>   the table's time in ms as a double, then the result
  *   receipt-clock                    the table's time, its horizon and a serial, as three doubles
  *   batches                          how many batches were written, as a double
+ *   witness/<namespace>/<key in hex> the checksum of that value, for the keyspaces' namespaces
  *   known/<name>                     the damage since which that row was written, as a double
  */
 
@@ -27,6 +28,7 @@ const COUNT_BYTES = 8;
 export const ALL_BOUNDS: Bounds = { gte: "", lt: "~" };
 /** The values of all keyspaces. The library's own namespaces begin with "#", and come before. */
 export const USER_BOUNDS: Bounds = { gte: "value/$", lt: "value0" };
+export const WITNESS_BOUNDS: Bounds = { gte: "witness/", lt: "witness0" };
 export const BATCH_COUNT = "batches";
 export const LOG_BOUNDS: Bounds = { gte: "log/", lt: "log0" };
 export const EPOCH_BOUNDS: Bounds = { gte: "epoch/", lt: "epoch0" };
@@ -79,6 +81,24 @@ export function toStored(bytes: Bytes): Buffer {
 
 export function fromStored(stored: Buffer): Buffer {
   return stored[0] === 0 ? stored.subarray(1) : Buffer.from(stored.toString("latin1"), "base64");
+}
+
+export function isUserName(name: string): boolean {
+  return name >= USER_BOUNDS.gte && name < USER_BOUNDS.lt;
+}
+
+/** It also maps the bounds of values to those of their witnesses. */
+export function witnessName(name: string): string {
+  return `witness${name.slice("value".length)}`;
+}
+
+export function nameOfWitness(witness: string): string {
+  return `value${witness.slice("witness".length)}`;
+}
+
+/** undefined: the row is bare. */
+export function checksumIn(stored: Buffer): Buffer | undefined {
+  return stored[0] === SEALED ? stored.subarray(1, SEAL_BYTES) : undefined;
 }
 
 export function knownName(name: string): string {

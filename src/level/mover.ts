@@ -21,13 +21,17 @@ import {
   type Bounds,
   boundsOf,
   fromStored,
+  isUserName,
   knownName,
   nameToKey,
   receiptBoundsOf,
   toStored,
+  unseal,
   valueName,
+  witnessName,
 } from "./layout.ts";
 import type { LevelReceipts } from "./receipts.ts";
+import { isWitnessed, visitPairs } from "./witnesses.ts";
 
 const BULK_BYTES = 256 * 1024;
 const DROP_KEYS = 2_000;
@@ -106,8 +110,34 @@ export class LevelMover implements RangeMover {
   async #forgetDamage(bounds: Bounds, serial: number): Promise<void> {
     const { damage } = this.#database;
     if (damage.levelOf(bounds) === undefined) return;
+    damage.acceptLoss(bounds, serial);
+    for (let gte: string | undefined = bounds.gte; gte !== undefined;) {
+      gte = await this.#rewriteDisputed({ ...bounds, gte });
+    }
     await damage.clear(bounds, serial);
     await this.#clear({ gte: knownName(bounds.gte), lt: knownName(bounds.lt) });
+  }
+
+  /** Makes the first witnesses agree with what is left of their values. Returns where to go on. */
+  async #rewriteDisputed(bounds: Bounds): Promise<string | undefined> {
+    const names: string[] = [];
+    let bytes = 0;
+    const isFull = (): boolean => names.length >= DROP_KEYS || bytes >= BULK_BYTES;
+    await this.#database.read((db) =>
+      visitPairs(db, bounds, (name, stored, witness) => {
+        if (isWitnessed(stored && unseal(name, stored) && stored, witness)) return true;
+        names.push(name);
+        bytes += stored?.length ?? 0;
+        return !isFull();
+      }),
+    );
+    await this.#commits.submit({
+      names,
+      isUpdate: true,
+      isBulk: true,
+      addTo: (batch) => names.forEach((name) => batch.set(name, batch.get(name))),
+    });
+    return isFull() ? `${names.at(-1)}\0` : undefined;
   }
 
   /**
@@ -125,6 +155,7 @@ export class LevelMover implements RangeMover {
         addTo: (batch) => names.forEach((name) => batch.set(name, undefined)),
       });
       this.#compactor.add(names);
+      if (isUserName(first)) this.#compactor.add(names.map(witnessName));
     }
   }
 

@@ -23,12 +23,13 @@ import {
   toStored,
   unseal,
   USER_BOUNDS,
+  WITNESS_BOUNDS,
 } from "./layout.ts";
 import { UncheckedTables } from "./unchecked.ts";
 import { WrittenFile } from "./written.ts";
 
-const READ_ROWS = 1_000;
-const READ_BYTES = 256 * 1024;
+export const READ_ROWS = 1_000;
+export const READ_BYTES: number = 256 * 1024;
 
 /** In Node, `level` is `classic-level`, which has these methods too. */
 export type Db = Level<string, Buffer> & {
@@ -48,6 +49,8 @@ export interface Opening {
   readonly eagerBytes: number;
   /** Rows that have failed their checksum since the last opening. */
   readonly rottenNames: readonly string[];
+  /** Values that have disagreed with their witnesses. */
+  readonly disputedNames: readonly string[];
 }
 
 export interface Opened {
@@ -77,6 +80,10 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   damage ??= await DamageRecord.load(dir);
   const { serial } = damage;
   for (const name of rottenNames) await recordRotten(db, damage, name);
+  // If the files show damage, they tell better whether the value or its witness is wrong.
+  for (const gte of found === undefined ? opening.disputedNames : []) {
+    damage.add("a value that is missing or out of date", [{ gte, lt: `${gte}\0` }]);
+  }
   const [writtenCount, storedCount] = await Promise.all([
     WrittenFile.read(dir),
     db.get(BATCH_COUNT).then((stored) => stored && unseal(BATCH_COUNT, stored)),
@@ -164,7 +171,7 @@ async function recordRotten(db: Db, damage: DamageRecord, rotten: string): Promi
   const neighbour = async (bounds: Bounds, reverse: boolean): Promise<string | undefined> => {
     let found: string | undefined;
     await visitRows(db, { ...bounds, reverse }, (name, stored) => {
-      if (unseal(name, stored) === undefined) damage.ignore(name, stored);
+      if (name < WITNESS_BOUNDS.gte && unseal(name, stored) === undefined) damage.ignore(name, stored);
       else if (name !== rotten) found = name;
       return found === undefined;
     });

@@ -3,6 +3,7 @@
  * step is simply taken again at the next call.
  */
 
+import { LOST_DATA } from "../base/cluster-version.ts";
 import { exchange } from "./exchange.ts";
 import { isComplete } from "./holding.ts";
 import type { Serving } from "./serving.ts";
@@ -51,8 +52,7 @@ export class DamageWatch {
       if (tenure.members.fellows.length > 0) yield tenure.stepDown("its store is damaged");
       else if (!damage.isLost) yield tail?.store.damage?.forget(tenure.range, false);
       else {
-        const lost = `the only copy of range ${tenure.descriptor.rangeId} has lost data`;
-        loss ??= `${lost}, see "Damaged stores" in the manual: ${damage.what}`;
+        loss ??= `${LOST_DATA} range ${tenure.descriptor.rangeId}: ${damage.what}`;
       }
     }
     if (loss === this.loss) return;

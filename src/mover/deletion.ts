@@ -4,9 +4,10 @@
 
 import type { Deletion } from "../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "./exchange.ts";
-import { gapsIn, type HeldRange, isComplete } from "./holding.ts";
+import { gapsIn, type HeldRange } from "./holding.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
+import { mayHaveOnlyWrites } from "./store/damage.ts";
 import { keepIfPassedOver, keptPrefix } from "./store/kept-copies.ts";
 import { type Fork, UNWRITTEN } from "./version.ts";
 
@@ -52,7 +53,7 @@ async function forksOfOwner(
   { deletionId, isPurge, keeper, namespace }: Deletion,
   range: HeldRange,
 ): Promise<readonly Fork[] | undefined> {
-  const hasCopy = parts.tail !== undefined && parts.holdings.overlapping(range).some(isComplete);
+  const hasCopy = parts.tail !== undefined && parts.holdings.overlapping(range).some(mayHaveOnlyWrites);
   if (!hasCopy || isPurge === true || namespace === undefined) return [];
   // Nobody vouches for the data, as after an accepted loss, so this copy may be the last one.
   if (keeper === undefined) return [{ span: range.span, base: UNWRITTEN, epoch: deletionId }];

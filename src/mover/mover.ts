@@ -30,7 +30,7 @@ import { Receiver } from "./replica/receiver.ts";
 import { serveFrame, type Serving } from "./serving.ts";
 import type { RangeSizes } from "./sizes.ts";
 import { SpanIndex } from "./span-index.ts";
-import { emptiedWarning } from "./store/emptied.ts";
+import { swappedWarning } from "./store/emptied.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
 import { Trails } from "./store/trail.ts";
@@ -127,10 +127,10 @@ export class Mover implements RangeCopies {
 
   /** Runs until the node stops. */
   start(groups: readonly GroupId[]): void {
-    const { emptiedEpoch, probes, seat, stopped, tail, timers, warn } = this.#parts;
+    const { isSwapped, probes, seat, stopped, timers, warn } = this.#parts;
     // The application adds its listener when `join` has resolved.
     void sleep(timers, 0, stopped).then(() => {
-      if (emptiedEpoch > 0 && tail?.wasBlank === true) warn(emptiedWarning(seat.nodeId));
+      if (isSwapped) warn(swappedWarning(seat.nodeId));
       this.#damage.warn();
     });
     for (const group of groups) this.#checkInsOf(group);

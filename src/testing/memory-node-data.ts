@@ -14,7 +14,7 @@ interface Directory {
   readonly epochs: EpochMap;
   startCount: number;
   isOpen: boolean;
-  hasHadStore?: boolean;
+  storeSerial?: number;
 }
 
 export class MemoryNodeData {
@@ -47,8 +47,8 @@ export class MemoryNodeData {
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
       marks: () => epochs.marks(),
-      hasHadStore: directory.hasHadStore,
-      noteStore: async () => void (directory.hasHadStore = true),
+      storeSerial: directory.storeSerial,
+      noteStore: async (serial) => void (directory.storeSerial = serial),
       voidProof: async () => void directory.startCount++,
       close: async () => void (directory.isOpen = false),
     };

@@ -6,6 +6,7 @@ import { Level } from "level";
 import { expect, onTestFinished, test } from "vitest";
 import { compareStrings } from "../../src/base/ordered-map.ts";
 import { Database } from "../../src/level/database.ts";
+import { inspectFiles } from "../../src/level/files.ts";
 import { acceptLoss, type LevelStore, openLevelStore } from "../../src/level/index.ts";
 import { valueName } from "../../src/level/layout.ts";
 import { scrub } from "../../src/level/scrubber.ts";
@@ -116,6 +117,7 @@ test.each(Object.entries(HARMS))(
         const refused = await refusedKeys(store, model);
         if (store.damage.in(ALL) !== undefined) noticed++;
         await store.close();
+        expect((await inspectFiles(copy, Infinity)).damage).toBeUndefined();
         // LevelDB has rewritten the files by now, and only the store's own record tells.
         const again = await openLevelStore(copy);
         const later = await Promise.all(KEYS.map((key) => read(again, key)));
@@ -190,6 +192,40 @@ test("a rotten row in a sound block is refused, and the rest is served", async (
   expect(await refusedKeys(store, model)).toEqual(["k1145"]);
   await store.damage.forget(ALL, false);
   model.delete("k1145");
+  expect([await refusedKeys(store, model), store.damage.in(ALL)]).toEqual([[], undefined]);
+});
+
+test.each([
+  ["has vanished", "k1145"],
+  ["has vanished at the end", "k1299"],
+  ["is an older one", "k1146"],
+  ["has come back from its deletion", "k1004"],
+])("a value that %s in sound files is refused", async (_, key) => {
+  const nameOf = valueName("kv", Buffer.from(key));
+  const early = new Level<string, Buffer>((await filled(1)).folder, { valueEncoding: "buffer" });
+  const older = key === "k1146" || key === "k1004" ? await early.get(nameOf) : undefined;
+  await early.close();
+  for (const isScannedFirst of [false, true]) {
+    const { folder, model } = await filled();
+    const db = new Level<string, Buffer>(folder, { valueEncoding: "buffer" });
+    await (older === undefined ? db.del(nameOf) : db.put(nameOf, older));
+    await db.close();
+    const store = await open(folder);
+    if (isScannedFirst) await expect(store.snapshot(ALL, 1e9)).rejects.toThrow("has lost");
+    expect(await refusedKeys(store, model)).toEqual([key]);
+    await store.damage.forget(ALL, false);
+    if (older === undefined) model.delete(key);
+    else model.set(key, valueOf(key, 1));
+    expect([await refusedKeys(store, model), store.damage.in(ALL)]).toEqual([[], undefined]);
+  }
+});
+
+test("a rotten block of witnesses costs no value", async () => {
+  const { folder, model } = await filled();
+  flip(there(filesOf(folder, /\.ldb$/)[0]), (bytes) => bytes.length - 3_000);
+  const store = await open(folder);
+  expect([await refusedKeys(store, model), store.damage.in(ALL)?.isLost]).toEqual([[], false]);
+  await store.damage.forget(ALL, false);
   expect([await refusedKeys(store, model), store.damage.in(ALL)]).toEqual([[], undefined]);
 });
 

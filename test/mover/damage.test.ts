@@ -4,7 +4,8 @@ import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import type { DataRange, StoreDamage } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import { MoverWorld } from "./world.ts";
+import { there } from "../there.ts";
+import { MoverWorld, textOf } from "./world.ts";
 
 const THREE = { replicas: 3, minInSync: 2 };
 
@@ -91,7 +92,7 @@ test("a damaged sole copy is kept, served and reported, and is not copied", asyn
   expect((await world.read("big3")).value).toHaveLength(1_000);
   await world.until(async () => (await problems(world)).length > 0);
   expect(await problems(world)).toEqual([
-    expect.stringMatching(/^storeFails: the only copy .* rotten/),
+    expect.stringMatching(/^storeFails: it has lost data .* rotten/),
   ]);
   expect(await world.findings()).toEqual(["a rightWithoutData"]);
   await world.reached(await world.startMove("b"), "aborted");
@@ -100,6 +101,23 @@ test("a damaged sole copy is kept, served and reported, and is not copied", asyn
   await world.until(async () => (await problems(world)).length === 0);
   await world.move("b");
   expect(world.contents("b")["big3"]).toHaveLength(1_000);
+});
+
+test("if both copies are damaged, the one that gives way is kept", async () => {
+  const { store, world } = await started("ab", { replicas: 2, placement: "auto" });
+  for (const id of "ab") await world.kill(id);
+  await store("a").lose("apple");
+  await store("b").lose("big1");
+  for (const id of "ab") await world.start(id);
+  const { nodeId } = await world.read("big2", { deadlineMs: 60_000 });
+  store(nodeId).found = { isLost: false, what: "an accepted loss" };
+  await world.pass(30_000);
+  await world.inSync(2);
+  const [other, key] = nodeId === "a" ? ["b", "apple"] : ["a", "big1"];
+  expect(await world.findings()).toEqual([`${other} keptCopy`]);
+  const holdings = [...store(other).entries("#holdings")].map((one) => textOf(one.key));
+  const kept = there(holdings.find((name) => name.startsWith("#kept"))).replace(/\/$/, "");
+  expect(store(other).get(kept, utf8ToBytes(key))).toBeDefined();
 });
 
 async function restartOn(world: MoverWorld, store: MemoryStore): Promise<string[]> {
@@ -121,13 +139,21 @@ async function reOnboard(world: MoverWorld): Promise<void> {
 test("a sole holder whose store is empty serves nothing until the store is back", async () => {
   const world = await MoverWorld.start("a", { placement: "auto" });
   await world.append("apple", "red");
-  const mounted = world.store("a");
-  expect((await restartOn(world, new MemoryStore())).join()).toMatch(/store is empty.*mount/);
+  const [mounted, blank] = [world.store("a"), new MemoryStore()];
+  expect((await restartOn(world, blank)).join()).toMatch(/store is empty.*mount/);
   await expect(world.append("apple", "?", { deadlineMs: 20_000 })).rejects.toThrow();
   expect(world.contents("a")).toEqual({});
   await restartOn(world, mounted);
   await reOnboard(world);
   expect(await world.append("apple", "!")).toBe("red!");
+  // The mount point now has the store of the first time.
+  await restartOn(world, blank);
+  await expect(world.read("apple", { deadlineMs: 20_000 })).rejects.toThrow();
+  await reOnboard(world);
+  expect(await world.append("apple", "new")).toBe("new");
+  // The volume lacks that write.
+  await restartOn(world, mounted);
+  await expect(world.read("apple", { deadlineMs: 20_000 })).rejects.toThrow();
 });
 
 test("an emptied store is still known at a later start, until its loss is accepted", async () => {

@@ -52,10 +52,10 @@ export interface NodeData extends EpochMemory {
    * dead while a clone of it is running. Rejects if the storage fails.
    */
   voidProof(): Promise<void>;
-  /** Whether `noteStore` was called before this opening. If so, a blank store has been emptied. */
-  readonly hasHadStore?: boolean | undefined;
-  /** Durably records that the node's mover has written to a store. */
-  noteStore?(): Promise<void>;
+  /** The serial of the store that the node's mover last used, as of this opening. 0: none. */
+  readonly storeSerial?: number | undefined;
+  /** Durably records that serial. */
+  noteStore?(serial: number): Promise<void>;
   /**
    * Waits for pending writes and releases the lock. Call it only after the last seat on this data
    * has closed: the next process takes the lock as proof that this one has stopped serving.
@@ -167,7 +167,7 @@ async function putStartCount(store: Level<string, string>, count: number): Promi
 class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
-  readonly hasHadStore: boolean;
+  readonly storeSerial: number;
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
   readonly #epochs: EpochMap;
@@ -183,9 +183,9 @@ class LevelNodeData implements NodeData {
     readonly dataUuid: string;
     readonly start: ProcessStart | undefined;
     readonly epochs: EpochMap;
-    readonly hasHadStore: boolean;
+    readonly storeSerial: number;
   }) {
-    this.hasHadStore = opened.hasHadStore;
+    this.storeSerial = opened.storeSerial;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;
     this.dataUuid = opened.dataUuid;
@@ -203,8 +203,8 @@ class LevelNodeData implements NodeData {
     return this.#inTurn(() => putStartCount(this.#store, startCount + 1));
   }
 
-  noteStore(): Promise<void> {
-    return this.#inTurn(() => putMeta(this.#store, { dataUuid: this.dataUuid, hasHadStore: true }));
+  noteStore(storeSerial: number): Promise<void> {
+    return this.#inTurn(() => putMeta(this.#store, { dataUuid: this.dataUuid, storeSerial }));
   }
 
   highWater(keyspace: string, span: Span): Epoch {
@@ -245,7 +245,7 @@ class LevelNodeData implements NodeData {
 
 interface Meta {
   readonly dataUuid: string;
-  readonly hasHadStore: boolean;
+  readonly storeSerial: number;
 }
 
 interface Loaded extends Meta {
@@ -281,7 +281,7 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
   }
   if (meta !== undefined) return { ...meta, startCount, epochs };
   if (count > 0) throw damaged(folder, "it holds epochs and no uuid");
-  const fresh = { dataUuid: randomUUID(), hasHadStore: false };
+  const fresh = { dataUuid: randomUUID(), storeSerial: 0 };
   await putMeta(store, fresh);
   return { ...fresh, startCount, epochs };
 }
@@ -358,6 +358,6 @@ function textToMeta(text: string): Meta | undefined {
   const meta: unknown = JSON.parse(text);
   if (typeof meta !== "object" || meta === null) return undefined;
   if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
-  const hasHadStore = "hasHadStore" in meta && meta.hasHadStore === true;
-  return typeof meta.dataUuid === "string" ? { dataUuid: meta.dataUuid, hasHadStore } : undefined;
+  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
+  return typeof meta.dataUuid === "string" ? { dataUuid: meta.dataUuid, storeSerial } : undefined;
 }

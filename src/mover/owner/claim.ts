@@ -89,7 +89,8 @@ export function claimRange(
       since: { epoch, position },
       version: base?.version,
       wroteAt: isRaised ? position : undefined,
-      forks: forksOf(bases, terms),
+      // Any other copy may have what a damaged sole one has lost.
+      forks: isSound || !isAlone ? forksOf(bases, terms) : [{ span: range.span, base: UNWRITTEN, epoch }],
       horizonMs: horizonOf(bases),
       trail: base?.trail && trails.keep(base.trail),
     };

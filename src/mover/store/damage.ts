@@ -4,9 +4,17 @@
  * that differ. A sole copy stays, and its store serves what it can verify.
  */
 
-import type { HeldRange } from "../holding.ts";
+import { type HeldRange, type Holding, isComplete } from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
 import type { DataRange, StoreDamage } from "../range-mover.ts";
+
+/** In the version of a copy that was given up. No node has such an id. */
+const DAMAGED = "#damaged";
+
+/** Whether the copy may have acknowledged writes that no other copy has. */
+export function mayHaveOnlyWrites(holding: Holding): boolean {
+  return isComplete(holding) || holding.version?.nodeId === DAMAGED;
+}
 
 export function damageIn(
   { tail }: Pick<MoverContext, "tail">,
@@ -23,8 +31,14 @@ export async function giveUpIfDamaged(
   const { holdings, tail } = context;
   const range = { keyspace, namespace, span };
   if (damageIn(context, range) === undefined) return;
-  const epoch = holdings.within(range).reduce((highest, one) => Math.max(highest, one.epoch), 0);
+  const known = holdings.within(range);
+  const epoch = known.reduce((highest, one) => Math.max(highest, one.epoch), 0);
+  const [last] = known
+    .filter(mayHaveOnlyWrites)
+    .flatMap((one) => tail?.sealed(one).version ?? [])
+    .toSorted((a, b) => b.epoch - a.epoch);
+  const version = last && { ...last, nodeId: DAMAGED };
   // The holding goes first, because nothing else would tell afterwards that the data is wrong.
-  await holdings.write({ ...range, role: "partial", epoch });
+  await holdings.write({ ...range, role: "partial", epoch, version });
   await tail?.store.damage?.forget({ namespace, span }, false);
 }

@@ -3,9 +3,10 @@
  * in a namespace of its own before it is overwritten or deleted. It stays until a person drops it.
  */
 
-import { type HeldRange, type Holding, isComplete } from "../holding.ts";
+import { type HeldRange, type Holding } from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
 import { type Fork, wasPassedOver } from "../version.ts";
+import { giveUpIfDamaged, mayHaveOnlyWrites } from "./damage.ts";
 import { isEmpty, pagesOf } from "./reading.ts";
 
 /** The namespaces of the copies that were set aside from `namespace` begin with this. */
@@ -20,9 +21,10 @@ export async function keepIfPassedOver(
   forks: readonly Fork[],
 ): Promise<void> {
   if (tail === undefined) return;
-  for (const holding of holdings.within(range).filter(isComplete)) {
+  for (const holding of holdings.within(range).filter(mayHaveOnlyWrites)) {
     const { keyspace, span, version } = tail.sealed(holding);
     if (version === undefined || !wasPassedOver(span, version, forks)) continue;
+    await giveUpIfDamaged({ holdings, tail }, holding);
     const namespace = `${keptPrefix(range.namespace)}${version.epoch}`;
     for await (const entries of pagesOf(tail.store, holding)) {
       stopped.throwIfAborted();

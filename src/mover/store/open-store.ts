@@ -7,7 +7,7 @@ import { Holdings } from "../holdings.ts";
 import { MOVER_LIMITS, type MoverLimits } from "../limits.ts";
 import type { MoverContext } from "../ports.ts";
 import { isRangeMover } from "../range-mover.ts";
-import { emptiedUpTo, type StoreWitness } from "./emptied.ts";
+import { identifyStore, type StoreWitness } from "./emptied.ts";
 import { Probes } from "./health.ts";
 import { Horizon } from "./horizon.ts";
 import { StagedPatch } from "./staged-patch.ts";
@@ -16,8 +16,10 @@ import { watchedStore } from "./watched-store.ts";
 
 export interface OpenStore extends Pick<MoverContext, "store" | "holdings" | "tail" | "epochs"> {
   readonly probes: Probes;
-  /** The store has lost whatever the node held under epochs up to this one. */
+  /** Up to this epoch the node may have used another store, so only holdings prove anything. */
   readonly emptiedEpoch: number;
+  /** The node's last process had another store. */
+  readonly isSwapped: boolean;
   readonly limits: MoverLimits;
 }
 
@@ -33,15 +35,14 @@ export async function openStore(
   const probes = new Probes();
   const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
   const holdings = await Holdings.load(store);
-  const emptiedEpoch = store ? await emptiedUpTo(store, holdings, epochs, witness) : 0;
   const horizon = store && (await Horizon.load(store, holdings, clock));
   const onDue = (): void => probes.wake();
   const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, onDue, limits);
   await tail?.recover();
-  if (tail !== undefined && witness.hasHadStore !== true) await witness.noteStore?.();
+  const { emptiedEpoch = 0, isSwapped = false } = store ? await identifyStore(store, epochs, witness) : {};
   if (store) await StagedPatch.recover({ store, holdings, pageBytes: limits.pageBytes });
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;
   }
-  return { store: store ?? given, holdings, tail, epochs, probes, limits, emptiedEpoch };
+  return { store: store ?? given, holdings, tail, epochs, probes, limits, emptiedEpoch, isSwapped };
 }

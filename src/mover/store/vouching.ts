@@ -4,6 +4,7 @@
 
 import type { Epoch } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
+import type { Span } from "../../base/span.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { RangeRecord } from "../../wire/api.ts";
 import { epochMarks } from "../epoch-marks.ts";
@@ -26,17 +27,17 @@ export function provenEpoch(memory: Memory, record: RangeRecord): Epoch {
   // Data from before the node had a mover has no holding. A range that has been copied must have.
   const memberCount = replicas.filter(({ inSync }) => inSync).length;
   if (memberCount > 1 && damageIn(memory, { namespace, span }) !== undefined) return 0 as Epoch;
-  const needsHolding =
-    tail !== undefined &&
-    (memberCount > (tail.wasBlank ? 0 : 1) || record.mustHoldEpoch <= emptiedEpoch);
+  const needsHolding = tail !== undefined && memberCount > (tail.wasBlank ? 0 : 1);
+  const remembered = (part: Span): number =>
+    record.mustHoldEpoch <= emptiedEpoch ? 0 : epochs.lowWater(keyspace, part);
   const gaps = gapsIn(
     span,
     known.map((one) => one.span),
   );
   return smallest([
-    ...gaps.map((gap) => (needsHolding ? 0 : epochs.lowWater(keyspace, gap))),
+    ...gaps.map((gap) => (needsHolding ? 0 : remembered(gap))),
     ...known.map((one) =>
-      isComplete(one) ? Math.max(one.epoch, epochs.lowWater(keyspace, one.span)) : 0,
+      isComplete(one) ? Math.max(one.epoch, remembered(one.span)) : 0,
     ),
   ]) as Epoch;
 }

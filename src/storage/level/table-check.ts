@@ -104,7 +104,8 @@ function damageOf(file: Bytes): Damage | undefined {
 function entriesIn(file: Bytes, { start, end }: Place): { key: Bytes; place: Place }[] {
   const stored = file.subarray(start, end);
   const block = file[end] === UNCOMPRESSED ? stored : unpackSnappy(stored);
-  const reader = new LevelReader(block.subarray(0, -4 * (uint32At(block, block.length - 4) + 1)));
+  const count = uint32At(block, block.length - 4);
+  const reader = new LevelReader(block.subarray(0, count === 0 ? 0 : -4 * (count + 1)));
   const entries: { key: Bytes; place: Place }[] = [];
   while (reader.remaining > 0) {
     const [, keyBytes, valueBytes] = [reader.varint(), reader.varint(), reader.varint()];

@@ -7,12 +7,15 @@ import { secondsText } from "../../../balancer/copies/explain.ts";
 import { nodeTroubles } from "../../../balancer/readiness/troubles.ts";
 import type { ClusterView } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
+import { LOST_DATA } from "../../../base/cluster-version.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
 import type { NodeHealth } from "../../../wire/api.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
 import { standingReports } from "./unreachable.ts";
+
+const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/moves.md';
 
 /** A node that has a session in one shard, and has not left. */
 export interface Presence {
@@ -66,7 +69,10 @@ export function nodeFindings(
       continue;
     }
     renewingIds.add(subject);
-    if (storeError !== undefined) findings.push({ kind: "storeFails", subject, cause: storeError });
+    if (storeError !== undefined) {
+      const remedy = storeError.startsWith(LOST_DATA) ? KEEP_THE_DISK : undefined;
+      findings.push({ kind: "storeFails", subject, cause: storeError, remedy });
+    }
     const report = reports.get(subject);
     if (report === undefined || count === 0) continue;
     const error = report.why.replace(`${report.address}: `, "");
