@@ -22,6 +22,8 @@ const CALL_MS = 15_000;
 /** Beside two leases, which a failover may take. */
 const PATIENCE_MS = 30_000;
 /** An attempt at a large range may outlast the patience by itself. */
+const SHOWN_BYTES = 64;
+const MANUAL = ", and the keyspace's placement is manual";
 const ATTEMPTS_MIN = 5;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 1_000;
@@ -124,10 +126,10 @@ export class Owners {
         checkRunning(stopped);
         const mayPass = error instanceof CoordinationError && error.retry !== "never";
         if (!(error instanceof Setback) && !mayPass) throw error;
-        const why = `the keys ${spanText(span)} are not available: ${error.message}`;
+        const why = `the keys ${spanText(shortened(span))} are not available: ${error.message}`;
         giveUpAtMs ??= clock.nowMs() + PATIENCE_MS + 2 * keyspace.leaseDurationMs;
         if (attempt >= ATTEMPTS_MIN && clock.nowMs() >= giveUpAtMs) {
-          throw new ArchiveError("unavailable", why, "see `cadastre status`, and run it again");
+          throw new ArchiveError("unavailable", why, remedyOf(error));
         }
         onRetry(why);
       }
@@ -147,7 +149,10 @@ export class Owners {
 
   async #askOnce(range: Descriptor, question: Question): Promise<Reply> {
     const { epoch, group, keyspace, owner, rangeId } = range;
-    if (owner === undefined) throw new Setback(`range ${rangeId} has no owner`);
+    if (owner === undefined) {
+      const isManual = this.#with.keyspace.placement === "manual";
+      throw new Setback(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
+    }
     const { nodeId } = owner;
     const name = `${group}/${nodeId}`;
     const known = this.#peers.get(name);
@@ -187,10 +192,21 @@ export class Owners {
   }
 }
 
+function remedyOf({ message }: Error): string {
+  return message.endsWith(MANUAL)
+    ? "grant its ranges, or run `cadastre keyspace update` with --placement auto"
+    : "resolve what `cadastre status` shows, and then run it again";
+}
+
+/** A batch's span is made of users' keys, which may be long. */
+function shortened({ endKey, startKey }: Span): Span {
+  return { startKey: startKey.subarray(0, SHOWN_BYTES), endKey: endKey?.subarray(0, SHOWN_BYTES) };
+}
+
 export function notEmpty({ keyspace, spanText }: ArchiveContext, span: Span): ArchiveError {
   const message =
-    `keyspace ${keyspace.name} is not empty: among the keys ${spanText(span)}, it has an entry ` +
-    "that is not in this export";
+    `keyspace ${keyspace.name} is not empty: among the keys ${spanText(shortened(span))}, ` +
+    "it has an entry that is not in this export";
   return new ArchiveError("notEmpty", message, "import into a new keyspace that nobody writes yet");
 }
 

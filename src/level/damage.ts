@@ -11,7 +11,15 @@ import { bool, decode, encode, list, struct, text, uint } from "../base/codec.ts
 import { crc32c } from "../base/crc32c.ts";
 import { readBytesIfPresent } from "../storage/paths.ts";
 import { replaceFile } from "./files.ts";
-import { ALL_BOUNDS, type Bounds, boundsOverlap, seal, unseal, USER_BOUNDS, witnessName } from "./layout.ts";
+import {
+  ALL_BOUNDS,
+  type Bounds,
+  boundsOverlap,
+  seal,
+  unseal,
+  USER_BOUNDS,
+  witnessName,
+} from "./layout.ts";
 
 const FILE = "DAMAGE";
 const FORMAT = 1;

@@ -132,7 +132,8 @@ export class Database {
       for (const [at, name] of names.entries()) {
         const isLost = !this.damage.isEmpty && (await this.#isLost(db, name));
         rows.set(name, isLost ? this.#lostError() : this.#checked(name, values[at]));
-        if (witnesses.has(name)) this.#checkWitness(name, rows.get(name) && values[at], witnesses.get(name));
+        if (witnesses.has(name))
+          this.#checkWitness(name, rows.get(name) && values[at], witnesses.get(name));
       }
       return rows;
     });
@@ -293,7 +294,11 @@ export class Database {
     const [db, dir, logBytes] = [this.#db, this.#dir, this.#logBytes];
     // A new database would begin to open by itself, before its files have been checked.
     await db.close();
-    const found = { checksFiles: this.#checksFiles, rottenNames: [...this.#rottenNames], disputedNames: [...this.#disputedNames] };
+    const found = {
+      checksFiles: this.#checksFiles,
+      rottenNames: [...this.#rottenNames],
+      disputedNames: [...this.#disputedNames],
+    };
     this.#opened = await openChecked({
       db,
       dir,

@@ -171,7 +171,8 @@ async function recordRotten(db: Db, damage: DamageRecord, rotten: string): Promi
   const neighbour = async (bounds: Bounds, reverse: boolean): Promise<string | undefined> => {
     let found: string | undefined;
     await visitRows(db, { ...bounds, reverse }, (name, stored) => {
-      if (name < WITNESS_BOUNDS.gte && unseal(name, stored) === undefined) damage.ignore(name, stored);
+      if (name < WITNESS_BOUNDS.gte && unseal(name, stored) === undefined)
+        damage.ignore(name, stored);
       else if (name !== rotten) found = name;
       return found === undefined;
     });

@@ -31,7 +31,8 @@ export async function visitPairs(
       if (values.isSpent || witnesses.isSpent) await Promise.all([values.fill(), witnesses.fill()]);
       const [value, witness] = [values.row, witnesses.row];
       const witnessed = witness && nameOfWitness(witness[0]);
-      const name = value && !(witnessed !== undefined && witnessed < value[0]) ? value[0] : witnessed;
+      const name =
+        value && !(witnessed !== undefined && witnessed < value[0]) ? value[0] : witnessed;
       if (name === undefined) return;
       const stored = name === value?.[0] ? values.take() : undefined;
       if (!visit(name, stored, name === witnessed ? witnesses.take() : undefined)) return;

@@ -53,7 +53,8 @@ async function forksOfOwner(
   { deletionId, isPurge, keeper, namespace }: Deletion,
   range: HeldRange,
 ): Promise<readonly Fork[] | undefined> {
-  const hasCopy = parts.tail !== undefined && parts.holdings.overlapping(range).some(mayHaveOnlyWrites);
+  const hasCopy =
+    parts.tail !== undefined && parts.holdings.overlapping(range).some(mayHaveOnlyWrites);
   if (!hasCopy || isPurge === true || namespace === undefined) return [];
   // Nobody vouches for the data, as after an accepted loss, so this copy may be the last one.
   if (keeper === undefined) return [{ span: range.span, base: UNWRITTEN, epoch: deletionId }];

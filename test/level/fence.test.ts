@@ -96,7 +96,7 @@ test("a hand-over takes along every write that a worker was allowed to make", as
   const workers = ["x", "y", "z"].map((name) => work(name).catch((error: Error) => error.message));
   await world.until(() => Object.keys(written).length === 3);
   await world.move("b", "apple");
-  for (const end of await Promise.all(workers)) expect(end).toContain("lost the lease");
+  for (const end of await Promise.all(workers)) expect(end).toContain("no lease on the keys");
   await world.put("apple", "1");
   await expectEverywhere(world, { ...written, apple: "1" });
 });

@@ -122,3 +122,34 @@ test("the middle has data on both sides, keeps a position whole, and is near the
   });
   await fc.assert(property, { numRuns: 300, seed: 1 });
 });
+
+test.each([
+  ["stay where they are while a node measures nothing", true],
+  ["are evened out once every node measures its own", false],
+])("large idle ranges %s", async (_, isOld) => {
+  const world = await MoverWorld.start("a", { splitAt: ["b", "c", "d", "e", "f", "g", "h"] });
+  world.store("a").sizeBytes = async () => 2 ** 29;
+  const store = Object.assign(new MemoryStore(), { sizeBytes: async () => (isOld ? 0 : 2 ** 29) });
+  await world.startFrom("b", store);
+  const { ownership } = world.cadastre.client;
+  const report = ownership.reportLoad.bind(ownership);
+  const asOld = (request: Parameters<typeof report>[0]) => ({
+    ...request,
+    ranges: [],
+    rests: undefined,
+    measuresBytes: undefined,
+  });
+  const spy = vi
+    .spyOn(ownership, "reportLoad")
+    .mockImplementation((request, options) =>
+      report(isOld && request.owner.nodeId === "b" ? asOld(request) : request, options),
+    );
+  await world.move("b", "h");
+  await world.kill("a");
+  await world.start("a");
+  await splitAbove(world, 0);
+  await world.pass(300_000);
+  spy.mockRestore();
+  const ofB = (await world.ranges()).filter(({ owner }) => owner?.nodeId === "b");
+  expect(ofB).toHaveLength(isOld ? 1 : 4);
+});

@@ -43,6 +43,7 @@ const NOISE: Usage = {
 /** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
 const ANSWER_MS = 30_000;
 const REFUSAL_MS = 600_000;
+const MEASURED = ["logBytes", "networkBytes", "storedBytes"] as const;
 const STORED_BYTES = RESOURCES.indexOf("storedBytes");
 /** With so many moves under way no other is planned, so the further ones need not be read. */
 const UNDER_WAY_MAX = 2 * LOAD_TUNING.scaledMovesMax;
@@ -88,9 +89,28 @@ export class PictureReader {
       stretch: () => (stretch ??= this.#stretch()),
       hasSizes: nodes.some(({ load }) => (load?.mean[STORED_BYTES] ?? 0) > 0),
       effort: this.effort,
-      noise: vectorOf(NOISE),
+      noise: this.#noise(nodes),
       splitBytes: balancingOf(this.#source.root, keyspaceId).splitBytes,
     };
+  }
+
+  /**
+   * A node before 0.4.0 measures no bytes. Beside nodes that do, it would look idle and be given
+   * their ranges, so such a figure counts as noise.
+   */
+  #noise(nodes: LoadPicture["nodes"]): Vector {
+    const noise = { ...NOISE };
+    const { keyspaceId } = this.#keyspace.terms;
+    const others = nodes.filter(({ nodeId }) => !this.#loads.measuresBytes(nodeId));
+    for (const resource of others.length === nodes.length ? [] : MEASURED) {
+      const at = RESOURCES.indexOf(resource);
+      const isLacking = others.some(
+        ({ nodeId, rangeCount }) =>
+          rangeCount > 0 && this.#loads.sumsOf(keyspaceId, nodeId)?.mean[at] === 0,
+      );
+      if (isLacking) noise[resource] = Infinity;
+    }
+    return vectorOf(noise);
   }
 
   /** `shifts` has the load that each node gains once the moves have ended. */

@@ -25,6 +25,7 @@ export interface Report {
   readonly ranges: readonly Listed[];
   /** Release 0.2.0 does not send this. */
   readonly rests?: readonly { readonly keyspace: string; readonly usage: Usage }[] | undefined;
+  readonly measuresBytes?: boolean | undefined;
 }
 
 export interface Part {

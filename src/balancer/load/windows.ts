@@ -27,6 +27,7 @@ export interface WindowWorld {
 interface Reporter {
   reports: readonly (Interval & { readonly requests: number })[];
   maxRequestsPerSecond: number;
+  measuresBytes?: boolean | undefined;
   /** By keyspace id. A keyspace without load has none. */
   readonly accounts: Map<number, Account>;
 }
@@ -64,6 +65,7 @@ export class LoadWindows {
     }
     node.reports = [...node.reports.filter(({ atMs }) => this.#isRecent(atMs)), interval];
     node.maxRequestsPerSecond = maxRequestsPerSecond;
+    node.measuresBytes = report.measuresBytes;
   }
 
   /** Returns how many ranges are worth listing in the node's next report. */
@@ -107,6 +109,10 @@ export class LoadWindows {
 
   accountOf(keyspaceId: number, nodeId: string): Account | undefined {
     return this.#nodes.get(nodeId)?.accounts.get(keyspaceId);
+  }
+
+  measuresBytes(nodeId: string): boolean {
+    return this.#nodes.get(nodeId)?.measuresBytes === true;
   }
 
   accountsOf(keyspaceId: number): Account[] {

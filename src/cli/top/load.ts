@@ -1,6 +1,7 @@
 // `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
 // holds. All come from one GetLoad call per shard of the keyspace.
 import type { Bytes } from "../../base/bytes.ts";
+import { GROWTH_VERSION, upgradeNeededText } from "../../base/cluster-version.ts";
 import { headroomOf } from "../../base/headroom.ts";
 import type { CallOptions, Client } from "../../client/index.ts";
 import { isHashed } from "../../keys/position.ts";
@@ -44,6 +45,18 @@ export async function readLoad(
     throw new CliError({
       message: `${keyspace.name} has tokens as keys, which have no prefixes; use \`top keys\``,
     });
+  }
+  if (separator !== undefined && keyspace.kind === "hash") {
+    // An earlier leader would cut the keys' hashes at the separator.
+    const { clusterVersion = 1 } = await client.cluster.getStatus({}, call);
+    if (clusterVersion < GROWTH_VERSION) {
+      const message = upgradeNeededText(
+        "`top tenants` of a hash keyspace",
+        clusterVersion,
+        GROWTH_VERSION,
+      );
+      throw new CliError({ message });
+    }
   }
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
   const request = { keyspace: keyspace.name, limit, tenantSeparator };

@@ -49,6 +49,7 @@ export async function reportLoads(
         send({
           ...common,
           group,
+          measuresBytes: measures && true,
           ...measured.listing(group, wantedByGroup.get(group) ?? REPORT_RANGES_MAX),
         }),
       ),

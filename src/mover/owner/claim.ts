@@ -90,7 +90,10 @@ export function claimRange(
       version: base?.version,
       wroteAt: isRaised ? position : undefined,
       // Any other copy may have what a damaged sole one has lost.
-      forks: isSound || !isAlone ? forksOf(bases, terms) : [{ span: range.span, base: UNWRITTEN, epoch }],
+      forks:
+        isSound || !isAlone
+          ? forksOf(bases, terms)
+          : [{ span: range.span, base: UNWRITTEN, epoch }],
       horizonMs: horizonOf(bases),
       trail: base?.trail && trails.keep(base.trail),
     };

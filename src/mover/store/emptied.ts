@@ -42,8 +42,12 @@ export async function identifyStore(
   if (stamp === undefined || stamp.serial < expected) {
     const marks = [...(epochs.marks?.() ?? [])];
     // Damage can take the stamp too, and the store itself then refuses what it has lost.
-    const isDamaged = marks.some(({ keyspace, span }) => store.damage?.in({ namespace: keyspace, span }));
-    const used = epochs.marks ? largest([0, ...marks.map(({ epoch }) => epoch)]) : Number.MAX_SAFE_INTEGER;
+    const isDamaged = marks.some(({ keyspace, span }) =>
+      store.damage?.in({ namespace: keyspace, span }),
+    );
+    const used = epochs.marks
+      ? largest([0, ...marks.map(({ epoch }) => epoch)])
+      : Number.MAX_SAFE_INTEGER;
     isSwapped = expected > 0 && used > 0 && (stamp !== undefined || !isDamaged);
     stamp = { serial: expected + 1, emptiedEpoch: isSwapped ? used : 0 };
     // The store goes first, so a crash can only leave it ahead.
@@ -57,7 +61,7 @@ export async function identifyStore(
 export function swappedWarning(nodeId: string): Error {
   return new Error(
     "the node's store is empty, or is not the one that it last used, so it serves no range whose " +
-      "data is missing there; if the store's volume is not mounted, mount it and restart the node " +
-      `before you run \`${commandLine("node re-onboard", [nodeId])}\``,
+      "data is missing there; if the store's volume is not mounted, mount it and restart the " +
+      `node before you run \`${commandLine("node re-onboard", [nodeId])}\``,
   );
 }

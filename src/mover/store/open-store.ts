@@ -39,7 +39,9 @@ export async function openStore(
   const onDue = (): void => probes.wake();
   const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, onDue, limits);
   await tail?.recover();
-  const { emptiedEpoch = 0, isSwapped = false } = store ? await identifyStore(store, epochs, witness) : {};
+  const { emptiedEpoch = 0, isSwapped = false } = store
+    ? await identifyStore(store, epochs, witness)
+    : {};
   if (store) await StagedPatch.recover({ store, holdings, pageBytes: limits.pageBytes });
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;

@@ -36,9 +36,7 @@ export function provenEpoch(memory: Memory, record: RangeRecord): Epoch {
   );
   return smallest([
     ...gaps.map((gap) => (needsHolding ? 0 : remembered(gap))),
-    ...known.map((one) =>
-      isComplete(one) ? Math.max(one.epoch, remembered(one.span)) : 0,
-    ),
+    ...known.map((one) => (isComplete(one) ? Math.max(one.epoch, remembered(one.span)) : 0)),
   ]) as Epoch;
 }
 

@@ -41,6 +41,8 @@ export interface ReportLoadRequest {
   readonly ranges: readonly RangeUsage[];
   /** For each keyspace, the sum over the ranges that are not listed. */
   readonly rests?: readonly { readonly keyspace: string; readonly usage: Usage }[] | undefined;
+  /** The node measures its log, network and stored bytes by itself. */
+  readonly measuresBytes?: boolean | undefined;
 }
 
 export interface ReportLoadAnswer {
@@ -142,6 +144,7 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
         { max: REPORT_RANGES_MAX },
       ),
       rests: optional(list(message({ keyspace: name, usage }), { max: REPORT_KEYSPACES_MAX })),
+      measuresBytes: flag,
     }),
     answer: message({
       header,

@@ -176,6 +176,7 @@ const BY_ROOT: Record<RootRefused["reason"], readonly [Reason, string | undefine
   nodeNotFound: ["NOT_FOUND", undefined],
   nodeRestarted: ["STALE_INCARNATION", undefined],
   registryFull: ["INVALID", "node_id"],
+  tooFewReplicas: ["INVALID", "replicas"],
   shardNotFound: ["NOT_FOUND", "shard"],
   shardMoving: ["MEMBERS_STAY", undefined],
   shardsNotEnabled: ["INVALID", "shard"],

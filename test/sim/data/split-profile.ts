@@ -172,6 +172,7 @@ class SplitRun {
       );
       return;
     }
+    if (party === "child" && !(await this.#getsLeader(child))) return;
     world.events.act(`${party} ${fault}`);
     const strike = (id: ServerId) => world.strikeServer(id, fault);
     let undos;
@@ -180,6 +181,18 @@ class SplitRun {
     else undos = [strike(await cluster.leader({ parent, child, root: ROOT_GROUP }[party]))];
     await this.#pacer.wait(world.pass(prng.pick([200, 1_500, 2 * LEASE_MS])));
     await this.#pacer.wait(Promise.all(undos.map((undo) => undo())));
+  }
+
+  /** False: its split was abandoned before it had one. */
+  async #getsLeader(child: GroupId): Promise<boolean> {
+    const { cluster } = this.#world;
+    const groups = () => cluster.runningIds.map((id) => cluster.core(id).groups);
+    const isAbandoned = (): boolean =>
+      groups().some(({ rootState }) => rootState.abandonedSplit?.child === child);
+    const isLed = (): boolean =>
+      groups().some(({ shards }) => shards.get(child)?.access.replica.core.isLeaderReady);
+    await cluster.until(() => isLed() || isAbandoned());
+    return isLed();
   }
 
   async #repeat(pauseMsMax: number, operate: () => Promise<unknown>): Promise<void> {

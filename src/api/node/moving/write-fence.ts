@@ -123,6 +123,13 @@ export class WriteFence {
         "write each range separately";
       throw new StrayWrite(message);
     }
+    if (first === undefined && writers.length === 0) {
+      const remedy = "write before join, or in an acquired or releasing listener";
+      throw new Rejection(
+        "UNCERTAIN",
+        `this node has no lease on the keys, so the write was not made; ${remedy}`,
+      );
+    }
     if (first === undefined) throw lostLease();
     throw new Rejection("UNCERTAIN", "the range was split before the write; repeat the operation");
   }
