@@ -17,6 +17,7 @@ import {
 } from "../mover/range-mover.ts";
 import type { Database } from "./database.ts";
 import type { Batch, GroupCommit } from "./group-commit.ts";
+import { IdFilter } from "./id-filter.ts";
 import {
   nameToReceipt,
   RECEIPT_BOUNDS,
@@ -44,6 +45,10 @@ export class LevelReceipts implements ReceiptTable {
   /** Until the table gets its first row, it costs no read and no write. */
   #isUsed: boolean;
   #sweepAtMs = -Infinity;
+  /** Has every id in the table. undefined: no sweep has read the table yet. */
+  #ids: IdFilter | undefined;
+  /** The one that the running sweep fills. */
+  #nextIds: IdFilter | undefined;
   /** The last damage to the store's records that the horizon accounts for. */
   #damageSerial: number;
 
@@ -65,7 +70,7 @@ export class LevelReceipts implements ReceiptTable {
   }
 
   async get(namespace: string, { id, key }: ReceiptName): Promise<Receipt | undefined> {
-    if (!this.#isUsed) return undefined;
+    if (!this.#isUsed || this.#ids?.mayHave(id) === false) return undefined;
     const stored = await this.#database.get(receiptName(namespace, { id, key }));
     return stored && !this.#isExpired(stored) ? this.#toReceipt({ id, key }, stored) : undefined;
   }
@@ -111,6 +116,8 @@ export class LevelReceipts implements ReceiptTable {
       ? undefined
       : toRow(this.#nowMs - (receipt.ageMs ?? 0), receipt.result);
     this.#isUsed = true;
+    this.#ids?.add(receipt.id);
+    this.#nextIds?.add(receipt.id);
     batch.set(receiptName(namespace, receipt), stored);
   }
 
@@ -140,6 +147,9 @@ export class LevelReceipts implements ReceiptTable {
   }
 
   async #sweep(): Promise<void> {
+    const ids = (this.#nextIds = new IdFilter());
+    // The batch that is being written has ids that the new filter has not seen.
+    await this.#commits.flush();
     let count = 0;
     for (let gte: string | undefined = RECEIPT_BOUNDS.gte; gte !== undefined;) {
       const bounds = { ...RECEIPT_BOUNDS, gte };
@@ -148,12 +158,14 @@ export class LevelReceipts implements ReceiptTable {
       gte = undefined;
       await this.#database.each(bounds, (name, stored) => {
         if (this.#isExpired(stored)) names.push(name);
+        else ids.add(nameToReceipt(name).id);
         bytes += stored.length;
         if (++count % SWEEP_ROWS === 0 || bytes >= SWEEP_BYTES) gte = `${name}\0`;
         return gte === undefined;
       });
       if (names.length > 0) await this.#expire(names);
     }
+    [this.#ids, this.#nextIds] = [ids, undefined];
   }
 
   /** The rows are read again, because one may have been replaced since the sweep saw it. */

@@ -29,6 +29,7 @@ export class WriteBuffer {
   add(name: string, stored: Uint8Array | undefined): void {
     const [at, bytes] = [this.#written, ROW_BYTES + name.length + (stored?.length ?? 0)];
     this.#written += bytes;
+    if (!name.startsWith("value/")) return;
     if (stored === undefined) return void this.#samples.delete(name);
     if (bytes < STRIDE_BYTES) {
       if ((this.#untilSample -= bytes) > 0) return;

@@ -1,5 +1,6 @@
 // The receipt table: receipts last by time, whatever else is written.
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Database } from "../../src/level/database.ts";
 import { Batch } from "../../src/level/group-commit.ts";
 import type { LevelStore } from "../../src/level/index.ts";
 import { findReceipt } from "../../src/mover/store/reading.ts";
@@ -99,4 +100,26 @@ test.each([
     expect(listed.filter(({ id, result }) => id === "voided" && result.length > 0)).toEqual([]);
     await overrunLog(store);
   }
+});
+
+test("an id that is not in the table costs no read, and none that is there is missed", async () => {
+  const folder = freshFolder();
+  const before = await open(folder, OPTIONS);
+  await receive(before, ["old"], 0);
+  await before.close();
+  const store = await open(folder, OPTIONS);
+  const has = async (id: string) => (await store.receiptTable.get("kv", { id, key })) !== undefined;
+  const reads = vi.spyOn(Database.prototype, "get");
+  onTestFinished(() => reads.mockRestore());
+  expect(await has("old")).toBe(true);
+  // The first of these starts the sweep that reads the table, and the others come in beside it.
+  const ids: string[] = [];
+  do {
+    await receive(store, [`new${ids.length}`], 0);
+    ids.push(`new${ids.length}`);
+    reads.mockClear();
+    expect([await has("absent"), ids.length < 1_000]).toEqual([false, true]);
+  } while (reads.mock.calls.length > 0);
+  await receive(store, ["last"], 0);
+  for (const id of ["old", ...ids, "last"]) expect(await has(id), id).toBe(true);
 });
