@@ -3,7 +3,7 @@
  * in a namespace of its own before it is overwritten or deleted. It stays until a person drops it.
  */
 
-import { type HeldRange, type Holding } from "../holding.ts";
+import type { HeldRange, Holding } from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
 import { type Fork, wasPassedOver } from "../version.ts";
 import { giveUpIfDamaged, mayHaveOnlyWrites } from "./damage.ts";
