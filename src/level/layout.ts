@@ -137,9 +137,14 @@ export function unseal(name: string, stored: Buffer): Buffer | undefined {
   return stored.readUInt32BE(1) === checksumOf(name, row) ? row : undefined;
 }
 
-/** The name's FNV-1a hash starts the CRC, which spares a copy of the name for each row. */
+/** The name's hash starts the CRC, which spares a copy of the name for each row. */
 function checksumOf(name: string, row: Bytes): number {
+  return crc32c(row, hashOf(name));
+}
+
+/** FNV-1a, over UTF-16 code units. */
+export function hashOf(name: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x1000193);
-  return crc32c(row, hash);
+  return hash;
 }

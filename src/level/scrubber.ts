@@ -1,6 +1,6 @@
 /**
- * Reads an open store's tables in the background. A rotten key has no row that a read could check,
- * and a compaction would copy it into a block with a good checksum.
+ * Reads an open store's tables in the background. Data that nobody reads could otherwise rot
+ * unnoticed in one copy after another.
  */
 
 import path from "node:path";
@@ -10,9 +10,9 @@ import { findTableDamage } from "../storage/level/table-check.ts";
 import { readBytesIfPresent } from "../storage/paths.ts";
 import { readLiveFiles } from "./files.ts";
 
-const REST_MS = 60_000;
-/** 4 MB/s, which takes less than 1 % of a core. */
-const BYTES_PER_MS = 4_000;
+const REST_MS = 600_000;
+/** 2 MB/s, which takes about 1 % of a core. */
+const BYTES_PER_MS = 2_000;
 
 /** Runs until `closed` aborts. */
 export async function scrubRegularly(

@@ -11,10 +11,11 @@ import { readBytesIfPresent } from "../storage/paths.ts";
 import { countToRow, rowToCount, seal, unseal } from "./layout.ts";
 
 const FILE = "WRITTEN";
-const REST_MS = 20;
+const REST_MS = 250;
 
 export class WrittenFile {
   readonly #file: FileHandle;
+  readonly #closing = new AbortController();
   #count = 0;
   #noting: Promise<void> | undefined;
 
@@ -38,6 +39,7 @@ export class WrittenFile {
   }
 
   async close(): Promise<void> {
+    this.#closing.abort();
     await this.#noting;
     await this.#file.close();
   }
@@ -48,7 +50,7 @@ export class WrittenFile {
       const bytes = seal(FILE, countToRow(noted));
       // A failure only makes the file lag further.
       await this.#file.write(bytes, 0, bytes.length, 0).catch(() => {});
-      await delay(REST_MS);
+      await delay(REST_MS, undefined, { signal: this.#closing.signal }).catch(() => {});
     }
     this.#noting = undefined;
   }

@@ -14,8 +14,31 @@ export interface Writer {
   hasWritten: boolean;
 }
 
-/** By fence token and by receipt. The token survives when a program copies its context. */
-export const WRITERS: WeakMap<object, Writer> = new WeakMap();
+/** Its constructor returns the given object, so a subclass adds its private field to that. */
+const Given = function (object: object): object {
+  return object;
+} as unknown as new (object: object) => object;
+
+class Marked extends Given {
+  #writer: Writer | undefined;
+
+  static get(mark: object): Writer | undefined {
+    return #writer in mark ? mark.#writer : undefined;
+  }
+
+  static set(mark: object, writer: Writer): void {
+    (#writer in mark ? mark : new Marked(mark)).#writer = writer;
+  }
+}
+
+/**
+ * By fence token and by receipt. The token survives when a program copies its context. A WeakMap
+ * would do the same, but slows every garbage collection.
+ */
+export const WRITERS: {
+  get(mark: object): Writer | undefined;
+  set(mark: object, writer: Writer): void;
+} = Marked;
 
 export function noteWriter(
   admission: Writer["admission"],

@@ -13,16 +13,19 @@ const LONG_LITERAL = 60;
 /** Call it only for a block whose checksum is right. */
 export function unpackSnappy(packed: Bytes): Bytes {
   const reader = new LevelReader(packed);
-  const number = (bytes: number): number =>
-    reader.take(bytes).reduceRight((sum, byte) => 256 * sum + byte, 0);
   const output = new Uint8Array(reader.varint());
-  for (let at = 0; reader.remaining > 0;) {
+  let from = packed.length - reader.remaining;
+  const number = (bytes: number): number => {
+    let sum = 0;
+    for (let place = 0; place < bytes; place++) sum |= (packed[from++] ?? 0) << (8 * place);
+    return sum;
+  };
+  for (let at = 0; from < packed.length;) {
     const tag = number(1);
     const [kind, rest] = [tag & 3, tag >> 2];
     if (kind === 0) {
       const length = 1 + (rest < LONG_LITERAL ? rest : number(rest - LONG_LITERAL + 1));
-      output.set(reader.take(length), at);
-      at += length;
+      for (const end = at + length; at < end; at++) output[at] = packed[from++] ?? 0;
       continue;
     }
     const length = kind === 1 ? 4 + (rest & 7) : 1 + rest;
