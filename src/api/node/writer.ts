@@ -22,8 +22,9 @@ const Given = function (object: object): object {
 class Marked extends Given {
   #writer: Writer | undefined;
 
-  static get(mark: object): Writer | undefined {
-    return #writer in mark ? mark.#writer : undefined;
+  /** A context that a program has made itself may have no token. */
+  static get(mark: object | null | undefined): Writer | undefined {
+    return mark && #writer in mark ? mark.#writer : undefined;
   }
 
   static set(mark: object, writer: Writer): void {
