@@ -104,7 +104,7 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
     await restart(1, "current");
     const status = await newCli.must("status");
     expect(status).toContain("cluster version 1 (the next waits for server 3)");
-    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["4", "4", "1"]);
+    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["5", "5", "1"]);
     const features = [
       ["keyspace update kv --placement auto", "automatic placement"],
       ["keyspace create other --placement auto", "automatic placement"],
