@@ -84,6 +84,7 @@ test.each(Object.entries(SPECS))(
     expect(printed).toEqual([
       "200 hello apple\n",
       "red\n",
+      "apple,lime,plum\n",
       "green\n",
       "",
       "failed over\n",
