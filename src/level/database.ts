@@ -125,13 +125,17 @@ export class Database {
       await checkTables(unchecked, { gte: name, lt: `${name}\0` });
     }
     return this.read(async (db) => {
+      // This comes first, because a write after the read must not vouch for what was read.
+      const lost = new Set<string>();
+      for (const name of this.damage.isEmpty ? [] : names) {
+        if (await this.#isLost(db, name)) lost.add(name);
+      }
       const witnessed = names.filter((gte) => this.#hasWitnesses({ gte, lt: `${gte}\0` }));
       const values = await db.getMany([...names, ...witnessed.map(witnessName)]);
       const witnesses = new Map(witnessed.map((name, at) => [name, values[names.length + at]]));
       const rows = new Map<string, Buffer | undefined | Error>();
       for (const [at, name] of names.entries()) {
-        const isLost = !this.damage.isEmpty && (await this.#isLost(db, name));
-        rows.set(name, isLost ? this.#lostError() : this.#checked(name, values[at]));
+        rows.set(name, lost.has(name) ? this.#lostError() : this.#checked(name, values[at]));
         if (witnesses.has(name))
           this.#checkWitness(name, rows.get(name) && values[at], witnesses.get(name));
       }

@@ -45,7 +45,8 @@ export class WrittenFile {
   }
 
   async #run(): Promise<void> {
-    for (let noted = 0; noted !== this.#count;) {
+    // The first round always runs, so `#noting` is set before it is cleared.
+    for (let noted = -1; noted !== this.#count;) {
       noted = this.#count;
       const bytes = seal(FILE, countToRow(noted));
       // A failure only makes the file lag further.

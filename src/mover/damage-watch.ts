@@ -51,9 +51,7 @@ export class DamageWatch {
       if (damage === undefined) continue;
       if (tenure.members.fellows.length > 0) yield tenure.stepDown("its store is damaged");
       else if (!damage.isLost) yield tail?.store.damage?.forget(tenure.range, false);
-      else {
-        loss ??= `${LOST_DATA} range ${tenure.descriptor.rangeId}: ${damage.what}`;
-      }
+      else loss ??= `${LOST_DATA} range ${tenure.descriptor.rangeId}: ${damage.what}`;
     }
     if (loss === this.loss) return;
     this.loss = loss;

@@ -95,7 +95,7 @@ export interface ChangePage {
 export interface StoreDamage {
   /**
    * undefined: the range is sound. Without `isLost` its entries can be read, but its part of the
-   * log or the library's namespaces has suffered. This is called for every write, so keep it cheap.
+   * log or the library's namespaces has suffered. The library asks before every write.
    */
   in(range: DataRange): { readonly isLost: boolean; readonly what: string } | undefined;
   /**

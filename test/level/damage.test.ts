@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { Level } from "level";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { compareStrings } from "../../src/base/ordered-map.ts";
 import { Database } from "../../src/level/database.ts";
 import { inspectFiles } from "../../src/level/files.ts";
@@ -312,4 +312,34 @@ test("damage that a compaction has hidden before its check is found at the next 
   const database = await Database.open(folder, 1e6, 0);
   onTestFinished(() => database.close());
   await expect(database.get(rotten)).rejects.toThrow("has lost this data");
+});
+
+test("a log that was cut short is noticed, also if the store's first batch was empty", async () => {
+  const folder = freshFolder();
+  const before = await openLevelStore(folder);
+  await before.drop({ ...ALL, namespace: "other" });
+  await before.put(at("k1000"), "value");
+  await before.close();
+  writeFileSync(there(filesOf(folder, /\.log$/)[0]), "");
+  expect(await read(await open(folder), "k1000")).toBe(REFUSED);
+});
+
+test("a lost key that is written during its read is not taken for an absent one", async () => {
+  const { folder } = await filled();
+  flip(there(filesOf(folder, /\.ldb$/)[0]), inValue("k1145", 1));
+  const store = await open(folder);
+  type Reads = { getMany: (names: string[]) => Promise<unknown> };
+  const level = Level.prototype as unknown as Reads;
+  const { getMany } = level;
+  const spy = vi.spyOn(level, "getMany").mockImplementationOnce(async function (
+    this: Reads,
+    names,
+  ) {
+    const values = await getMany.call(this, names);
+    await store.put(at("k1145"), "new");
+    return values;
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await read(store, "k1145")).toBe(REFUSED);
+  expect(await read(store, "k1145")).toBe("new");
 });
