@@ -15,6 +15,7 @@ import { localRefusal } from "../client/errors.ts";
 import type { Header, Refusal, ShardMapFrame, WatchFrame, WatchRequest } from "../wire/api.ts";
 import type { ApiServices, CallContext } from "../wire/api-services.ts";
 import { calledServices } from "./called-services.ts";
+import { type ChannelWay, ChannelWays, type SlowChannels } from "./channel-ways.ts";
 import type { CutKind } from "./faulty-network.ts";
 import { FrameInbox } from "./frame-inbox.ts";
 import type { ProcessClock } from "./process-clock.ts";
@@ -40,6 +41,8 @@ export interface ChannelQuality {
   readonly loss: number;
   readonly answerLoss: number;
   readonly duplication: number;
+  /** How much longer the next message between two processes takes. Infinity: it is lost. */
+  readonly slowMs?: SlowChannels;
 }
 
 export const PERFECT_CHANNELS: ChannelQuality = {
@@ -79,6 +82,7 @@ export interface ServedCall {
 /** One call and the copies of it, which whoever repeats it gives up when it was refused. */
 interface SentCall extends ServedCall {
   readonly sentMs: number;
+  readonly way: ChannelWay;
   readonly end: (answer: ServedAnswer) => void;
   /** Copies that a service has begun and whose answer has not arrived. */
   open: number;
@@ -88,6 +92,7 @@ interface SentCall extends ServedCall {
 interface OpenStream {
   readonly party: ChannelParty;
   readonly address: string;
+  readonly way: ChannelWay;
   /** Ends it with a refusal, or (undefined) leaves its reader in silence. */
   readonly breakOff: (refusal: Refusal | undefined) => void;
 }
@@ -117,11 +122,13 @@ export class FaultyChannels {
   #batch: { link: string; sentMs: number; calls: (() => void)[] } | undefined;
   readonly #cuts = new Map<string, CutKind>();
   readonly #streams = new Set<OpenStream>();
+  readonly #ways: ChannelWays;
 
   constructor(options: FaultyChannelsOptions) {
     warnOfUnknown(options);
     this.#options = options;
     this.#quality = options.quality;
+    this.#ways = new ChannelWays(options.world, () => this.#quality.slowMs);
   }
 
   setQuality(quality: ChannelQuality): void {
@@ -147,6 +154,11 @@ export class FaultyChannels {
 
   healAll(): void {
     this.#cuts.clear();
+  }
+
+  /** The open connections of a process carry nothing more, as when a NAT has forgotten them. */
+  forget(party: ChannelParty): void {
+    this.#ways.forget(party.name);
   }
 
   /** Simulates the exit of a server's process, which closes its connections. */
@@ -181,18 +193,20 @@ export class FaultyChannels {
   }
 
   #channel(party: ChannelParty, address: string): ServerChannel {
+    const way = this.#ways.open(party.name, address);
     const services = calledServices((service, method) =>
       method === "watch" || method === "watchShardMap"
         ? (request: WatchRequest, options: { signal?: AbortSignal }) =>
-            this.#watch(party, address, method === "watch" ? request : "shardMap", options.signal)
+            this.#watch(party, way, method === "watch" ? request : "shardMap", options.signal)
         : (request: unknown, context: CallContext) =>
-            this.#call(party, address, { service, method, request, context }),
+            this.#call(party, way, { service, method, request, context }),
     );
     return { address, services, close: () => {} };
   }
 
   /** As the port promises: TRANSIENT if nothing was sent, UNCERTAIN if no answer came. */
-  #call(party: ChannelParty, address: string, call: ServedCall): Promise<ServedAnswer> {
+  #call(party: ChannelParty, way: ChannelWay, call: ServedCall): Promise<ServedAnswer> {
+    const { address } = way;
     const { world, prng, serverAt, onHarm } = this.#options;
     const { timeoutMs, signal } = call.context;
     const sentMs = world.nowMs();
@@ -211,11 +225,11 @@ export class FaultyChannels {
         party.clock.after(0.5, () => end(failed(unreachable())));
         return;
       }
-      const sent = { sentMs, end, open: 0, isRefused: false, ...call };
-      const deliver = (): void => {
+      const sent = { sentMs, way, end, open: 0, isRefused: false, ...call };
+      const deliver = way.carrying("out", () => {
         if (!this.#isUp(party, address, process)) return;
         process.clock.enter(() => this.#serve(party, address, process, sent));
-      };
+      });
       if (cut === "silent") return;
       if (prng.chance(this.#quality.loss)) return onHarm?.("callsLost");
       if (call.method === "grant") this.#sendInBatch(linkOf(party, address), deliver);
@@ -242,34 +256,38 @@ export class FaultyChannels {
       if (process.clock.isKilled) return;
       onAnswer?.(answer);
       if (prng.chance(this.#quality.answerLoss)) return onHarm?.("answersLost");
-      world.after(this.#delayMs(), () => {
+      const arrive = call.way.carrying("back", () => {
         if (!this.#isUp(party, address, process)) return;
         call.open--;
         if (!answer.ok && call.open > 0) return;
         call.isRefused = !answer.ok;
         party.clock.enter(() => call.end(answer));
       });
+      world.after(this.#delayMs(), arrive);
     };
     void answering?.then(answered, onBug);
   }
 
   #watch(
     party: ChannelParty,
-    address: string,
+    way: ChannelWay,
     request: Watched,
     signal: AbortSignal | undefined,
   ): AsyncIterable<Frame> {
+    const { address } = way;
     const { world, serverAt, onHarm, onBug } = this.#options;
     const inbox = new FrameInbox<Frame>();
     const closing = new AbortController();
     const stream: OpenStream = {
       party,
       address,
+      way,
       breakOff: (refusal) => {
         if (!this.#streams.delete(stream)) return;
         onHarm?.("watchesBroken");
         closing.abort();
-        if (refusal !== undefined) party.clock.enter(() => inbox.push(failed(refusal), true));
+        if (refusal === undefined) return;
+        way.carrying("back", () => party.clock.enter(() => inbox.push(failed(refusal), true)))();
       },
     };
     const close = (): void => {
@@ -284,12 +302,13 @@ export class FaultyChannels {
     if (process === undefined || cut === "refused") {
       party.clock.after(0.5, () => stream.breakOff(unreachable()));
     } else if (cut === undefined) {
-      world.after(this.#delayMs(), () => {
+      const arrive = way.carrying("out", () => {
         if (!this.#isUp(party, address, process)) return stream.breakOff(unreachable());
         process.clock.enter(() => {
           this.#pump(stream, process, { request, inbox, closing }).catch(onBug);
         });
       });
+      world.after(this.#delayMs(), arrive);
     }
     return {
       [Symbol.asyncIterator]: () => ({
@@ -321,10 +340,11 @@ export class FaultyChannels {
       if (frame.ok && "kind" in frame.value) onFrame?.(frame.value);
       await at.inbox.room();
       lastMs = Math.max(lastMs, world.nowMs() + this.#delayMs());
-      world.after(lastMs - world.nowMs(), () => {
+      const arrive = stream.way.carrying("back", () => {
         if (!this.#streams.has(stream)) return;
         stream.party.clock.enter(() => at.inbox.push(frame, false));
       });
+      world.after(lastMs - world.nowMs(), arrive);
     }
     world.after(Math.max(0, lastMs - world.nowMs()), () => stream.breakOff(unreachable()));
   }

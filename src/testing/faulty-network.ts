@@ -33,6 +33,8 @@ export interface LinkQuality {
   readonly duplication: number;
   /** Overtakes or is overtaken: it does not wait for those before it. */
   readonly reordering: number;
+  /** How much longer the next message of one link takes. Those behind it wait. */
+  readonly slowMs?: (from: ServerId, to: ServerId) => number;
 }
 
 export const PERFECT_LINKS: LinkQuality = {
@@ -314,7 +316,7 @@ export class FaultyNetwork {
         if (link.generation === generation) this.#deliver(target, from, envelope, bootNonce);
       });
     };
-    this.#world.after(this.#arrivalIn(link), arrive);
+    this.#world.after(this.#arrivalIn(from, to), arrive);
     if (!this.#prng.chance(this.#quality.duplication)) return;
     this.#onHarm("messagesRepeated");
     this.#world.after(3 * this.#delayMs(), arrive);
@@ -327,9 +329,9 @@ export class FaultyNetwork {
   }
 
   /** In order behind what was sent before, or out of order. */
-  #arrivalIn(link: Link): number {
-    const nowMs = this.#world.nowMs();
-    const atMs = nowMs + this.#delayMs();
+  #arrivalIn(from: ServerId, to: ServerId): number {
+    const [link, nowMs] = [this.#link(from, to), this.#world.nowMs()];
+    const atMs = nowMs + this.#delayMs() + (this.#quality.slowMs?.(from, to) ?? 0);
     if (this.#prng.chance(this.#quality.reordering)) {
       this.#onHarm("messagesReordered");
       return 2 * (atMs - nowMs);
@@ -352,7 +354,7 @@ export class FaultyNetwork {
       const cancel = sender.clock.after(call.timeoutMs, () => end(UNANSWERED));
       if (link.cut !== undefined) return;
       if (this.#prng.chance(this.#quality.loss)) return this.#onHarm("forwardsLost");
-      this.#world.after(this.#arrivalIn(link), () => {
+      this.#world.after(this.#arrivalIn(sender.self, to), () => {
         if (this.#members.get(to) !== target || link.cut !== undefined) return;
         target.clock.enter(() => this.#answerForward(sender, target, call, end));
       });
@@ -369,7 +371,7 @@ export class FaultyNetwork {
     void target.onForward(sender.self, call).then((answer) => {
       if (target.clock.isKilled || back.cut !== undefined) return;
       if (this.#prng.chance(this.#quality.loss)) return this.#onHarm("forwardAnswersLost");
-      this.#world.after(this.#arrivalIn(back), () => {
+      this.#world.after(this.#arrivalIn(target.self, sender.self), () => {
         if (this.#members.get(target.self) !== target || back.cut !== undefined) return;
         sender.clock.enter(() => end(answer));
       });

@@ -19,6 +19,9 @@ const warnOfUnknown: OptionCheck = optionCheck<
 /** Timers are never early by the process's own clock, whatever the rounding. */
 const LATE_MS = 0.001;
 
+/** One turn of Node's event loop runs these in this order. */
+type Turn = Record<"timers" | "inputs" | "afterReading", (() => void)[]>;
+
 export class ProcessClock implements Clock, Timers {
   readonly #world: VirtualClock;
   #rate: number;
@@ -28,6 +31,9 @@ export class ProcessClock implements Clock, Timers {
   readonly #armed = new Set<() => void>();
   #state: "running" | "paused" | "suspended" | "killed" = "running";
   #held: (() => void)[] = [];
+  /** What waits for the next turn of a blocked event loop, by its phase. */
+  #turn: Turn | undefined;
+  #runCount = 0;
   readonly #onRan: () => void;
 
   /**
@@ -59,6 +65,11 @@ export class ProcessClock implements Clock, Timers {
     return this.#state === "paused" || this.#state === "suspended";
   }
 
+  /** How many callbacks have run in the process. */
+  get runCount(): number {
+    return this.#runCount;
+  }
+
   get isKilled(): boolean {
     return this.#state === "killed";
   }
@@ -77,7 +88,7 @@ export class ProcessClock implements Clock, Timers {
       this.#armed.add(hasten);
       cancel = this.#world.after(waitMs / this.#rate + LATE_MS, () => {
         this.#armed.delete(hasten);
-        this.enter(fire);
+        this.#enterAs("timers", fire);
       });
     };
     const hasten = (): void => {
@@ -100,11 +111,11 @@ export class ProcessClock implements Clock, Timers {
   }
 
   afterReading(run: () => void): void {
-    this.#world.afterReading(() => this.enter(run));
+    this.#world.afterReading(() => this.#enterAs("afterReading", run));
   }
 
   soon(run: () => void): void {
-    this.#world.soon(() => this.enter(run));
+    this.#world.soon(() => this.#enterAs("afterReading", run));
   }
 
   /** Resolves when so much time has passed for the process. */
@@ -114,11 +125,45 @@ export class ProcessClock implements Clock, Timers {
 
   /** Runs in the process: now, when it resumes, or never if it has ended. */
   enter(run: () => void): void {
+    this.#enterAs("inputs", run);
+  }
+
+  /**
+   * Blocks the event loop for so long, and then runs one turn of it as Node does: first the timers
+   * that fell due, although answers may have come before them. Resolves after that turn. One call
+   * at a time.
+   */
+  async block(ms: number): Promise<void> {
+    assert(this.#turn === undefined, "the event loop is not blocked yet");
+    const turn: Turn = { timers: [], inputs: [], afterReading: [] };
+    const passing = (waitMs: number): Promise<void> =>
+      new Promise((resolve) => void this.#world.after(waitMs, resolve));
+    this.#turn = turn;
+    await passing(ms);
+    for (const phase of [turn.timers, turn.inputs, turn.afterReading]) {
+      // Each is an event of its own, so that promises settle between two. The list may grow.
+      for (const run of phase) {
+        this.#run(run);
+        await passing(0);
+      }
+      phase.length = 0;
+    }
+    this.#turn = undefined;
+    for (const run of [...turn.timers, ...turn.inputs]) this.#world.after(0, () => this.enter(run));
+  }
+
+  #enterAs(phase: keyof Turn, run: () => void): void {
+    if (this.#turn === undefined) this.#run(run);
+    else this.#turn[phase].push(run);
+  }
+
+  #run(run: () => void): void {
     if (this.isPaused) {
       this.#held.push(run);
       return;
     }
     if (this.#state !== "running") return;
+    this.#runCount++;
     run();
     this.#onRan();
   }

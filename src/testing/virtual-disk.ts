@@ -27,6 +27,8 @@ const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof Virt
 export interface DiskQuality {
   /** A synced write takes up to so long. */
   readonly syncMsMax: number;
+  /** And so much longer, every time. Default: 0. */
+  readonly slowMs?: number;
   /** Batches after which a new segment begins. */
   readonly segmentBatchesMax: number;
   /** A full segment is a table after up to so long. */
@@ -180,7 +182,7 @@ export class VirtualDisk {
         this.#isHung = true;
         return;
       }
-      this.#world.after(0.02 + syncMs, () => {
+      this.#world.after(0.02 + syncMs + (this.#quality.slowMs ?? 0), () => {
         if (this.#opened !== from) return;
         if (fault === "syncError") {
           this.#hasFailed = true;

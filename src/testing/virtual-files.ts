@@ -43,6 +43,7 @@ export class VirtualFiles {
   readonly #world: VirtualClock;
   readonly #prng: Prng;
   #syncMsMax: number;
+  #slowMs = 0;
   #names: Names = new Map();
   #durableNames: Names = new Map();
   #pending: NameChange[] = [];
@@ -64,6 +65,11 @@ export class VirtualFiles {
 
   setSyncMsMax(syncMsMax: number): void {
     this.#syncMsMax = syncMsMax;
+  }
+
+  /** Every sync takes so much longer from now on. */
+  setSlowMs(slowMs: number): void {
+    this.#slowMs = slowMs;
   }
 
   /** The next sync of any file or folder is rejected, and what it would have kept is uncertain. */
@@ -155,8 +161,8 @@ export class VirtualFiles {
   /** Runs at the disk after a while, then `done` in the process; neither when that has ended. */
   later(clock: ProcessClock, isSync: boolean, run: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
-      const delayMs = 0.02 + (isSync ? this.#prng.nextFraction() * this.#syncMsMax : 0);
-      this.#world.after(delayMs, () => {
+      const syncMs = isSync ? this.#slowMs + this.#prng.nextFraction() * this.#syncMsMax : 0;
+      this.#world.after(0.02 + syncMs, () => {
         if (this.#user !== clock) return;
         if (isSync && this.#failsNextSync) {
           this.#failsNextSync = false;

@@ -1,7 +1,7 @@
 /**
- * `npm run sim`: the deterministic simulations of the whole and of data. Runs seeds, prints what
- * failed with how to repeat it, minimises the first failures, and tells what was covered. The exit
- * code is 0 only when nothing failed.
+ * `npm run sim`: the deterministic simulations of the whole, of data and of gray failures. Runs
+ * seeds, prints what failed with how to repeat it, minimises the first failures, and tells what was
+ * covered. The exit code is 0 only when nothing failed.
  *
  * With --seed one seed runs in this process and prints every event, a line each.
  */
@@ -13,13 +13,12 @@ import { fileURLToPath } from "node:url";
 import { missing, newCoverage } from "./coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
-import { runDataSeed } from "./data/run-data-seed.ts";
 import { minimise } from "./minimise.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
 import type { Chosen } from "./shape.ts";
-import { runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
+import { runChosen, runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
 
 /** So many seeds meet everything that the simulation can do. */
 const COVERING_SEEDS = 1_000;
@@ -28,6 +27,9 @@ const COVERING_DATA_SEEDS = 100;
 const SEEDS_PER_DATA_SEED = 10;
 /** If it is limited by time, the data simulation gets this share. */
 const DATA_TIME_SHARE = 0.25;
+/** Likewise for gray failures. The default of 100 seeds then meets a good part of the scenarios. */
+const SEEDS_PER_GRAY_SEED = 5;
+const GRAY_TIME_SHARE = 0.2;
 const LOGS_PRINTED = 3;
 const PROGRESS_MS = 10_000;
 
@@ -96,8 +98,8 @@ async function main(options: SimOptions): Promise<number> {
   const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
   const seeds = passed + failed.length;
   if (options.jsonFile !== undefined) {
-    const [coverage, dataCoverage] = tallies.map((tally) => tally.coverage);
-    const report = { seeds, passed, failed, coverage, dataCoverage };
+    const [coverage, dataCoverage, grayCoverage] = tallies.map((tally) => tally.coverage);
+    const report = { seeds, passed, failed, coverage, dataCoverage, grayCoverage };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
@@ -111,12 +113,18 @@ function partsOf(options: SimOptions): SimOptions[] {
   const { clocks, isVerbose, keep, minutes, mode, profile, seeds } = options;
   if (isVerbose || (profile ?? mode ?? clocks ?? keep) !== undefined) return [options];
   return [
-    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE) },
+    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE) },
     {
       ...options,
       profile: "data",
       seeds: seeds && Math.ceil(seeds / SEEDS_PER_DATA_SEED),
       minutes: minutes && minutes * DATA_TIME_SHARE,
+    },
+    {
+      ...options,
+      profile: "gray",
+      seeds: seeds && Math.ceil(seeds / SEEDS_PER_GRAY_SEED),
+      minutes: minutes && minutes * GRAY_TIME_SHARE,
     },
   ];
 }
@@ -139,15 +147,10 @@ function reportCoverage(options: SimOptions, { coverage, seeds }: Tally): boolea
   return lacking.length === 0;
 }
 
-async function runVerbosely(
-  { first, mode, clocks, keep, profile, details }: SimOptions,
-  tally: Tally,
-): Promise<void> {
+async function runVerbosely(options: SimOptions, tally: Tally): Promise<void> {
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
   try {
-    const run = await (profile
-      ? runDataSeed(profile, first, { print, details })
-      : runSeed(first, { mode, clocks, keep, print }));
+    const run = await runChosen(options.first, { ...options, print });
     tally.add({ kind: "passed", run });
     const { coverage: _, ...facts } = run;
     print(JSON.stringify(facts));
@@ -160,7 +163,7 @@ async function runVerbosely(
 }
 
 async function runMany(options: SimOptions, tally: Tally): Promise<void> {
-  const { first, seeds, minutes, mode, clocks, keep, profile } = options;
+  const { first, seeds, minutes, mode, clocks, keep, profile, fault, severity } = options;
   const startMs = performance.now();
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : startMs + minutes * 60_000;
   let next = first;
@@ -169,7 +172,7 @@ async function runMany(options: SimOptions, tally: Tally): Promise<void> {
     workers: options.workers ?? os.availableParallelism(),
     program: fileURLToPath(import.meta.url),
     nodeArgs: process.execArgv,
-    chosen: { mode, clocks, keep, profile },
+    chosen: { mode, clocks, keep, profile, fault, severity },
     nextSeed: () => {
       const isOver = seeds === undefined ? performance.now() >= endMs : next - first >= seeds;
       return isOver ? undefined : next++;

@@ -2,6 +2,7 @@
  * The arguments of `npm run sim`.
  */
 
+import { SCENARIOS } from "./gray/scenarios.ts";
 import { type Chosen, CLOCKS, MODES } from "./shape.ts";
 import { isTrouble } from "./troubles.ts";
 
@@ -9,11 +10,12 @@ export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves]" +
-  " [--trace TEXT,...] [--json FILE]";
+  " [--gray [--fault NAME] [--severity N]] [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
 const PROFILE_NAMES = ["data", "apps", "moves", "splits", "shard-moves"] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
+const FLAGS = [...PROFILE_NAMES, "gray"] as const;
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;
@@ -24,7 +26,10 @@ export class UsageError extends Error {
 
 export interface Choices extends Chosen {
   /** undefined: the simulation of the whole. */
-  readonly profile?: ProfileName | undefined;
+  readonly profile?: ProfileName | "gray" | undefined;
+  /** Of the gray failures: one scenario, and how severe it is. */
+  readonly fault?: string | undefined;
+  readonly severity?: number | undefined;
 }
 
 /** What is chosen goes for every seed; the rest is drawn by each. */
@@ -43,7 +48,7 @@ export interface SimOptions extends Choices {
 }
 
 export function parseOptions(all: readonly string[]): SimOptions {
-  const [profile, other] = PROFILE_NAMES.filter((name) => all.includes(`--${name}`));
+  const [profile, other] = FLAGS.filter((name) => all.includes(`--${name}`));
   if (other !== undefined) throw new UsageError(`--${profile} and --${other} exclude each other`);
   const args = all.filter((arg) => profile === undefined || arg !== `--${profile}`);
   const given = new Map<string, string>();
@@ -64,8 +69,14 @@ export function parseOptions(all: readonly string[]): SimOptions {
   if (details !== undefined && (profile === undefined || seed === undefined)) {
     throw new UsageError("--trace shows one seed of the data simulation; give --data and --seed");
   }
+  const [faults, severity] = [SCENARIOS.map(({ name }) => name), given.has("--severity")];
+  if (profile !== "gray" && (given.has("--fault") || severity)) {
+    throw new UsageError("--fault and --severity choose a gray failure; give --gray");
+  }
   return {
     profile,
+    fault: oneOf(faults, given, "--fault"),
+    severity: positiveNumber(given, "--severity"),
     details,
     seeds: seed !== undefined ? 1 : minutes !== undefined ? undefined : (seeds ?? SEEDS_DEFAULT),
     minutes,
@@ -89,6 +100,8 @@ const NAMES: ReadonlySet<string> = new Set([
   "--keep",
   "--workers",
   "--trace",
+  "--fault",
+  "--severity",
   "--json",
 ]);
 
@@ -135,9 +148,11 @@ function positiveNumber(given: ReadonlyMap<string, string>, name: string): numbe
 }
 
 /** What runs one seed again. */
-export function commandOf(seed: number, { mode, clocks, keep, profile }: Choices): string {
-  if (profile !== undefined) return `npm run sim -- --${profile} --seed ${seed}`;
-  const given = { seed, mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
+export function commandOf(seed: number, choices: Choices): string {
+  const { mode, clocks, keep, profile, fault, severity } = choices;
+  const whole = { mode, clocks, keep: keep?.length === 0 ? "none" : keep?.join(",") };
+  const given = { seed, ...(profile === undefined ? whole : { fault, severity }) };
   const args = Object.entries(given).filter(([, value]) => value !== undefined);
-  return `npm run sim -- ${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
+  const flag = profile === undefined ? "" : `--${profile} `;
+  return `npm run sim -- ${flag}${args.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
 }

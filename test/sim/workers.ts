@@ -5,7 +5,9 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { ENGINE_FLAGS } from "../engine.ts";
+import type { TraceOptions } from "./data/events.ts";
 import { type DataRun, runDataSeed } from "./data/run-data-seed.ts";
+import { runGraySeed } from "./gray/run-gray-seed.ts";
 import { type Choices, commandOf } from "./options.ts";
 import { runSeed, type SeedRun } from "./run-seed.ts";
 import { type Failure, SeedFailure } from "./seed-failure.ts";
@@ -27,11 +29,20 @@ export function serveSeeds(): void {
   process.on("disconnect", () => process.exit());
 }
 
+/** One seed of the simulation that was chosen. */
+export function runChosen(
+  seed: number,
+  { profile, ...chosen }: Choices & TraceOptions,
+): Promise<SeedRun | DataRun> {
+  const { mode, clocks, keep, print, details } = chosen;
+  if (profile === undefined) return runSeed(seed, { mode, clocks, keep, print });
+  if (profile === "gray") return runGraySeed(seed, chosen);
+  return runDataSeed(profile, seed, print && { print, details });
+}
+
 async function runOne({ seed, chosen }: Task): Promise<SeedResult> {
   try {
-    const { profile } = chosen;
-    const run = await (profile ? runDataSeed(profile, seed) : runSeed(seed, chosen));
-    return { kind: "passed", run };
+    return { kind: "passed", run: await runChosen(seed, chosen) };
   } catch (error) {
     if (error instanceof SeedFailure) {
       return {

@@ -1,0 +1,92 @@
+/**
+ * Law 43, as properties 47 to 49: what must hold while one gray failure lasts. Lost leases are
+ * judged at once, and the rest at the end of the run.
+ */
+
+import type { SeatEvent } from "../../../src/fence/seat-events.ts";
+import type { OwnerProcess } from "../actors/owner.ts";
+import { must } from "../must.ts";
+import { type Act, ACTS, type Sample } from "./probe.ts";
+import type { Scenario } from "./scenarios.ts";
+import { LEASE_MS } from "./shape.ts";
+
+/** The time that the cluster has to notice a fault. */
+export const NOTICE_MS = 30_000;
+/** After that, this share of calls is quick. The rest may meet a slow member's next trial. */
+const QUICK_SHARE = 0.9;
+const QUICK_MS = 400;
+/** A hand-over is this many calls in a row, with the probe's own. */
+const HAND_OVER_CALLS = 8;
+/** One slow member is given its role back this often at most, each time at two elections. */
+const TRIALS_MAX = 2;
+
+export interface Observed {
+  readonly scenario: Scenario;
+  readonly severity: number;
+  readonly groups: number;
+  readonly beganMs: number;
+  readonly endedMs: number;
+  readonly samples: readonly Sample[];
+  /** Since the fault began, and since the time to notice it was over. */
+  readonly elections: { readonly all: number; readonly late: number };
+}
+
+/** Property 47. */
+export function judgeSoundNode(node: OwnerProcess, event: SeatEvent): void {
+  const isLoss = event.kind === "expired" || (event.kind === "ended" && !isHandOver(event));
+  must(!isLoss, 47, `${node.name} has lost a lease through no fault of its own`);
+}
+
+function isHandOver({ why }: Extract<SeatEvent, { kind: "ended" }>): boolean {
+  return why === "handedOver";
+}
+
+export function judgeRun(observed: Observed): void {
+  for (const act of ACTS) judgeSpeed(observed, act);
+  judgeGaps(observed);
+  judgeElections(observed);
+}
+
+/** Property 48: once the fault was noticed, no call fails and nearly all are quick. */
+function judgeSpeed({ scenario, severity, samples, beganMs, endedMs }: Observed, act: Act): void {
+  const callMs = QUICK_MS + (scenario.callsTake ?? 0) * severity;
+  const limitMs = act === "hand-over" ? HAND_OVER_CALLS * callMs : callMs;
+  const judged = samples.filter(
+    (one) =>
+      one.act === act && one.startMs >= beganMs + NOTICE_MS && one.startMs < endedMs - limitMs,
+  );
+  must(judged.length > 0, 48, `a ${act} does not end`);
+  const failed = judged.filter(({ failure }) => failure !== undefined);
+  must(failed.length === 0, 48, `${failed.length} ${act}s failed: ${failed[0]?.failure}`);
+  const times = judged.map(({ startMs, endMs }) => endMs - startMs).toSorted((a, b) => a - b);
+  const usualMs = times[Math.ceil(QUICK_SHARE * times.length) - 1] ?? 0;
+  const what = `a tenth of the ${act}s take ${Math.round(usualMs)} ms or more`;
+  must(usualMs <= limitMs, 48, `${what}, and ${Math.round(limitMs)} are allowed`);
+}
+
+/** Property 48: writes never stop for as long as a lease, not even at first. */
+function judgeGaps({ samples, beganMs, endedMs }: Observed): void {
+  const ends = samples
+    .filter(
+      ({ act, failure, endMs }) => act === "write" && failure === undefined && endMs > beganMs,
+    )
+    .map(({ endMs }) => Math.min(endMs, endedMs));
+  let lastMs = beganMs;
+  for (const endMs of [...ends.toSorted((a, b) => a - b), endedMs]) {
+    must(endMs - lastMs < LEASE_MS, 48, `no write succeeds for ${Math.round(endMs - lastMs)} ms`);
+    lastMs = endMs;
+  }
+}
+
+/** Property 49: leaders stay where no server is at fault, and come to rest where one is. */
+function judgeElections({ scenario, elections, groups }: Observed): void {
+  const { at, killsLeader, mayElect } = scenario;
+  if (at === "leader" || at === "follower") {
+    must(elections.late <= 2 * TRIALS_MAX * groups, 49, `${elections.late} late elections`);
+  } else if (killsLeader === true || mayElect === true) {
+    // Spreading may still move a group.
+    must(elections.late < groups, 49, `${elections.late} late elections`);
+  } else {
+    must(elections.all === 0, 49, `${elections.all} elections, with no server at fault`);
+  }
+}
