@@ -38,6 +38,7 @@ const LONG_UNIT = tests(
   // Of the scripts and of the simulation itself, which start processes or run whole seeds.
   "cli/{bootstrap,ci-run}",
   "sim/{determinism,main,minimise,progress}",
+  "sim/gray/gray",
   "sim/data/{mixed,moves,splits}",
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",

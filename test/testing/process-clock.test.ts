@@ -89,3 +89,19 @@ test("a timer that waits while its clock gets faster comes in time, and once", a
   await world.advance(200);
   expect(ran).toEqual(["kept"]);
 });
+
+test("a blocked event loop runs its due timers, then its input, then what waits for that", async () => {
+  const world = new VirtualClock();
+  const clock = new ProcessClock(world);
+  const ran: string[] = [];
+  clock.after(20, () => {
+    ran.push("timer");
+    clock.afterReading(() => ran.push("after reading"));
+  });
+  void clock.block(50).then(() => ran.push("turn over"));
+  clock.enter(() => ran.push("message"));
+  await world.advance(49);
+  expect(ran).toEqual([]);
+  await world.advance(1);
+  expect(ran).toEqual(["timer", "message", "after reading", "turn over"]);
+});

@@ -6,7 +6,7 @@
 import type { SeatEvent } from "../../../src/fence/seat-events.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import { must } from "../must.ts";
-import { type Act, ACTS, type Sample } from "./probe.ts";
+import { type Act, ACTS, type Probe, type Sample } from "./probe.ts";
 import type { Scenario } from "./scenarios.ts";
 import { LEASE_MS } from "./shape.ts";
 
@@ -17,6 +17,8 @@ const QUICK_SHARE = 0.9;
 const QUICK_MS = 400;
 /** A hand-over is this many calls in a row, with the probe's own. */
 const HAND_OVER_CALLS = 8;
+/** A node's trial with one range costs a lease, and the first two come within the run. */
+const UNSERVED_SHARE = 0.25;
 /** One slow member is given its role back this often at most, each time at two elections. */
 const TRIALS_MAX = 2;
 
@@ -27,6 +29,7 @@ export interface Observed {
   readonly beganMs: number;
   readonly endedMs: number;
   readonly samples: readonly Sample[];
+  readonly unserved: Probe["unserved"];
   /** Since the fault began, and since the time to notice it was over. */
   readonly elections: { readonly all: number; readonly late: number };
 }
@@ -44,6 +47,7 @@ function isHandOver({ why }: Extract<SeatEvent, { kind: "ended" }>): boolean {
 export function judgeRun(observed: Observed): void {
   for (const act of ACTS) judgeSpeed(observed, act);
   judgeGaps(observed);
+  judgeService(observed);
   judgeElections(observed);
 }
 
@@ -76,6 +80,14 @@ function judgeGaps({ samples, beganMs, endedMs }: Observed): void {
     must(endMs - lastMs < LEASE_MS, 48, `no write succeeds for ${Math.round(endMs - lastMs)} ms`);
     lastMs = endMs;
   }
+}
+
+/** Property 48: a node that cannot keep its leases loses its ranges to others, like a dead one. */
+function judgeService({ unserved, beganMs }: Observed): void {
+  const late = unserved.filter(({ atMs }) => atMs >= beganMs + NOTICE_MS);
+  const share = late.filter((look) => look.share > 0).length / late.length;
+  const what = `some key has no owner ${Math.round(100 * share)} % of the time`;
+  must(share <= UNSERVED_SHARE, 48, what);
 }
 
 /** Property 49: leaders stay where no server is at fault, and come to rest where one is. */

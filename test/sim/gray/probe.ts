@@ -6,6 +6,7 @@
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
+import { AUTO } from "../actors/keyspaces.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Party } from "../actors/party.ts";
 import { SHARD } from "../virtual-cluster.ts";
@@ -43,6 +44,8 @@ function grantOf({ rangeId, epoch, descriptorRevision }: Descriptor, nodeId: str
 
 export class Probe {
   readonly samples: Sample[] = [];
+  /** At each look, the share of the automatically placed keys that nobody served. */
+  readonly unserved: { readonly atMs: number; readonly share: number }[] = [];
   readonly parties: readonly Party[];
   readonly #world: World;
 
@@ -61,6 +64,16 @@ export class Probe {
       this.#every(reader, "read", () => reader.client.directory.lookup(lookup));
     }
     this.#handOverForEver(pair).catch(this.#world.onBug);
+    this.#lookAtKeys();
+  }
+
+  #lookAtKeys(): void {
+    const { clock, samples } = this.#world;
+    const served = this.#world.served();
+    const keys = samples.all.filter(({ keyspace }) => keyspace === AUTO);
+    const share = keys.filter(({ name }) => !served.has(name)).length / keys.length;
+    this.unserved.push({ atMs: clock.nowMs(), share });
+    clock.after(CALL_EVERY_MS, () => this.#lookAtKeys());
   }
 
   #every(party: Party, act: Act, call: () => Promise<unknown>): void {

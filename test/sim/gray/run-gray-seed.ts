@@ -152,8 +152,9 @@ class GraySimulation {
     await this.#pass(FAULT_MS - NOTICE_MS);
     const { elections: after } = trace.coverage;
     const elections = { all: after - before, late: after - noticed };
+    const { samples, unserved } = probe;
     const times = { beganMs, endedMs: clock.nowMs() };
-    judgeRun({ scenario, severity, groups: GROUPS, samples: probe.samples, elections, ...times });
+    judgeRun({ scenario, severity, groups: GROUPS, samples, unserved, elections, ...times });
   }
 
   #target(): SimServer {
