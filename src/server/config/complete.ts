@@ -65,6 +65,7 @@ export function completeConfig(merged: MergedConfig): Result<CompletedConfig, re
     shards: merged.shards,
     shardReplicas: merged.shardReplicas,
     splitAboveRanges: merged.splitAboveRanges,
+    ...(merged.maxClusterVersion && { maxClusterVersion: merged.maxClusterVersion }),
     ...httpOf(merged, [http, own?.http ?? http]),
     limits: merged.limits,
     nodes: merged.nodes,

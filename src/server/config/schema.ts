@@ -1,5 +1,6 @@
 // The shape of a server's configuration, its bounds and its defaults. Unknown keys are refused by
 // load.ts, which also merges the sources and names the source in every error.
+import { FIRST_VERSION, SUPPORTED_VERSION } from "../../base/cluster-version.ts";
 import { SHARDS_MAX } from "../../wire/limits.ts";
 import { z } from "zod";
 import {
@@ -34,6 +35,7 @@ export interface MergedConfig {
   readonly shards: number;
   readonly splitAboveRanges: number;
   readonly shardReplicas: number;
+  readonly maxClusterVersion?: number;
   readonly limits: ClientLimits;
   readonly nodes: NodeSettings;
   readonly backup: BackupSettings;
@@ -130,6 +132,8 @@ export interface ServerConfig {
   readonly splitAboveRanges?: number;
   /** Servers for each shard. 0: by the size of the cluster at its first start. */
   readonly shardReplicas?: number;
+  /** The cluster version does not rise above it while this server is a member. */
+  readonly maxClusterVersion?: number;
   readonly http?: HttpSettings;
   readonly limits?: ClientLimits;
   readonly nodes?: NodeSettings;
@@ -266,6 +270,8 @@ const schema = z.strictObject({
     .max(5)
     .refine((count) => [0, 3, 5].includes(count), "must be 0, 3 or 5"),
   splitAboveRanges: z.int().min(0),
+  // A higher number would hold nothing, and its author would find out only when rolling back.
+  maxClusterVersion: z.int().min(FIRST_VERSION).max(SUPPORTED_VERSION).exactOptional(),
   limits: limitsSchema,
   tls: tlsSchema,
   auth: authSchema,

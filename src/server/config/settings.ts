@@ -50,6 +50,12 @@ export const SETTINGS: readonly Setting[] = [
   setting("shardReplicas", "number", "servers for each shard; 0: all, or 3 if 7 or 9 started"),
   setting("splitAboveRanges", "number", "split a larger shard, once shards are enabled; 0: never"),
   setting(
+    "maxClusterVersion",
+    "number",
+    "hold the cluster version here, so that an upgrade can be rolled back",
+    "max-cluster-version",
+  ),
+  setting(
     "nodes.expireAfterMs",
     "number",
     "remove storage nodes that have had no session for this long",

@@ -71,6 +71,8 @@ export interface ClusterGroups {
   readonly shardMap: ShardMapSource;
   /** The highest cluster version that this server supports. */
   readonly supportedVersion: number;
+  /** By server: its `maxClusterVersion`. Those of the others are as they last answered. */
+  readonly versionHolds: Map<ServerId, number>;
   readonly isReachable: (server: ServerId) => boolean;
   readonly forwarder: Forwarder;
   readonly clock: Clock;

@@ -172,6 +172,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     perShard: shards.perShard,
     replacedShards: () => shards.replacedCount,
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
+    versionHolds: ownHold(config),
     isReachable: options.isReachable,
     forwarder: options.forwarder,
     clock,
@@ -184,6 +185,10 @@ export function startGroups(options: GroupsOptions): ServerGroups {
   );
   host.onUnhosted = (envelope) => lifecycle.onUnhosted(envelope);
   return { host, groups, leaderChanges, lifecycle };
+}
+
+function ownHold({ maxClusterVersion: hold, server }: ServerConfig): Map<ServerId, number> {
+  return new Map(hold === undefined ? [] : [[server.id as ServerId, hold]]);
 }
 
 function shardHolders(

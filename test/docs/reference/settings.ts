@@ -31,6 +31,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "listen.http": "from `cluster.servers`",
   "cluster.id": "derived from name and servers",
   "cluster.servers": "this server alone",
+  maxClusterVersion: "[no hold](operations.md#upgrade)",
   "nodes.expireAfterMs": "0 (never)",
   "limits.connectionsMax": "[by `ulimit -n`](limits.md#file-descriptors)",
 };
