@@ -21,16 +21,31 @@ export const SUPPORTED_VERSION: number = GROWTH_VERSION;
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
 
+/** A server's setting `maxClusterVersion` (decision 0075). */
+export interface VersionHold {
+  readonly serverId: number;
+  readonly maxClusterVersion: number;
+}
+
+/** Names the servers that keep the cluster from a version. undefined: none does. */
+export function holdText(holds: readonly VersionHold[], version: number): string | undefined {
+  const ids = holds.filter((one) => one.maxClusterVersion < version).map((one) => one.serverId);
+  if (ids.length === 0) return undefined;
+  return `maxClusterVersion on server ${[...new Set(ids)].toSorted((a, b) => a - b).join(", ")}`;
+}
+
 /** The error text for a feature that the cluster does not have yet. */
 export function upgradeNeededText(
   feature: string,
   version: number,
   needed: number = PLACEMENT_VERSION,
+  holds: readonly VersionHold[] = [],
 ): string {
-  return (
-    `${feature} needs cluster version ${needed}, and the cluster is at ${version}; ` +
-    "upgrade and start every server (`cadastre status` shows their versions)"
-  );
+  const cause = `${feature} needs cluster version ${needed}, and the cluster is at ${version}`;
+  const hold = holdText(holds, needed);
+  return hold === undefined
+    ? `${cause}; upgrade and start every server (\`cadastre status\` shows their versions)`
+    : `${cause}, held by ${hold}; restart without that setting once you need no rollback`;
 }
 
 /** The replication protocol of storage nodes that keep law 38. Earlier nodes state none. */

@@ -1,6 +1,7 @@
 /**
  * The cluster version (law 37): asking servers which they support, and rejecting new features
- * until the cluster has their version.
+ * until the cluster has their version. A server with `maxClusterVersion` answers as if it supported
+ * no more, so a leader of any release keeps to it (decision 0075).
  */
 
 import type { ServerId } from "../../base/brands.ts";
@@ -9,6 +10,7 @@ import {
   PLACEMENT_VERSION,
   upgradeNeededText,
   VERSION_WAIT_MS,
+  type VersionHold,
 } from "../../base/cluster-version.ts";
 import { struct, uint } from "../../base/codec.ts";
 import { failed, ok } from "../../base/result.ts";
@@ -28,17 +30,48 @@ const SUPPORTED = peerMethod({
   codecs: binaryCodecs(struct({}), uint),
   ifUnknown: FIRST_VERSION,
   whileInactive: true,
-  serve: ({ supportedVersion }: ClusterGroups) => ok(supportedVersion),
+  serve: (groups: ClusterGroups) => ok(acceptedVersion(groups)),
 });
+const NO_HOLD = 0;
+const HOLD = peerMethod({
+  name: "MaxClusterVersion",
+  ...PLAIN_QUESTION,
+  codecs: binaryCodecs(struct({}), uint),
+  ifUnknown: NO_HOLD,
+  whileInactive: true,
+  serve: ({ self, versionHolds }: ClusterGroups) => ok(versionHolds.get(self) ?? NO_HOLD),
+});
+
+/** A hold that came too late takes nothing back. */
+function acceptedVersion(groups: ClusterGroups): number {
+  const hold = groups.versionHolds.get(groups.self) ?? Infinity;
+  return Math.min(groups.supportedVersion, Math.max(hold, groups.rootState.version));
+}
 
 /** Returns undefined if the server does not answer. */
 export async function askVersion(
   groups: ClusterGroups,
   server: ServerId,
 ): Promise<number | undefined> {
-  if (server === groups.self) return groups.supportedVersion;
+  if (server === groups.self) return acceptedVersion(groups);
   const answer = await callPeer(groups, { server, method: SUPPORTED, request: {} }, VERSION_CALL);
   return answer.ok ? answer.value : undefined;
+}
+
+/** Returns undefined if the server has no `maxClusterVersion`, or does not answer. */
+export async function askHold(
+  groups: ClusterGroups,
+  server: ServerId,
+): Promise<number | undefined> {
+  if (server === groups.self) return groups.versionHolds.get(server);
+  const answer = await callPeer(groups, { server, method: HOLD, request: {} }, VERSION_CALL);
+  return answer.ok && answer.value !== NO_HOLD ? answer.value : undefined;
+}
+
+export function knownHolds({ versionHolds }: ClusterGroups): VersionHold[] {
+  return [...versionHolds]
+    .toSorted(([a], [b]) => a - b)
+    .map(([serverId, maxClusterVersion]) => ({ serverId, maxClusterVersion }));
 }
 
 /** Lets a call pass once the cluster has the version that its request needs. */
@@ -69,5 +102,6 @@ export async function requireVersion(
   if (has()) return undefined;
   const { version } = groups.rootState;
   const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
-  return refusal("DENIED", upgradeNeededText(feature, version, needed), { metadata });
+  const message = upgradeNeededText(feature, version, needed, knownHolds(groups));
+  return refusal("DENIED", message, { metadata });
 }

@@ -14,6 +14,7 @@ import {
   readProbe,
   versionRaiser,
 } from "./cluster/duties.ts";
+import { holdPoll } from "./cluster/version-holds.ts";
 import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
 import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
@@ -36,6 +37,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     keyspaceUpdater(groups),
     keyspaceDeleter(groups),
     versionRaiser(groups),
+    holdPoll(groups),
     nodeExpiry(groups, config.nodes?.expireAfterMs ?? 0),
     splitter(groups),
     splitStarter(groups, config.splitAboveRanges ?? 0),

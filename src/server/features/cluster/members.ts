@@ -37,7 +37,7 @@ import {
   refuseGroup,
   refuseNotLeader,
 } from "./operated-group.ts";
-import { askVersion } from "../../calls/versions.ts";
+import { askHold, askVersion } from "../../calls/versions.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
@@ -134,10 +134,15 @@ async function refuseOutdated(
   const { version } = groups.rootState;
   if (version === FIRST_VERSION) return undefined;
   const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
-  const at = versions.findIndex((supported) => supported !== undefined && supported < version);
-  if (at === -1) return undefined;
-  const message = `server ${serverIds[at]} does not support cluster version ${version}; upgrade it`;
-  const metadata = { cause: "clusterVersion", subject: String(serverIds[at]) };
+  const id = serverIds.find((_, at) => (versions[at] ?? version) < version);
+  if (id === undefined) return undefined;
+  const hold = (await askHold(groups, id)) ?? version;
+  const message =
+    hold < version
+      ? `server ${id} has maxClusterVersion ${hold}, and the cluster is at ${version} already; ` +
+        "restart it without that setting"
+      : `server ${id} does not support cluster version ${version}; upgrade it`;
+  const metadata = { cause: "clusterVersion", subject: String(id) };
   return refusal("MEMBERS_STAY", message, { metadata });
 }
 
