@@ -42,7 +42,8 @@ export class VersionGate {
     });
     let giveUpAtMs: number | undefined;
     while (this.#version < needed) {
-      const { clusterVersion = FIRST_VERSION, supportedVersion } = await readStatus(left());
+      const status = await readStatus(left());
+      const { clusterVersion = FIRST_VERSION, supportedVersion, versionHolds } = status;
       this.#version = Math.max(this.#version, clusterVersion);
       if (clusterVersion >= needed) break;
       if (giveUpAtMs === undefined) {
@@ -52,9 +53,8 @@ export class VersionGate {
       }
       if ((supportedVersion ?? FIRST_VERSION) < needed || clock.nowMs() >= giveUpAtMs) {
         const metadata = { cause: "clusterVersion", feature };
-        const refusal = localRefusal("DENIED", upgradeNeededText(feature, clusterVersion, needed), {
-          metadata,
-        });
+        const message = upgradeNeededText(feature, clusterVersion, needed, versionHolds);
+        const refusal = localRefusal("DENIED", message, { metadata });
         throw new CoordinationError({
           refusal,
           outcome: "notApplied",

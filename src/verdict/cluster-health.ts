@@ -2,7 +2,7 @@
 // a quorum, how many more servers may be lost, which server is behind. Pure; no answer is a fact,
 // too.
 import type { ServerId, Term } from "../base/brands.ts";
-import { FIRST_VERSION } from "../base/cluster-version.ts";
+import { FIRST_VERSION, type VersionHold } from "../base/cluster-version.ts";
 import { type Verdict, verdictOf } from "../base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../wire/api.ts";
 import { type Finding, problemsOf } from "./problems.ts";
@@ -58,6 +58,8 @@ export interface ClusterHealth {
   readonly answering: number;
   /** The highest that any server has applied. */
   readonly clusterVersion: number;
+  /** What the servers say of their own `maxClusterVersion` and the others', so with repeats. */
+  readonly versionHolds: readonly VersionHold[];
   readonly groups: readonly GroupHealth[];
   readonly servers: readonly ServerHealth[];
 }
@@ -93,6 +95,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     serverCount: Math.max(members.size, counted.length),
     answering,
     clusterVersion: Math.max(...statuses.map((one) => one.clusterVersion ?? 0), FIRST_VERSION),
+    versionHolds: statuses.flatMap((one) => one.versionHolds ?? []),
     groups,
     servers,
   };

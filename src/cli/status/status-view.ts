@@ -2,6 +2,7 @@
 // same as JSON.
 import { styleText } from "node:util";
 import { ROOT_GROUP } from "../../base/brands.ts";
+import { holdText } from "../../base/cluster-version.ts";
 import { printableLine } from "../../base/printable.ts";
 import type { Verdict } from "../../base/verdict.ts";
 import type {
@@ -134,6 +135,9 @@ export function statusJson(
       appliedLag: server.appliedLag === undefined ? null : String(server.appliedLag),
       productVersion: server.productVersion ?? null,
       supportedVersion: server.supportedVersion ?? null,
+      maxClusterVersion:
+        health.versionHolds.find((one) => one.serverId === server.serverId)?.maxClusterVersion ??
+        null,
     })),
     keyspaces: isKnown ? contents.keyspaces.map(keyspaceJson) : null,
     unserved: isKnown
@@ -203,15 +207,22 @@ export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): bo
   return missingCopies > 0 && deleting !== true;
 }
 
-function versionText({ clusterVersion, servers }: ClusterHealth): string {
+function versionText({ clusterVersion, servers, versionHolds }: ClusterHealth): string {
   const isAhead = ({ supportedVersion = 0 }: ServerHealth): boolean =>
     supportedVersion > clusterVersion;
   const awaited = servers
     .filter((server) => !isAhead(server))
     .map(({ address, serverId }) => serverId ?? address);
   const waits = servers.some(isAhead) && awaited.length > 0;
-  const next = waits ? ` (the next waits for server ${awaited.join(", ")})` : "";
-  return `cluster version ${clusterVersion}${next}`;
+  const holding = versionHolds.filter((one) => one.maxClusterVersion >= clusterVersion);
+  const held = holdText(holding, clusterVersion + 1);
+  const passed = holdText(versionHolds, clusterVersion);
+  const notes = [
+    ...(held === undefined ? [] : [`held by ${held}`]),
+    ...(passed === undefined ? [] : [`already above ${passed}`]),
+    ...(waits ? [`the next waits for server ${awaited.join(", ")}`] : []),
+  ];
+  return `cluster version ${clusterVersion}${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`;
 }
 
 /** The root and one shard are enough to serve that shard's keys (law 41). */

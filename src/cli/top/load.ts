@@ -48,12 +48,13 @@ export async function readLoad(
   }
   if (separator !== undefined && keyspace.kind === "hash") {
     // An earlier leader would cut the keys' hashes at the separator.
-    const { clusterVersion = 1 } = await client.cluster.getStatus({}, call);
+    const { clusterVersion = 1, versionHolds } = await client.cluster.getStatus({}, call);
     if (clusterVersion < GROWTH_VERSION) {
       const message = upgradeNeededText(
         "`top tenants` of a hash keyspace",
         clusterVersion,
         GROWTH_VERSION,
+        versionHolds,
       );
       throw new CliError({ message });
     }

@@ -3,6 +3,7 @@
  */
 
 import type { GroupId, Revision, ServerId, Term } from "../../base/brands.ts";
+import type { VersionHold } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { ADDRESS_CHARS_MAX, LINE_CHARS_MAX, NAME_CHARS_MAX, OPEN_WATCHES_MAX } from "../limits.ts";
 import { type Codec, optional, present } from "../protobuf/codec.ts";
@@ -31,6 +32,8 @@ export interface ClusterStatus {
   /** As applied here, and the highest supported here (law 37). Absent means 1. */
   readonly clusterVersion?: number | undefined;
   readonly supportedVersion?: number | undefined;
+  /** The servers that have `maxClusterVersion`, as far as this one knows. */
+  readonly versionHolds?: readonly VersionHold[] | undefined;
 }
 
 export interface ServerStatus {
@@ -123,6 +126,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       storeUuid: text({ max: NAME_CHARS_MAX }),
       clusterVersion: optional(uint32()),
       supportedVersion: optional(uint32()),
+      versionHolds: optional(list(message({ serverId: uint32(), maxClusterVersion: uint32() }))),
     }),
   },
 );

@@ -10,6 +10,7 @@ import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../wire/api.ts";
 import { refuseElsewhere } from "../../calls/open-shard.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
+import { knownHolds } from "../../calls/versions.ts";
 import {
   type ClusterGroups,
   headerOf,
@@ -85,6 +86,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     storeUuid: facts.storeUuid,
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
+    ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),
   };
 }
 
