@@ -13,7 +13,7 @@ import {
   REVISION_INDEX_LIMIT,
   type Revision,
 } from "../base/brands.ts";
-import { SUPPORTED_VERSION } from "../base/cluster-version.ts";
+import { COPIES_VERSION } from "../base/cluster-version.ts";
 import { GROUPS_PER_GENERATION } from "../machine/root/splits.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
@@ -100,7 +100,12 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
     shard.beginGeneration(next.generation, resetOf(state, shard, choices, lostIds));
   root.beginGeneration(next.generation);
   state.lastGroup = Math.max(state.lastGroup, next.generation * GROUPS_PER_GENERATION) as GroupId;
-  state.version = SUPPORTED_VERSION;
+  // The reset needs version 4. Anything above is for the new cluster's leader to raise (law 37).
+  state.version = Math.max(
+    COPIES_VERSION,
+    state.version,
+    ...shards.map((one) => one.state.version),
+  );
   replaceServers(state, next);
   return lost.map(({ terms }) => terms.name);
 }
