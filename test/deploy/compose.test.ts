@@ -41,11 +41,23 @@ const containers = Object.values(compose.services);
 const services = [1, 2, 3].map((id) => Server.parse(compose.services[`cadastre-${id}`]));
 const dockerfile = read("deploy/Dockerfile");
 
-function loadedOf({ environment, command }: (typeof services)[number]): LoadedConfig {
+function loadedOf(
+  { environment, command }: (typeof services)[number],
+  shell: Readonly<Record<string, string>> = {},
+): LoadedConfig {
+  const variables = Object.entries(environment).map(([name, text]) => {
+    return [
+      name,
+      text.replace(/^\$\{(\w+):-\}$/, (_, given: string) => shell[given] ?? ""),
+    ] as const;
+  });
   const flags = [...command.matchAll(/--(\S+) (\S+)/g)].map(
     ([, name = "", value]) => [name, value] as const,
   );
-  const loaded = loadConfig({ env: environment, flags: Object.fromEntries(flags) });
+  const loaded = loadConfig({
+    env: Object.fromEntries(variables),
+    flags: Object.fromEntries(flags),
+  });
   if (!loaded.ok) throw new Error(loaded.error.join("\n"));
   return loaded.value;
 }
@@ -99,6 +111,14 @@ test("a server needs no file, and uses TLS with its own certificate", () => {
     const { config, warnings } = loadedOf(service);
     expect(warnings).toEqual([]);
     expect(config.security?.tls.cert).toBe(`/etc/cadastre/tls/server-${config.server.id}.pem`);
+  }
+});
+
+test("every server takes maxClusterVersion from the shell, and has none without it", () => {
+  for (const service of services) {
+    expect(configOf(service).maxClusterVersion).toBeUndefined();
+    const { config } = loadedOf(service, { CADASTRE_MAX_CLUSTER_VERSION: "4" });
+    expect(config.maxClusterVersion).toBe(4);
   }
 });
 

@@ -16,6 +16,8 @@ serverIds: {}
 # 32 hex digits. Default: derived from the namespace and the release name.
 clusterId: ""
 clusterDomain: cluster.local
+# Holds the cluster version, so that an upgrade can be rolled back (docs/operations.md).
+maxClusterVersion: null
 
 tls:
   enabled: true

@@ -48,6 +48,16 @@ test.each(["20261228", "20261228235959", "0", '"1.10"', '"007"', '"1e3"', '"no"'
   },
 );
 
+test.each(["maxClusterVersion: 4", "config: {maxClusterVersion: 4}"])(
+  "%s is passed as a variable, since an older release rejects it in the file",
+  (values) => {
+    const rendered = render(values);
+    expect(rendered).toContain('{"name":"CADASTRE_MAX_CLUSTER_VERSION","value":"4"}');
+    expect(rendered).not.toContain("maxClusterVersion");
+    expect(render("{}")).not.toContain("CADASTRE_MAX_CLUSTER_VERSION");
+  },
+);
+
 test.each([
   ["storage: {size: 10000000000}", '"storage":"10000000000"'],
   [`storage: {className: '""'}`, '"storageClassName":"",'],

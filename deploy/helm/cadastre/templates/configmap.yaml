@@ -32,5 +32,5 @@ data:
     {{- $_ := set $config "tls" (dict "ca" "/etc/cadastre/tls/ca.pem" "cert" (print $own ".pem") "key" (print $own "-key.pem")) }}
   {{- end }}
   {{ $name }}-{{ $pod }}.yaml: |
-    {{- mergeOverwrite $config (deepCopy $.Values.config) | toYaml | nindent 4 }}
+    {{- mergeOverwrite $config (omit (deepCopy $.Values.config) "maxClusterVersion") | toYaml | nindent 4 }}
 {{- end }}

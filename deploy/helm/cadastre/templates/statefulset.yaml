@@ -71,6 +71,10 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- /* Never in the file, which pods of an older release read too, and would reject. */}}
+            {{- with .Values.maxClusterVersion | default (get (.Values.config | default dict) "maxClusterVersion") }}
+            - {name: CADASTRE_MAX_CLUSTER_VERSION, value: {{ quote . }}}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ include "cadastre.texts" (list "extraEnv" .) }}
             {{- end }}
