@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import type { Incarnation } from "../../../../src/base/brands.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { ShardMachine } from "../../../../src/machine/shard/machine.ts";
-import { COPY_EVENTS } from "../../../../src/machine/shard/moves/commands.ts";
 import { DEFAULT_MOVE_OPTIONS } from "../../../../src/machine/shard/moves/records.ts";
 import { there } from "../../../there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { changesOf, GROUP, reasonOf } from "../harness.ts";
-import { type MoveHarness, ownedRange } from "./harness.ts";
+import { ownedRange } from "./harness.ts";
+import { randomStep } from "./random-steps.ts";
 
 test("only an in-sync copy is granted the range, unless an operator accepts the loss", () => {
   const { rangeId, shard } = ownedRange();
@@ -165,40 +165,3 @@ test("random runs keep the invariants and the zone rule, and every state loads a
   }
   expect(seen.size).toBe(7);
 });
-
-function randomStep(shard: MoveHarness, prng: Prng, late: (() => unknown)[]): void {
-  const pick = <T>(all: readonly T[]): T => there(all[prng.nextUint32() % all.length]);
-  const ranges = shard.ranges(1);
-  const range = pick(ranges);
-  const { owner, rangeId, replicas } = range;
-  const nodeId = pick(["a", "b", "c", "d", "e"]);
-  const copyId = replicas.length === 0 ? nodeId : pick(replicas).nodeId;
-  const moving = shard.moves.active.get(rangeId)?.toNodeId ?? copyId;
-  const report = (): unknown => owner && shard.report(rangeId, moving, pick(COPY_EVENTS));
-  pick<() => unknown>([
-    () => shard.start(rangeId, nodeId),
-    () => shard.start(rangeId, nodeId, { fromNodeId: copyId }),
-    () => shard.start(rangeId, nodeId, { addsCopy: true, cause: "repair" }),
-    ...Array.from({ length: 6 }, () => report),
-    () => owner && shard.takeOver(rangeId),
-    () => owner && shard.takeOver(rangeId),
-    () => owner && late.push(shard.prepare(rangeId, copyId, pick(COPY_EVENTS))),
-    () => owner && shard.report(rangeId, moving, pick(["caughtUp", "confirmed"])),
-    () => late.shift()?.(),
-    () => shard.grant(rangeId, copyId, false, pick([true, false])),
-    () => shard.checkIn(nodeId),
-    () => shard.cleanUp(rangeId, pick([0, 2_000, 11_000])),
-    () =>
-      pick<() => unknown>([
-        () => shard.boot(nodeId),
-        () => shard.boot(nodeId),
-        () => shard.running.delete(nodeId),
-        () => shard.grantNow(rangeId, nodeId),
-        () => shard.reOnboard(nodeId, rangeId),
-        () => owner && shard.lose(rangeId),
-        () => shard.remove(nodeId, true) === "done" && shard.boot(nodeId),
-        () => shard.splitAt(rangeId, pick(["g", "m"])),
-        () => shard.merge(rangeId, (ranges[ranges.indexOf(range) + 1] ?? range).rangeId),
-      ])(),
-  ])();
-}

@@ -1,0 +1,158 @@
+/**
+ * Below the newest cluster version, today's servers store only what the last release would have
+ * (law 37). Its state machines follow today's logs here, and must come to the same bytes.
+ */
+
+import { expect, test } from "vitest";
+import type { LogIndex, LogTimeMs, Term } from "../../src/base/brands.ts";
+import { type Bytes, bytesToHex, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
+import { Prng } from "../../src/base/prng.ts";
+import * as generation from "../../src/backup/generation.ts";
+import * as load from "../../src/backup/load.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
+import type { EntryMeta, GroupMachine } from "../../src/machine/group.ts";
+import * as root from "../../src/machine/root/machine.ts";
+import * as shard from "../../src/machine/shard/machine.ts";
+import { MemoryStore } from "../../src/testing/index.ts";
+import { backupOf, nextOf } from "../backup/support.ts";
+import { randomCommand } from "../machine/root/random-commands.ts";
+import { GROUP } from "../machine/shard/harness.ts";
+import { MoveHarness } from "../machine/shard/moves/harness.ts";
+import { randomStep } from "../machine/shard/moves/random-steps.ts";
+import { RandomRun } from "../machine/shard/random-run.ts";
+import { holding } from "../server/held-cluster.ts";
+import { Placed } from "../server/placement/placed.ts";
+import { Sharded } from "../server/shards/sharded.ts";
+import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { there } from "../there.ts";
+import { moduleOf } from "./dev-cluster.ts";
+import { LAST_RELEASE, releasedBuild } from "./released-build.ts";
+
+type Machine = GroupMachine<unknown, unknown, unknown>;
+
+/** The highest that the last release supports. */
+const HELD = 4;
+const released = await releasedBuild(LAST_RELEASE);
+const old = {
+  ...moduleOf<typeof root>(released, "machine/root/machine.js"),
+  ...moduleOf<typeof shard>(released, "machine/shard/machine.js"),
+  ...moduleOf<typeof load>(released, "backup/load.js"),
+  ...moduleOf<typeof generation>(released, "backup/generation.js"),
+};
+
+/** Applies an entry, and returns its encoded answer and the digest of the state after it. */
+function outcomeOf(machine: Machine, meta: EntryMeta, payload: Bytes | undefined): string[] {
+  const request = payload && machine.decodeRequest(payload);
+  if (request?.ok === false) throw new Error(`entry ${meta.index}: ${request.error}`);
+  const { answer } = machine.apply(meta, request?.value);
+  const answered = answer === undefined ? EMPTY_BYTES : machine.encodeAnswer(answer);
+  return [bytesToHex(answered), machine.digest()];
+}
+
+function follower(today: Machine, earlier: Machine) {
+  return (meta: EntryMeta, payload: Bytes | undefined): void => {
+    const expected = outcomeOf(earlier, meta, payload);
+    expect(outcomeOf(today, meta, payload), `entry ${meta.index}`).toEqual(expected);
+  };
+}
+
+function shardFollower(): ReturnType<typeof follower> {
+  return follower(new shard.ShardMachine(GROUP), new old.ShardMachine(GROUP));
+}
+
+test("random commands of the root have the same effect", () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const [prng, machine] = [Prng.fromSeed(seed), new root.RootMachine()];
+    const follow = follower(machine, new old.RootMachine());
+    for (let at = 1; at <= 200; at++) {
+      const meta = { index: at as LogIndex, term: 1 as Term, timeMs: at as LogTimeMs };
+      follow(meta, machine.encodeRequest({ requestId: undefined, command: randomCommand(prng) }));
+    }
+  }
+});
+
+test("random grants, renewals, splits and imports have the same effect", () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const [run, follow] = [new RandomRun(seed), shardFollower()];
+    for (let at = 0; at < 300; at++) {
+      const { meta, request } = run.step();
+      follow(meta, request && run.shard.machine.encodeRequest(request));
+    }
+  }
+});
+
+test("random moves, aborts and changes of copies have the same effect", () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const [prng, harness, follow] = [Prng.fromSeed(seed), new MoveHarness(), shardFollower()];
+    const { machine } = harness;
+    const apply = machine.apply.bind(machine);
+    machine.apply = (meta, request) => {
+      follow(meta, request && machine.encodeRequest(request));
+      return apply(meta, request);
+    };
+    const { rangeId } = there(harness.ranges(harness.keyspace("kv"))[0]);
+    for (const id of "abcde") harness.boot(id);
+    harness.own(rangeId, "a");
+    if (seed % 4 > 0) harness.require(seed % 4);
+    const late: (() => unknown)[] = [];
+    for (let turn = 0; turn < 200; turn++) {
+      randomStep(harness, prng, late);
+      const moves = [...harness.moves.unfinished(), ...harness.moves.finished.values()];
+      if (moves.length > 0 && prng.chance(0.05))
+        harness.apply({ kind: "abortMove", moveId: prng.pick(moves).moveId });
+    }
+  }
+});
+
+/** Today's nodes and client use everything that makes the servers write by themselves. */
+async function busyHeldCluster(): Promise<Sharded> {
+  const cluster = new Sharded({ coreOf: holding(() => HELD), integrity: { checkEveryMs: 5_000 } });
+  const placed = new Placed(cluster);
+  const { keyspaces, moves, ownership } = placed.client;
+  for (const id of "abcd") await placed.join(id, { mover: new MemoryStore() });
+  await placed.create({ data: "local", partitions: 4, replicas: 3, minInSync: 2 });
+  await placed.create({ partitions: 2 }, "other");
+  await placed.pass(5_000);
+  const terms = { keyspace: "kv", leaseDurationMs: 4_000, renewIntervalMs: 1_000 };
+  await placed.run(keyspaces.updateKeyspace({ ...terms, minInSync: 1, repairAfterMs: 1_000 }));
+  await placed.error(keyspaces.updateKeyspace({ ...terms, replicas: 2 }));
+  const { descriptor } = there((await placed.ranges())[1]);
+  const split = { range: expectedOf(descriptor), splitKey: utf8ToBytes("P"), atOnce: true };
+  await placed.run(ownership.splitRange({ group: descriptor.group, ...split }));
+  await placed.run(moves.startCheck({ data: true }));
+  await placed.kill("d");
+  const leader = await cluster.leader(SHARD);
+  cluster.crash(leader);
+  await placed.pass(8_000);
+  cluster.restart(leader);
+  await placed.join("e", { mover: new MemoryStore() });
+  await placed.run(keyspaces.deleteKeyspace({ keyspace: "other", force: true }));
+  await placed.pass(8_000);
+  const copies = (await placed.ranges()).map((one) => one.descriptor.replicas.length);
+  expect([cluster.root.version, Math.min(...copies), copies.length]).toEqual([HELD, 3, 5]);
+  return cluster;
+}
+
+test("the last release reads the logs and the backup of a held cluster, and restores alike", async () => {
+  const cluster = await busyHeldCluster();
+  for (const group of [ROOT, SHARD]) {
+    const machine: Machine =
+      group === ROOT ? new root.RootMachine() : new shard.ShardMachine(group);
+    const earlier = group === ROOT ? new old.RootMachine() : new old.ShardMachine(group);
+    const follow = follower(machine, earlier);
+    const entries = cluster.entries(await cluster.leader(group), group);
+    expect(entries[0]?.index).toBe(1);
+    for (const { kind, payload, ...meta } of entries)
+      follow(
+        { ...meta, isSuccession: kind === "succession" },
+        kind === "command" ? payload : undefined,
+      );
+  }
+  const backup = await backupOf(cluster);
+  const restoredBy = async (build: typeof load & typeof generation): Promise<string[]> => {
+    const image = build.imageOf((await build.loadBackup([backup])).machines);
+    build.beginGeneration(image, nextOf(image));
+    return [image.root, ...image.shards].map((machine) => machine.digest());
+  };
+  expect(await restoredBy({ ...load, ...generation })).toEqual(await restoredBy(old));
+});

@@ -1,0 +1,170 @@
+// The setting `maxClusterVersion` holds the cluster version for as long as any member has it.
+import { expect, test } from "vitest";
+import type { ServerId } from "../../src/base/brands.ts";
+import { loadConfig } from "../../src/server/config/load.ts";
+import { backupOf, restore } from "../backup/support.ts";
+import { ROOT } from "../sim/virtual-cluster.ts";
+import { holding } from "./held-cluster.ts";
+import { Placed } from "./placement/placed.ts";
+import { requestId, Sharded, WAIT } from "./shards/sharded.ts";
+
+const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4] as [ServerId, ServerId, ServerId, ServerId];
+const ADDRESSES = { grpcAddress: "h:1", peerAddress: "h:2", httpAddress: "h:3" };
+
+/** A new cluster. `holds` and `olds` count from a server's next start. */
+async function found(initial: Readonly<Record<number, number>>) {
+  const holds = new Map(Object.entries(initial).map(([id, hold]) => [Number(id), hold]));
+  const olds = new Set<number>();
+  const cluster = new Sharded({
+    coreOf: holding((id) => holds.get(id)),
+    versionOf: (id) => (olds.has(id) ? 4 : undefined),
+  });
+  const settled = async (): Promise<number> => {
+    await cluster.clock.advance(5_000);
+    return cluster.root.version;
+  };
+  const restart = (id: ServerId): Promise<number> => {
+    cluster.crash(id);
+    cluster.restart(id);
+    return settled();
+  };
+  const change = async (changed: object) => {
+    const none = { addServerIds: [], promoteServerIds: [], removeServerIds: [] };
+    const leader = cluster.at(await cluster.leader(ROOT));
+    const { groups } = await cluster.answer(leader.cluster.getStatus({}, WAIT));
+    const asOf = groups[0]?.membership.changeCount ?? 0;
+    const request = { ...none, group: ROOT, asOf, dryRun: false, ...changed };
+    return await cluster.result(leader.cluster.changeMembers(request, WAIT));
+  };
+  const add = async (serverId: ServerId) => {
+    cluster.join(serverId);
+    const server = { serverId, ...ADDRESSES, storeUuid: "new" };
+    await cluster.answer(cluster.at(ONE).cluster.putServer(server, WAIT));
+    return await change({ addServerIds: [serverId] });
+  };
+  await settled();
+  return { add, change, cluster, holds, olds, restart, settled };
+}
+
+test.each([1, 2, 3, 4, 5])("a cluster that is founded with %i rises to it", async (hold) => {
+  const { cluster } = await found({ 1: hold, 2: hold, 3: hold });
+  expect(cluster.root.version).toBe(hold);
+  expect(cluster.warnings.map(({ event }) => event)).not.toContain("maxClusterVersionPassed");
+});
+
+test.each([ONE, TWO, THREE])("server %i alone holds it, also while it is down", async (id) => {
+  const { cluster, holds, settled } = await found({ [id]: 4 });
+  expect(cluster.root.version).toBe(4);
+  cluster.crash(id);
+  expect(await settled()).toBe(4);
+  holds.clear();
+  cluster.restart(id);
+  expect(await settled()).toBe(5);
+});
+
+test("the lowest setting counts, and the version rises when the last is removed", async () => {
+  const { cluster, holds, restart } = await found({ 1: 3, 2: 4, 3: 4 });
+  const versions = [cluster.root.version];
+  holds.clear();
+  for (const id of cluster.ids) versions.push(await restart(id));
+  expect(versions).toEqual([3, 4, 4, 5]);
+});
+
+test("what a server said before it was rolled back does not raise the version", async () => {
+  const { holds, olds, restart } = await found({ 1: 4 });
+  olds.add(THREE);
+  await restart(THREE);
+  holds.clear();
+  expect(await restart(ONE)).toBe(4);
+});
+
+test("every server, and a client through it, refuses a feature and names the holder", async () => {
+  const { cluster, holds, olds, restart } = await found({ 2: 4 });
+  await cluster.create("kv");
+  const terms = { keyspace: "kv", leaseDurationMs: 0, renewIntervalMs: 0, replicas: 1 };
+  const message =
+    "changing the number of replicas needs cluster version 5, and the cluster is at 4, held by " +
+    "maxClusterVersion on server 2; restart without that setting once you need no rollback";
+  for (const id of cluster.ids) {
+    const request = { ...terms, requestId: requestId("update", cluster.root.revision) };
+    const answer = await cluster.result(cluster.at(id).keyspaces.updateKeyspace(request, WAIT));
+    expect(answer).toMatchObject({ error: { reason: "DENIED", message } });
+  }
+  const placed = new Placed(cluster);
+  const refused = async (): Promise<string> =>
+    (await placed.error(placed.client.keyspaces.updateKeyspace(terms))).message;
+  expect(await refused()).toContain(message);
+  holds.clear();
+  olds.add(TWO);
+  await restart(TWO);
+  expect(await refused()).toContain("upgrade and start every server");
+});
+
+test("a setting below the cluster's version stops nothing, and is warned of once", async () => {
+  const { cluster, holds, restart } = await found({});
+  holds.set(TWO, 4);
+  expect(await restart(TWO)).toBe(5);
+  await cluster.create("kv", 1, TWO);
+  const warned = cluster.warnings.filter(({ event }) => event === "maxClusterVersionPassed");
+  expect(warned.map(({ server }) => server)).toEqual([TWO]);
+});
+
+test("a server that joins with a setting below the cluster's version is told so", async () => {
+  const { add } = await found({ 4: 4 });
+  const message =
+    "server 4 has maxClusterVersion 4, and the cluster is at 5 already; " +
+    "restart it without that setting";
+  expect(await add(FOUR)).toMatchObject({ error: { message } });
+});
+
+test("a server that joins holds the version until it is removed", async () => {
+  const { add, change, cluster, holds, restart, settled } = await found({ 1: 4, 4: 4 });
+  expect(await add(FOUR)).toMatchObject({ ok: true });
+  holds.delete(ONE);
+  expect(await restart(ONE)).toBe(4);
+  const holders = async () =>
+    (await cluster.answer(cluster.at(TWO).cluster.getStatus({}, WAIT))).versionHolds;
+  expect(await holders()).toEqual([{ serverId: 4, maxClusterVersion: 4 }]);
+  expect(await change({ removeServerIds: [FOUR] })).toMatchObject({ ok: true });
+  expect(await settled()).toBe(4);
+  await cluster.answer(cluster.at(ONE).cluster.removeServer({ serverId: FOUR }, WAIT));
+  expect([await settled(), await holders()]).toEqual([5, undefined]);
+});
+
+test("a restore keeps the version while it is held, and never lowers it", async () => {
+  const { cluster, holds, settled } = await found({ 1: 4 });
+  const backup = await backupOf(cluster);
+  await restore(cluster, backup);
+  expect(await settled()).toBe(4);
+  holds.clear();
+  await restore(cluster, backup, { generation: 2 });
+  expect(await settled()).toBe(5);
+  holds.set(ONE, 4);
+  await restore(cluster, await backupOf(cluster), { generation: 3 });
+  expect(await settled()).toBe(5);
+});
+
+test("the file, a variable and a flag give it, within the versions that exist", () => {
+  const text = "server: {id: 1, dataDir: d}\nlisten: {grpc: 'h:1', peer: 'h:2', http: 'h:3'}\n";
+  const given = (more: string, env = {}, flags = {}): unknown => {
+    const loaded = loadConfig({ file: { name: "c.yaml", text: text + more }, env, flags });
+    return loaded.ok ? loaded.value.config.maxClusterVersion : loaded.error.join();
+  };
+  expect([
+    given(""),
+    given("maxClusterVersion: 4"),
+    given("", { CADASTRE_MAX_CLUSTER_VERSION: "4" }),
+    given("", {}, { "max-cluster-version": "4" }),
+    given("maxClusterVersion: 0"),
+    given("maxClusterVersion: 6"),
+    given("", { CADASTRE_MAX_CLUSTER_VERSION: "0.3.0" }),
+  ]).toEqual([
+    undefined,
+    4,
+    4,
+    4,
+    "maxClusterVersion: must be at least 1, not 0",
+    "maxClusterVersion: must be at most 5, not 6",
+    'maxClusterVersion (CADASTRE_MAX_CLUSTER_VERSION): must be a whole number, not "0.3.0"',
+  ]);
+});
