@@ -38,6 +38,9 @@ export const CHANNEL_OPTIONS: Readonly<ChannelOptions> = Object.freeze({
   "grpc.enable_channelz": 0,
 });
 
+/** Longer than any call may take. */
+const LINGER_MS = 60_000;
+
 export interface ChannelTarget {
   readonly address: string;
   /** Undefined without TLS. */
@@ -48,6 +51,8 @@ export interface ChannelTarget {
 
 export interface OpenChannel<Stub extends Client> {
   readonly client: Stub;
+  /** What its connections have received so far, with handshakes and the answers to pings. */
+  readonly bytesRead: () => number;
   /** Closes the channel. Calls that were already sent may finish. */
   close(): void;
   /** Closes the channel and destroys its connections, whatever state they are in. Idempotent. */
@@ -68,7 +73,12 @@ export function openChannel<Stub extends Client>(
   };
   return {
     client,
-    close: () => end((socket) => socket.bytesRead === 0),
+    bytesRead: () => sockets.bytesRead,
+    close: () => {
+      end((socket) => socket.bytesRead === 0);
+      // Node waits for the other side to close too, which on a forgotten connection it never does.
+      setTimeout(() => sockets.destroy(() => true), LINGER_MS).unref();
+    },
     cut: () => end(() => true),
   };
 }
@@ -76,7 +86,14 @@ export function openChannel<Stub extends Client>(
 /** The sockets of one channel. After destroy() a socket that connects late is destroyed, too. */
 class Sockets {
   readonly #open = new Set<Socket>();
+  #closedBytes = 0;
   #isDestroyed = false;
+
+  get bytesRead(): number {
+    let bytes = this.#closedBytes;
+    for (const socket of this.#open) bytes += socket.bytesRead;
+    return bytes;
+  }
 
   destroy(isDoomed: (socket: Socket) => boolean): void {
     this.#isDestroyed = true;
@@ -104,7 +121,10 @@ class Sockets {
 
   #note(socket: Socket): void {
     this.#open.add(socket);
-    socket.once("close", () => this.#open.delete(socket));
+    socket.once("close", () => {
+      this.#open.delete(socket);
+      this.#closedBytes += socket.bytesRead;
+    });
     if (this.#isDestroyed) socket.destroy();
   }
 }

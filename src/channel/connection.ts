@@ -8,6 +8,9 @@ import { Client, connectivityState } from "@grpc/grpc-js";
 import { TIMER_MS_MAX } from "../base/long-timer.ts";
 import { type ChannelTarget, type OpenChannel, openChannel } from "./channel.ts";
 
+/** A handshake that is slow but goes on gets so many timeouts in all. */
+const CONNECT_ROUNDS_MAX = 4;
+
 export class Connection {
   readonly target: ChannelTarget;
   readonly #connectTimeoutMs: number;
@@ -38,6 +41,10 @@ export class Connection {
     );
   }
 
+  get bytesRead(): number {
+    return this.#channel?.bytesRead() ?? 0;
+  }
+
   /** Calls back when the current attempt to connect ends in any way. False: there is none. */
   afterConnecting(onEnded: () => void): boolean {
     const channel = this.#channel?.client.getChannel();
@@ -55,10 +62,22 @@ export class Connection {
     this.#discard();
   }
 
-  #watch(): void {
+  /** Closes it, and fails the calls that were sent as well. */
+  cut(): void {
+    this.#channel?.cut();
+    this.close();
+  }
+
+  /** The peer is not blamed for a time in which it sent something, or this process was paused. */
+  #watch(round = 1): void {
+    const [bytesRead, startMs] = [this.bytesRead, performance.now()];
     this.#watchdog = setTimeout(() => {
       this.#watchdog = undefined;
-      if (!this.isReady) this.#discard();
+      if (this.isReady) return;
+      const wasPaused = performance.now() - startMs > 1.1 * this.#connectTimeoutMs + 50;
+      const isExcused = wasPaused || this.bytesRead > bytesRead;
+      if (isExcused && round < CONNECT_ROUNDS_MAX) this.#watch(round + 1);
+      else this.#discard();
     }, this.#connectTimeoutMs);
     this.#watchdog.unref();
   }
