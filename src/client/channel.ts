@@ -16,11 +16,14 @@ export interface ServerChannel {
   /** The address that was given to the factory. */
   readonly address: string;
   readonly services: ApiServices;
+  /** Changes whenever bytes arrive. With it, a large answer on a slow link is no silence. */
+  readonly bytesRead?: number;
   /** Fails the calls in flight, as if the connection were lost. May be called more than once. */
   close(): void;
 }
 
 /**
- * Creates the channel to an address. The client calls it once per address and closes the channel.
+ * Creates a channel to an address, with a connection of its own. The client calls it again for the
+ * same address when a connection has gone silent, and closes every channel.
  */
 export type ChannelFactory = (address: string) => ServerChannel;

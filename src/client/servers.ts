@@ -12,7 +12,8 @@ import type { GroupId, MonotonicMs, ServerId } from "../base/brands.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Header, Refusal, ServerStatus, ShardServers } from "../wire/api.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
-import type { Clock } from "./ports.ts";
+import type { Clock, Timers } from "./ports.ts";
+import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
 
 /** Long enough that calls don't queue up at a dead server, short enough to notice its return. */
 const FAILURE_MEMORY_MS = 5_000;
@@ -28,8 +29,9 @@ export class Servers {
   readonly #endpoints: readonly string[];
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #onLost: () => void;
-  readonly #channels = new Map<string, ServerChannel>();
+  readonly #channels = new Map<string, RedialingChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
   /** The group that a server's last failure was about, if it answered and named one. */
   readonly #failedFor = new Map<string, string | undefined>();
@@ -52,6 +54,7 @@ export class Servers {
     readonly endpoints: readonly string[];
     readonly channels: ChannelFactory;
     readonly clock: Clock;
+    readonly timers: Timers;
     readonly prng: Prng;
     /** The cluster may have other servers by now: one was removed, or none had an answer. */
     readonly onLost: () => void;
@@ -61,6 +64,7 @@ export class Servers {
     this.#addresses = this.#endpoints;
     this.#makeChannel = options.channels;
     this.#clock = options.clock;
+    this.#timers = options.timers;
     this.#onLost = options.onLost;
     this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
   }
@@ -78,7 +82,12 @@ export class Servers {
   channel(address: string): ServerChannel {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
-      channel = this.#makeChannel(address);
+      channel = new RedialingChannel(address, {
+        channels: this.#makeChannel,
+        clock: this.#clock,
+        timers: this.#timers,
+        onReplaced: () => this.#noteReplaced(address),
+      });
       this.#channels.set(address, channel);
     }
     return channel;
@@ -157,6 +166,7 @@ export class Servers {
 
   /** It did not answer, or can't at present: others are asked first for a while. */
   noteFailure(address: string, refusal: Refusal): void {
+    if (isRedialled(refusal)) return;
     if (isRemoved(refusal)) this.#onLost();
     this.#failedFor.set(address, refusal.metadata["group"]);
     this.#failedAt.set(address, this.#clock.nowMs());
@@ -204,6 +214,14 @@ export class Servers {
   close(): void {
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
+  }
+
+  /** The server was not to blame, and whatever forgot this connection may have forgotten all. */
+  #noteReplaced(address: string): void {
+    this.#failedAt.delete(address);
+    this.#silentAt.delete(address);
+    this.#lastGood = address;
+    for (const channel of this.#channels.values()) channel.suspect();
   }
 
   #listAddresses(): void {

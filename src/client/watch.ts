@@ -16,6 +16,7 @@ import { Backoff } from "../base/backoff.ts";
 import { booleanOf } from "../wire/protobuf/mistyped.ts";
 import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
+import { isRedialled } from "./redialing-channel.ts";
 import type { WatchInput } from "./requests.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import { isRemoved, type Servers, type WatchPlace } from "./servers.ts";
@@ -112,8 +113,9 @@ async function* streams(
     decide(ended, input, state);
     context.servers.noteFailure(address, ended);
     options.onInterrupted?.(attempt);
-    // Where one was removed, many may be: back to who has answered last.
-    place = isRemoved(ended) ? "lastGood" : "spread";
+    if (isRedialled(ended)) state.tried.delete(address);
+    // Where one was removed or forgotten, many may be: back to who has answered last.
+    place = isRemoved(ended) || isRedialled(ended) ? "lastGood" : "spread";
     await sleep(context.timers, pauseMs(context.servers, state, address, ended), signal);
   }
 }

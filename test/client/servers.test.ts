@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import type { GroupId, MonotonicMs } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { Servers } from "../../src/client/servers.ts";
+import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { refusal } from "../../src/wire/refusal.ts";
 
 test("a server that failed only for a dead shard is preferred to a silent one (law 41)", () => {
@@ -11,6 +12,7 @@ test("a server that failed only for a dead shard is preferred to a silent one (l
     endpoints: ["silent:1", "running:1"],
     channels: vi.fn(),
     clock: { nowMs: () => 0 as MonotonicMs },
+    timers: new VirtualClock(),
     prng: Prng.fromSeed(1),
     onLost: () => {},
   });
