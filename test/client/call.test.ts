@@ -158,11 +158,12 @@ test("a channel that never ends its call is given up a little later", async () =
   const network = new FakeNetwork();
   const client = network.client(["a:1"]);
   network.serve(["a:1"], () => new Promise(() => {}));
+  let hasEnded = false;
   const failing = errorOf(
     client.directory.lookup({ keyspace: "k", key: utf8ToBytes("x") }, { deadlineMs: 300 }),
-  );
+  ).finally(() => (hasEnded = true));
   await network.clock.advance(399);
-  expect(network.clock.pendingCount).toBe(1);
+  expect(hasEnded).toBe(false);
   await network.clock.advance(1);
   expect(await failing).toMatchObject({ reason: "TRANSIENT", outcome: "notApplied" });
 });

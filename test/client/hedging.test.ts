@@ -56,7 +56,7 @@ test.each([read, mutate])("a frozen server costs half a second (%#)", async (cal
   const { client, finish, first, network, sent } = await world();
   let signal: AbortSignal | undefined;
   network.serve([first], (_method, _request, context) => {
-    signal = context.signal;
+    signal ??= context.signal;
     return new Promise(() => {});
   });
   const running = call(client).then(() => call(client));

@@ -121,6 +121,10 @@ export class GrpcChannel implements ServerChannel {
     this.services = { ...services, directory: { ...directory, lookup, watch } };
   }
 
+  get bytesRead(): number {
+    return this.#connection.bytesRead;
+  }
+
   close(): void {
     this.#connection.close();
     for (const call of this.#openCalls) cancelStream(call);
