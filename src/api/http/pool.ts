@@ -21,6 +21,13 @@ const IDLE_CONNECTIONS_MAX = 256;
 /** We stop using a connection this long before its server has said that it will close it. */
 const MARGIN_MS = 1_000;
 const SWEEP_MS = 100;
+/**
+ * A request that has no response for so long may be on a connection that the network has forgotten.
+ * Its repeat, which comes after a second, must not take another such connection.
+ */
+const DOUBT_MS = 600;
+/** An idle connection that has carried a response so lately is above that doubt. */
+const FRESH_MS = 400;
 
 /** `timeout` is the longest time for which a connection may be idle. */
 export type PoolOptions = Pick<AgentOptions, "keepAlive" | "timeout">;
@@ -37,6 +44,8 @@ interface Connection {
   /** undefined while the connection is idle. */
   request: AgentRequest | undefined;
   usableUntilMs: number;
+  /** When it was last taken or released. */
+  sinceMs: number;
 }
 
 export class Pool extends Agent {
@@ -44,6 +53,8 @@ export class Pool extends Agent {
   readonly #all = new Set<Socket>();
   /** By destination, with the most recently used last. Closed ones stay until the next sweep. */
   readonly #idle = new Map<string, Connection[]>();
+  /** Those that were taken from the idle ones, oldest first, until they bring a response. */
+  readonly #reused = new Set<Connection>();
   #sweeper: NodeJS.Timeout | undefined;
 
   constructor({ keepAlive = false, timeout = Infinity }: PoolOptions = {}) {
@@ -56,7 +67,9 @@ export class Pool extends Agent {
     const name = this.getName(options);
     const idle = this.#idle.get(name);
     for (let connection = idle?.pop(); connection !== undefined; connection = idle?.pop()) {
-      if (!keepIfUsable(connection, performance.now())) continue;
+      connection.sinceMs = performance.now();
+      if (!keepIfUsable(connection, connection.sinceMs)) continue;
+      this.#reused.add(connection);
       connection.request = request;
       request.reusedSocket = true;
       return request.onSocket(connection.socket.ref());
@@ -76,7 +89,7 @@ export class Pool extends Agent {
       isCreated = true;
       if (error) return request.onSocket(undefined, error);
       request.onSocket(socket as Socket);
-      this.#watch({ name, socket: socket as Socket, request, usableUntilMs: 0 });
+      this.#watch({ name, socket: socket as Socket, request, usableUntilMs: 0, sinceMs: 0 });
     };
     const tcp = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
     // `net` would take the request's path for that of a Unix socket.
@@ -103,10 +116,12 @@ export class Pool extends Agent {
   #release(connection: Connection): void {
     const { name, request, socket } = connection;
     connection.request = undefined;
+    this.#reused.delete(connection);
     const idleMs = Math.min(this.#idleMs, allowedIdleMs(request));
     const idle = this.#idle.get(name) ?? [];
     if (idleMs <= 0 || idle.length >= IDLE_CONNECTIONS_MAX) return void socket.destroy();
-    connection.usableUntilMs = performance.now() + idleMs;
+    connection.sinceMs = performance.now();
+    connection.usableUntilMs = connection.sinceMs + idleMs;
     // Node leaves this to the agent. The finished request would stay in memory with its body.
     (socket.unref() as { _httpMessage?: unknown })._httpMessage = null;
     if (idle.push(connection) === 1) this.#idle.set(name, idle);
@@ -115,14 +130,28 @@ export class Pool extends Agent {
 
   #sweep(): void {
     const nowMs = performance.now();
+    this.#closeDoubtful(nowMs);
     for (const [name, idle] of this.#idle) {
       const usable = idle.filter((connection) => keepIfUsable(connection, nowMs));
       if (usable.length > 0) this.#idle.set(name, usable);
       else this.#idle.delete(name);
     }
     if (this.#idle.size > 0) return;
+    this.#reused.clear();
     clearInterval(this.#sweeper);
     this.#sweeper = undefined;
+  }
+
+  /** Closes only idle connections, so a handler that is merely slow loses nothing. */
+  #closeDoubtful(nowMs: number): void {
+    for (const connection of this.#reused) {
+      if (nowMs - connection.sinceMs < DOUBT_MS) return;
+      this.#reused.delete(connection);
+      if (connection.request?.res) continue;
+      for (const { sinceMs, socket } of this.#idle.get(connection.name) ?? []) {
+        if (nowMs - sinceMs >= FRESH_MS) socket.destroy();
+      }
+    }
   }
 }
 

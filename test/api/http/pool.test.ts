@@ -90,3 +90,22 @@ test("a slow request outlasts the idle time, and ends with the pool", async () =
   agent.destroy();
   await expect(slow).rejects.toThrow("socket hang up");
 });
+
+test("after a request without a response, its repeat takes no connection as old", async () => {
+  const { ask } = await setUp();
+  await Promise.all([ask(), ask(), ask()]);
+  void ask("/hang").catch(() => {});
+  vi.advanceTimersByTime(1_000);
+  expect(await ask()).toBe("4");
+});
+
+test("a slow request costs no connection that has just carried a response", async () => {
+  const { accepted, ask } = await setUp();
+  await Promise.all([ask(), ask()]);
+  void ask("/hang").catch(() => {});
+  for (let ms = 0; ms < 2_000; ms += 200) {
+    vi.advanceTimersByTime(200);
+    await ask();
+  }
+  expect(accepted).toHaveLength(2);
+});
