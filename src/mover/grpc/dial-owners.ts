@@ -4,7 +4,7 @@
  */
 
 import { type MethodDefinition, Metadata, status } from "@grpc/grpc-js";
-import { Connection } from "../../channel/connection.ts";
+import { RedialingConnection } from "../../channel/redialing-connection.ts";
 import { channelCredentials } from "../../tls/dial.ts";
 import { TlsFiles } from "../../tls/tls-files.ts";
 import { OldPeer } from "../exchange.ts";
@@ -16,7 +16,7 @@ import { CONNECT_TIMEOUT_MS, expectedNode, loadService, OPTIONS, PASS_HEADER } f
 const HANG_UPS_MAX = 3;
 
 interface Line {
-  readonly connection: Connection;
+  readonly connection: RedialingConnection;
   /** Connections in a row that the node closed right after the TLS handshake, as 0.3.0 does. */
   hangUps: number;
 }
@@ -37,11 +37,9 @@ export function dialOwners(ca: string | undefined): TransferEndpoint {
   };
   return {
     address: "",
-    send: (peer, frame, timeoutMs) =>
-      new Promise((resolve, reject) => {
-        const line = lineTo(peer);
-        const client = line.connection.client();
-        if (client === undefined) throw new Error(`${peer.address} is not host:port`);
+    send: async (peer, frame, timeoutMs) => {
+      const line = lineTo(peer);
+      return await line.connection.call((client) => new Promise<Frame>((resolve, reject) => {
         const metadata = new Metadata();
         metadata.set(PASS_HEADER, peer.pass ?? "");
         const options = { deadline: Date.now() + timeoutMs };
@@ -50,7 +48,8 @@ export function dialOwners(ca: string | undefined): TransferEndpoint {
           const isOld = error?.code === status.UNIMPLEMENTED || line.hangUps >= HANG_UPS_MAX;
           reject(new (isOld ? OldPeer : Error)(`${peer.address}: ${error?.details}`));
         });
-      }),
+      }));
+    },
     close: async () => {
       for (const { connection } of lines.values()) connection.close();
     },
@@ -69,7 +68,7 @@ function openLine({ address, nodeId }: Peer, files: TlsFiles | undefined): Line 
         return undefined;
       },
     });
-  const connection = new Connection({ address, credentials, options: OPTIONS }, CONNECT_TIMEOUT_MS);
+  const connection = new RedialingConnection({ address, credentials, options: OPTIONS }, CONNECT_TIMEOUT_MS);
   const line: Line = { connection, hangUps: 0 };
   return line;
 }

@@ -18,7 +18,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { loadProtoWith } from "../../wire/load.ts";
-import { Connection } from "../../channel/connection.ts";
+import { RedialingConnection } from "../../channel/redialing-connection.ts";
 import { TlsAcceptor } from "../../tls/acceptor.ts";
 import { channelCredentials, type Expected } from "../../tls/dial.ts";
 import { type Identity, identityInNames } from "../../tls/identity.ts";
@@ -41,7 +41,6 @@ export const OPTIONS: ChannelOptions = {
   ...SIZES,
   "grpc.max_reconnect_backoff_ms": 500,
   // A peer that vanishes without closing its socket would otherwise keep the channel forever.
-  "grpc.keepalive_time_ms": 2_000,
   "grpc.keepalive_timeout_ms": 5_000,
 };
 /** The old address of a restarted pod may drop packets. A new channel resolves the name again. */
@@ -173,24 +172,22 @@ function nameIn(subjectAltNames: string | undefined): string {
 class Channels {
   readonly #method: Exchange;
   readonly #tls: TlsFiles | undefined;
-  readonly #connections = new Map<string, Connection>();
+  readonly #connections = new Map<string, RedialingConnection>();
 
   constructor(method: Exchange, tls: TlsFiles | undefined) {
     this.#method = method;
     this.#tls = tls;
   }
 
-  send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
+  async send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
     const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
     const options = { deadline: Date.now() + timeoutMs };
-    return new Promise((resolve, reject) => {
-      const client = this.#connectionTo(peer).client();
-      if (client === undefined) throw new Error(`${peer.address} is not host:port`);
+    return await this.#connectionTo(peer).call((client) => new Promise<Frame>((resolve, reject) => {
       client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
         if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
         else resolve(reply);
       });
-    });
+    }));
   }
 
   close(): void {
@@ -198,7 +195,7 @@ class Channels {
     this.#connections.clear();
   }
 
-  #connectionTo({ address, isBulk, nodeId }: Peer): Connection {
+  #connectionTo({ address, isBulk, nodeId }: Peer): RedialingConnection {
     const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
     const known = this.#connections.get(name);
     if (known?.target.address === address) return known;
@@ -206,7 +203,7 @@ class Channels {
     const expected = expectedNode(nodeId);
     const files = this.#tls;
     const credentials = files && channelCredentials({ files, address, expected });
-    const connection = new Connection(
+    const connection = new RedialingConnection(
       { address, credentials, options: OPTIONS },
       CONNECT_TIMEOUT_MS,
     );
