@@ -124,7 +124,14 @@ class GrpcPeerNetwork implements PeerNetwork {
       standing,
       trust: options.trust,
       bootNonce: randomBytes(12).toString("hex"),
-      events,
+      events: {
+        onEnvelope: (from, envelope) => events.onEnvelope(from, envelope),
+        onPeerUnreachable: (peer) => events.onPeerUnreachable(peer),
+        onPeerReachable: (peer) => {
+          if (this.#peers.get(peer)?.link.stats.streams !== 1) this.#forwarder.redial(peer);
+          events.onPeerReachable(peer);
+        },
+      },
       logger,
       logLimit: new LogLimit(logger, clock),
       clock,

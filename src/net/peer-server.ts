@@ -241,7 +241,8 @@ export class PeerServer {
     const link = defined(this.#options.linkTo(hello.from), "who is accepted is a peer");
     call.write({ hello: helloToProto(link.hello(hello.attempt)) });
     const cut = (): void => this.#listener?.cut(remote);
-    link.attach(call, { hello, cut, isCalled: false, onEnd: () => {} });
+    const bytesRead = (): number => this.#listener?.bytesRead(remote) ?? 0;
+    link.attach(call, { hello, cut, bytesRead, isCalled: false, onEnd: () => {} });
     call.resume();
   }
 

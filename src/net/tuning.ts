@@ -7,12 +7,9 @@ import type { ChannelOptions } from "@grpc/grpc-js";
 import { assert } from "../base/assert.ts";
 
 export interface PeerTuning {
-  /** From the start of a dial to the peer's Hello. grpc-js itself waits for ever. */
+  /** A dial ends when the peer sends nothing for so long. grpc-js itself waits for ever. */
   readonly connectTimeoutMs: number;
-  /**
-   * A stream on which no whole frame arrived for this long is torn down. So a link must carry the
-   * largest frame in that time: 640 KiB in 2 s.
-   */
+  /** A stream on which neither a frame nor much of one arrived for this long is torn down. */
   readonly silenceMsMax: number;
   /** An empty batch is sent when nothing else was for this long. */
   readonly keepAliveMs: number;

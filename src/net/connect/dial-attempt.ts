@@ -21,6 +21,9 @@ import { peerCredentials } from "./peer-identity.ts";
 import { heedRefusal, refusalByStores } from "./standing.ts";
 import { channelOptions } from "../tuning.ts";
 
+/** A handshake that is slow but goes on gets so many timeouts in all. */
+const ROUNDS_MAX = 4;
+
 export interface DialAttemptOptions {
   readonly link: PeerLink;
   readonly address: string;
@@ -37,20 +40,18 @@ export class DialAttempt {
   readonly #options: DialAttemptOptions;
   readonly #channel: PeerChannel;
   readonly #frames: FrameStream & { cancel(): void };
-  readonly #cancelTimer: () => void;
+  #cancelTimer: () => void = () => {};
   #isSettled = false;
 
   constructor(options: DialAttemptOptions) {
     this.#options = options;
-    const { timers, tuning } = options.context;
+    const { tuning } = options.context;
     const credentials = peerCredentials(options.context.trust, options.link.peer, options.address);
     this.#channel = openPeerChannel(options.address, channelOptions(tuning), credentials);
     const { path } = PEER_SERVICE.Exchange;
     const frames = this.#channel.client.makeBidiStreamRequest(path, encodeFrame, decodeFrame);
     this.#frames = frames;
-    this.#cancelTimer = timers.after(tuning.connectTimeoutMs, () => {
-      timers.afterReading(() => this.#fail(`no Hello within ${tuning.connectTimeoutMs} ms`));
-    });
+    this.#watch(1);
     // The listeners stay for good: a stream without one for "error" would throw.
     frames.on("error", (error: ServiceError) => {
       if (!this.#isSettled) this.#warnIfRefused(error);
@@ -63,6 +64,19 @@ export class DialAttempt {
 
   cancel(): void {
     if (this.#settle()) this.#cut();
+  }
+
+  /** TCP, TLS, HTTP/2 and the Hellos take a round trip each, and new peers a sync each. */
+  #watch(round: number): void {
+    const { timers, tuning } = this.#options.context;
+    const bytesRead = this.#channel.bytesRead();
+    this.#cancelTimer = timers.after(tuning.connectTimeoutMs, () => {
+      timers.afterReading(() => {
+        if (this.#isSettled) return;
+        if (round < ROUNDS_MAX && this.#channel.bytesRead() > bytesRead) this.#watch(round + 1);
+        else this.#fail(`no Hello within ${round * tuning.connectTimeoutMs} ms`);
+      });
+    });
   }
 
   #onFirstFrame(frame: ReceivedFrame): void {
@@ -114,7 +128,8 @@ export class DialAttempt {
     const { link, onAccepted, onBroken } = this.#options;
     onAccepted();
     const cut = (): void => this.#cut();
-    link.attach(this.#frames, { hello: answer, cut, isCalled: true, onEnd: onBroken });
+    const { bytesRead } = this.#channel;
+    link.attach(this.#frames, { hello: answer, cut, bytesRead, isCalled: true, onEnd: onBroken });
     this.#frames.resume();
   }
 

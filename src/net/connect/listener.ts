@@ -5,6 +5,7 @@
  */
 
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { AcceptLanes, BACKLOG } from "./accept-lanes.ts";
 
 /** The peer port could not be opened. The message has one line: what, why, and what to do. */
 export class BindError extends Error {
@@ -22,31 +23,42 @@ export interface Listener {
   readonly address: string;
   /** Destroys the connection whose far end is at remote ("address:port"), if it is still there. */
   cut(remote: string): void;
+  /** What has arrived on that connection so far; 0 if it is gone. */
+  bytesRead(remote: string): number;
   /** Refuses new connections and resolves when the old ones are gone. */
   stop(): Promise<void>;
   cutAll(): void;
 }
 
-/** Opens "host:port", "[ipv6]:port", port 0 for any. Rejects with BindError. */
+/**
+ * Opens "host:port", "[ipv6]:port", port 0 for any. Rejects with BindError. The peer port takes no
+ * bursts: a flood would displace a peer's new connection before its first call.
+ */
 export async function listen(
   address: string,
   onConnection: (socket: Socket) => void,
+  { takesBursts = false }: { readonly takesBursts?: boolean } = {},
 ): Promise<Listener> {
   const { host, port } = parseAddress(address);
   const sockets = new Map<string, Socket>();
-  const server = createServer({ noDelay: true }, (socket) => {
+  const accept = (socket: Socket): void => {
     const remote = `${socket.remoteAddress}:${socket.remotePort}`;
     sockets.set(remote, socket);
     socket.once("close", () => sockets.delete(remote));
     // Errors of a connection end it; the gRPC server above sees the close.
     socket.on("error", () => {});
     onConnection(socket);
-  });
+  };
+  const server = createServer({ noDelay: true }, accept);
+  const lanes = takesBursts ? new AcceptLanes(server, accept) : undefined;
   await bind(server, host, port, address);
   return {
     address: boundAddress(server),
     cut: (remote) => sockets.get(remote)?.destroy(),
-    stop: () => new Promise((resolve) => server.close(() => resolve())),
+    bytesRead: (remote) => sockets.get(remote)?.bytesRead ?? 0,
+    stop: async () => {
+      await Promise.all([new Promise((resolve) => server.close(resolve)), lanes?.close()]);
+    },
     cutAll: () => {
       for (const socket of sockets.values()) socket.destroy();
     },
@@ -56,7 +68,7 @@ export async function listen(
 function bind(server: Server, host: string, port: number, address: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => reject(toBindError(address, error)));
-    server.listen({ host, port }, () => {
+    server.listen({ host, port, backlog: BACKLOG }, () => {
       server.removeAllListeners("error");
       resolve();
     });

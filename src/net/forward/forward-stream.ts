@@ -45,6 +45,7 @@ export class ForwardStream {
   #lastId = 0;
   #cancelSweep: (() => void) | undefined;
   #isEnded = false;
+  #isRetired = false;
 
   constructor(peer: ServerId, call: ForwardManyCall, context: NetworkContext) {
     this.#peer = peer;
@@ -70,6 +71,12 @@ export class ForwardStream {
       this.#writer.wake();
       this.#planSweep();
     });
+  }
+
+  /** Ends the stream as soon as its commands have ended. */
+  retire(): void {
+    this.#isRetired = true;
+    this.#planSweep();
   }
 
   end(reason: ForwardFailure): void {
@@ -127,6 +134,7 @@ export class ForwardStream {
       for (const open of this.#open.values()) this.#sweep(open, nowMs);
       if (this.#cancelledIds.length > 0) this.#writer.wake();
       if (this.#open.size > 0) this.#planSweep();
+      else if (this.#isRetired) this.end("unreachable");
     });
   }
 

@@ -38,6 +38,8 @@ export class GrpcForwarder implements Forwarder {
   readonly #addressOf: (peer: ServerId) => string | undefined;
   readonly #takesMany: (peer: ServerId) => boolean;
   readonly #channels = new Map<ServerId, ForwardChannel>();
+  /** Channels that take no new calls. */
+  readonly #retired = new Map<ServerId, ForwardChannel>();
   /** A peer that just refused a connection is not tried again before this. */
   readonly #retryAtMs = new Map<ServerId, number>();
   #isClosed = false;
@@ -73,16 +75,17 @@ export class GrpcForwarder implements Forwarder {
     if (startMs < (this.#retryAtMs.get(to) ?? 0)) return notApplied("unreachable");
     const channel = this.#channelTo(to);
     if (channel === undefined) return notApplied("unreachable");
-    if (!isReady(channel)) {
+    if (isReady(channel)) channel.connectingSinceMs = undefined;
+    else {
       const failure = await this.#connect(to, channel, call.timeoutMs);
       if (failure !== undefined) return notApplied(failure);
     }
     const leftMs = call.timeoutMs - (this.#context.clock.nowMs() - startMs);
     if (leftMs <= 0) return notApplied("deadlineExceeded");
     const remaining = { ...call, timeoutMs: leftMs };
-    if (!this.#isForStream(to, call)) return this.#call(to, channel.client, remaining);
     // The channel can have been closed while this call waited for it.
     if (this.#channels.get(to) !== channel) return notApplied("unreachable");
+    if (!this.#isForStream(to, call)) return this.#call(to, channel.client, remaining);
     if (channel.stream?.isEnded !== false) {
       const { path } = PEER_SERVICE.ForwardMany;
       const [{ encode }, { decode }] = [FORWARDED_COMMANDS, FORWARDED_ANSWERS];
@@ -90,6 +93,21 @@ export class GrpcForwarder implements Forwarder {
       channel.stream = new ForwardStream(to, opened, this.#context);
     }
     return channel.stream.forward(remaining);
+  }
+
+  /**
+   * The stream to a peer had to be made anew, so the network may have forgotten this connection as
+   * well. New calls get a new one. Those under way keep theirs, in case the peer was only paused.
+   */
+  redial(peer: ServerId): void {
+    const channel = this.#channels.get(peer);
+    if (channel === undefined || channel.connectingSinceMs !== undefined) return;
+    const earlier = this.#retired.get(peer);
+    if (earlier !== undefined) this.#discard(peer, earlier);
+    this.#channels.delete(peer);
+    this.#retired.set(peer, channel);
+    channel.stream?.retire();
+    channel.close();
   }
 
   /** Forgets channels to peers that are gone or have moved. */
@@ -102,7 +120,9 @@ export class GrpcForwarder implements Forwarder {
   /** Calls that are under way resolve as unknown. */
   close(): void {
     this.#isClosed = true;
-    for (const [peer, channel] of this.#channels) this.#discard(peer, channel);
+    for (const [peer, channel] of [...this.#channels, ...this.#retired]) {
+      this.#discard(peer, channel);
+    }
   }
 
   #channelTo(peer: ServerId): ForwardChannel | undefined {

@@ -141,6 +141,7 @@ export class PeerLink {
     const stream = new PeerStream({
       frames,
       cut: options.cut,
+      bytesRead: options.bytesRead,
       queue: this.#queue,
       clock,
       timers,
@@ -207,6 +208,7 @@ export interface AttachOptions {
   readonly hello: Hello;
   /** Cuts the connection at once. Called exactly once. */
   readonly cut: () => void;
+  readonly bytesRead: () => number;
   /** Whether it is the peer that was called: then its Hello says that it remembers this server. */
   readonly isCalled: boolean;
   readonly onEnd: () => void;

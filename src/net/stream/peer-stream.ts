@@ -18,12 +18,17 @@ import type { FrameStream, ReceivedFrame } from "./frames.ts";
 import type { SendQueue } from "./send-queue.ts";
 import type { PeerTuning } from "../tuning.ts";
 
+/** So much is part of a large frame. Pings alone never add up to it. */
+const PROGRESS_BYTES = 16 * 1024;
+
 type ServerList = NonNullable<Hello["servers"]>;
 
 export interface PeerStreamOptions {
   readonly frames: FrameStream;
   /** Cuts the connection at once. Called exactly once. */
   readonly cut: () => void;
+  /** What has arrived on the connection so far. */
+  readonly bytesRead: () => number;
   readonly queue: SendQueue;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -49,6 +54,7 @@ export class PeerStream {
   #isFlushDue = false;
   #hasBatch = false;
   #lastReceivedMs: MonotonicMs;
+  #countedBytes = 0;
   #lastWrittenMs: MonotonicMs;
   #cancelTimer: () => void = () => {};
   #cancelNotice: (() => void) | undefined;
@@ -190,6 +196,7 @@ export class PeerStream {
       // After a stall of this process the silence is ours: the answers lie in the socket, unread.
       // The peer may also have shared the stall, as on one host, so it gets until the next look.
       const hasStalled = clock.nowMs() - armedAtMs > 2 * tuning.keepAliveMs;
+      this.#noteProgress(armedAtMs);
       const isSilent = this.#isSilent();
       if (isSilent && (wasSilent || !hasStalled)) {
         timers.afterReading(() => {
@@ -198,6 +205,14 @@ export class PeerStream {
       }
       this.#watch(isSilent);
     });
+  }
+
+  /** On a slow link, one frame can take longer than the bound on silence. */
+  #noteProgress(sinceMs: MonotonicMs): void {
+    const bytesRead = this.#options.bytesRead();
+    if (bytesRead - this.#countedBytes < PROGRESS_BYTES) return;
+    this.#countedBytes = bytesRead;
+    if (sinceMs > this.#lastReceivedMs) this.#lastReceivedMs = sinceMs;
   }
 
   #isSilent(): boolean {

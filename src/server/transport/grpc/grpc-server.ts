@@ -156,7 +156,7 @@ type Listen = typeof listen;
 
 async function listenForClients(...[address, onConnection]: Parameters<Listen>): Promise<Listener> {
   try {
-    return await listen(address, onConnection);
+    return await listen(address, onConnection, { takesBursts: true });
   } catch (error) {
     if (!(error instanceof BindError)) throw error;
     const remedy =
