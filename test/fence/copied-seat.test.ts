@@ -121,11 +121,13 @@ test("what one group says of a copy holds in all: nothing is asked of them, all 
   isClosed = true;
   while (!directory.kinds().includes("sessionClosed")) await directory.pass(100);
   expect(seat.isHeld("k", KEY_0)).toBe(true);
-  const asked = directory.network.calls.length;
+  // These watches send no progress, so the client probes their connection with status calls.
+  const calls = () => directory.network.calls.filter(({ method }) => method !== "getStatus");
+  const asked = calls().length;
   await directory.grant(1);
   expect(await errorOf(seat.release(["r0"]))).toMatchObject({ reason: "SESSION_CLOSED" });
   await directory.clock.advance(LEASE_MS);
-  expect(directory.network.calls).toHaveLength(asked);
+  expect(calls()).toHaveLength(asked);
   expect(directory.events.at(-1)).toMatchObject({ kind: "stopped", reason: "SESSION_CLOSED" });
 });
 
