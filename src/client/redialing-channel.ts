@@ -130,7 +130,12 @@ export class RedialingChannel implements ServerChannel {
     };
   }
 
-  #wait<T>(key: object, arrival: Promise<T>, lost: () => T, isHeard: (value: T) => boolean): Promise<T> {
+  #wait<T>(
+    key: object,
+    arrival: Promise<T>,
+    lost: () => T,
+    isHeard: (value: T) => boolean,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#waiting.size === 0) this.#quietSinceMs = this.#nowMs;
       this.#waiting.set(key, () => resolve(lost()));

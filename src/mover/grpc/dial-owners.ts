@@ -39,16 +39,19 @@ export function dialOwners(ca: string | undefined): TransferEndpoint {
     address: "",
     send: async (peer, frame, timeoutMs) => {
       const line = lineTo(peer);
-      return await line.connection.call((client) => new Promise<Frame>((resolve, reject) => {
-        const metadata = new Metadata();
-        metadata.set(PASS_HEADER, peer.pass ?? "");
-        const options = { deadline: Date.now() + timeoutMs };
-        client.makeUnaryRequest(path, write, read, frame, metadata, options, (error, reply) => {
-          if (reply !== undefined) return resolve(reply);
-          const isOld = error?.code === status.UNIMPLEMENTED || line.hangUps >= HANG_UPS_MAX;
-          reject(new (isOld ? OldPeer : Error)(`${peer.address}: ${error?.details}`));
-        });
-      }));
+      return await line.connection.call(
+        (client) =>
+          new Promise<Frame>((resolve, reject) => {
+            const metadata = new Metadata();
+            metadata.set(PASS_HEADER, peer.pass ?? "");
+            const options = { deadline: Date.now() + timeoutMs };
+            client.makeUnaryRequest(path, write, read, frame, metadata, options, (error, reply) => {
+              if (reply !== undefined) return resolve(reply);
+              const isOld = error?.code === status.UNIMPLEMENTED || line.hangUps >= HANG_UPS_MAX;
+              reject(new (isOld ? OldPeer : Error)(`${peer.address}: ${error?.details}`));
+            });
+          }),
+      );
     },
     close: async () => {
       for (const { connection } of lines.values()) connection.close();
@@ -68,7 +71,10 @@ function openLine({ address, nodeId }: Peer, files: TlsFiles | undefined): Line 
         return undefined;
       },
     });
-  const connection = new RedialingConnection({ address, credentials, options: OPTIONS }, CONNECT_TIMEOUT_MS);
+  const connection = new RedialingConnection(
+    { address, credentials, options: OPTIONS },
+    CONNECT_TIMEOUT_MS,
+  );
   const line: Line = { connection, hangUps: 0 };
   return line;
 }

@@ -182,12 +182,15 @@ class Channels {
   async send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
     const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
     const options = { deadline: Date.now() + timeoutMs };
-    return await this.#connectionTo(peer).call((client) => new Promise<Frame>((resolve, reject) => {
-      client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
-        if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
-        else resolve(reply);
-      });
-    }));
+    return await this.#connectionTo(peer).call(
+      (client) =>
+        new Promise<Frame>((resolve, reject) => {
+          client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
+            if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
+            else resolve(reply);
+          });
+        }),
+    );
   }
 
   close(): void {

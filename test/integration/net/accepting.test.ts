@@ -10,7 +10,9 @@ const TURN_MS = 20;
 async function burst(enough: number) {
   const perTurn: number[] = [];
   const accepted: Socket[] = [];
-  const listener = await listen("127.0.0.1:0", (socket) => accepted.push(socket), { takesBursts: true });
+  const listener = await listen("127.0.0.1:0", (socket) => accepted.push(socket), {
+    takesBursts: true,
+  });
   const port = Number(listener.address.split(":")[1]);
   const sockets = Array.from({ length: 300 }, () => connect(port, "127.0.0.1").on("error", String));
   onTestFinished(() => sockets.forEach((socket) => socket.destroy()));

@@ -7,15 +7,7 @@ import { TlsFiles } from "../../../src/tls/tls-files.ts";
 import { Trust } from "../../../src/tls/trust.ts";
 import { Pki } from "../../tls/pki.ts";
 import { startRelay } from "./relay.ts";
-import {
-  append,
-  closeAll,
-  connected,
-  id,
-  NOT_LEADER,
-  startServer,
-  until,
-} from "./support.ts";
+import { append, closeAll, connected, id, NOT_LEADER, startServer, until } from "./support.ts";
 
 const pki = await Pki.create();
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };

@@ -34,7 +34,9 @@ test("a node with a renewal thread keeps its leases, and calls go on", async () 
   await until(async () => node.ranges().length === 2, 30_000);
   const { directory } = cadastre.client;
   const routes = async () => {
-    const lookups = ["a", "z"].map((key) => directory.lookup({ keyspace: "k", key: Buffer.from(key) }));
+    const lookups = ["a", "z"].map((key) =>
+      directory.lookup({ keyspace: "k", key: Buffer.from(key), hashKey: true }),
+    );
     return (await Promise.all(lookups)).map(({ route }) => route.descriptor);
   };
   const [before, dials] = [await routes(), relay.accepted()];
