@@ -5,7 +5,6 @@ import { Prng } from "../../src/base/prng.ts";
 import { ok } from "../../src/base/result.ts";
 import type { ServerChannel } from "../../src/client/channel.ts";
 import { Client } from "../../src/client/client.ts";
-import { sleep } from "../../src/client/wait.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { CallContext } from "../../src/wire/api-services.ts";
@@ -76,6 +75,10 @@ class World {
     return timesMs;
   }
 
+  #pass(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.clock.after(ms, resolve));
+  }
+
   #channel(address: string): ServerChannel {
     const line = { isForgotten: this.deadEnds-- > 0, isClosed: false, bytesRead: 0 };
     this.lines.push(line);
@@ -83,7 +86,7 @@ class World {
       const pauseMs = Math.max(0, this.pausedUntilMs - this.clock.nowMs());
       // After a pause, the newest connection is served first.
       const orderMs = pauseMs > 0 && line !== this.lines.at(-1) ? 100 : 0;
-      await sleep(this.clock, pauseMs + orderMs + this.roundTripMs + workMs);
+      await this.#pass(pauseMs + orderMs + this.roundTripMs + workMs);
       if (line.isForgotten) await NEVER;
     };
     async function* watch(request: { resumeToken?: unknown }): AsyncGenerator<Answer> {
@@ -95,7 +98,7 @@ class World {
       if (isProbe) this.probes++;
       return Promise.race([
         arrive(isProbe ? 0 : this.workMs).then(() => (isProbe ? status([]) : answer())),
-        sleep(this.clock, timeoutMs).then(() => refuse("UNCERTAIN")),
+        this.#pass(timeoutMs).then(() => refuse("UNCERTAIN")),
       ]);
     };
     return {

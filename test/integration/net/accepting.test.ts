@@ -27,7 +27,7 @@ async function burst(enough: number) {
   return { address: listener.address, perTurn };
 }
 
-test.runIf(process.platform === "linux")("a busy listener accepts a few in each turn", async () => {
+test("a busy listener accepts a few in each turn", async () => {
   const { perTurn } = await burst(300);
   expect(Math.max(...perTurn)).toBe(LANES);
 });
