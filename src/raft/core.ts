@@ -30,6 +30,7 @@ import { propose, tickLeader } from "./leader/leadership.ts";
 import { changeMembership, isHeard, onRemoved, settleMembership } from "./membership.ts";
 import type { Message } from "./messages.ts";
 import type { Output, Persist } from "./output.ts";
+import { FAST_PACE } from "./pace.ts";
 import { onReadIndexReply, onReadIndexRequest, readHere } from "./reads/read-index.ts";
 import { inheritPromise } from "./reads/read-lease.ts";
 import {
@@ -182,6 +183,7 @@ function dispatch(state: RaftState, input: Input): void {
   const { role } = state;
   switch (input.kind) {
     case "tick":
+      state.pace = input.pace ?? FAST_PACE;
       state.durability.tick();
       if (role.kind === "leader") tickLeader(state, role);
       else if (!state.isPast) tickElection(state, role);

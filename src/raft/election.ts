@@ -23,6 +23,7 @@ import type {
   RequestVoteReply,
   TimeoutNow,
 } from "./messages.ts";
+import { addedElectionTicks, countElectionRound, exchangeTicks } from "./pace.ts";
 import { isQuorum } from "./quorum.ts";
 import { refuseReadsOf, tickForwardedReads } from "./reads/read-index.ts";
 import { isPromised } from "./reads/read-lease.ts";
@@ -44,13 +45,16 @@ const UNREACHABLE_TIMEOUT_TICKS_MAX = 4;
 export function tickElection(state: RaftState, role: FollowerRole | CandidateRole): void {
   const { electionTimeoutTicksMin, electionTimeoutTicksMax } = state.config;
   if (role.kind === "follower") tickForwardedReads(state, role);
+  // The time that its own vote takes to the disk is not held against the others.
+  if (state.electionRounds > 0 && !isVoteDurable(state)) return;
   role.electionElapsedTicks++;
   if (role.electionTimeoutTicks === undefined) {
     if (role.electionElapsedTicks <= electionTimeoutTicksMin) return;
     const shortest = electionTimeoutTicksMin + 1;
     role.electionTimeoutTicks = state.prng.nextInteger(shortest, electionTimeoutTicksMax);
   }
-  if (role.electionElapsedTicks < role.electionTimeoutTicks) return;
+  const countedTicks = role.electionElapsedTicks - addedElectionTicks(state);
+  if (countedTicks < role.electionTimeoutTicks) return;
   if (!mayStand(state)) {
     askWhetherMember(state);
     return;
@@ -60,7 +64,7 @@ export function tickElection(state: RaftState, role: FollowerRole | CandidateRol
   if (isPromised(state)) {
     // Promises end together: those who made them must not stand together.
     const delayTicks = state.prng.nextInteger(1, UNREACHABLE_TIMEOUT_TICKS_MAX);
-    role.electionTimeoutTicks = role.electionElapsedTicks + delayTicks;
+    role.electionTimeoutTicks = countedTicks + delayTicks;
     return;
   }
   startPreVote(state);
@@ -81,8 +85,26 @@ export function onPreVote(state: RaftState, from: ReplicaId, request: PreVote): 
   const isRecent = isUpToDate(state, request);
   if (!isSticky && !isRecent) state.isCountedOn = true;
   const granted = !isSticky && request.nextTerm > state.term && isRecent;
+  if (granted) deferTo(state, from, request);
   const { term } = state;
   sendInTerm(state, from, { kind: "preVoteReply", term, nextTerm: request.nextTerm, granted });
+}
+
+/**
+ * Where an election takes longer than the timeouts are apart, chance no longer keeps rivals from
+ * splitting the vote. So who grants a pre-vote gives the asker the time to win, and of two that ask
+ * each other one withdraws. The bound keeps an asker that cannot win from holding the others back.
+ */
+function deferTo(state: RaftState, asker: ReplicaId, request: PreVote): void {
+  const { role, log, self } = state;
+  if (exchangeTicks(state) === 0 || state.deferrals >= otherVoters(state).length) return;
+  if (role.kind === "leader" || role.kind === "candidate") return;
+  state.deferrals++;
+  const isLevel = request.lastTerm === log.lastTerm && request.lastIndex === log.lastIndex;
+  const goesOn = role.kind === "preCandidate" && isLevel && self < asker;
+  const waiting = goesOn ? role : becomeFollower(state, undefined);
+  waiting.electionElapsedTicks = 0;
+  waiting.electionTimeoutTicks = undefined;
 }
 
 export function onPreVoteReply(state: RaftState, from: ReplicaId, reply: PreVoteReply): void {
@@ -141,6 +163,10 @@ export function countOwnVote(state: RaftState): void {
   if (isDurable) countVote(state, role, state.self);
 }
 
+function isVoteDurable({ durability, term, votedFor }: RaftState): boolean {
+  return votedFor === undefined || (durability.term === term && durability.votedFor === votedFor);
+}
+
 function startPreVote(state: RaftState): void {
   const { term, log, role: former } = state;
   const role = newCandidate({ kind: "preCandidate", isTransfer: false });
@@ -179,6 +205,7 @@ function startElection(state: RaftState, { isTransfer }: { readonly isTransfer: 
   const { log } = state;
   state.term = (state.term + 1) as Term;
   state.votedFor = state.self;
+  countElectionRound(state);
   state.role = newCandidate({ kind: "candidate", isTransfer });
   const { term } = state;
   state.outbox.transition({ kind: "becameCandidate", term });
@@ -208,6 +235,7 @@ function castVote(state: RaftState, candidate: ReplicaId): void {
   assert(state.votedFor === undefined, "a vote is cast at most once per term (R5)");
   assert(role.kind === "follower" || role.kind === "preCandidate", "candidates voted already");
   state.votedFor = candidate;
+  countElectionRound(state);
   state.outbox.transition({ kind: "voted", term: state.term, for: candidate });
   const follower = role.kind === "follower" ? role : becomeFollower(state, undefined);
   follower.electionElapsedTicks = 0;

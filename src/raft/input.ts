@@ -7,6 +7,7 @@ import type { Bytes } from "../base/bytes.ts";
 import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../base/brands.ts";
 import type { MembershipChange } from "./configuration.ts";
 import type { Message } from "./messages.ts";
+import type { Pace } from "./pace.ts";
 import type { LogPosition, SnapshotPoint } from "./types.ts";
 
 export type Input =
@@ -26,6 +27,8 @@ export type Input =
 export interface TickInput {
   readonly kind: "tick";
   readonly nowMs: MonotonicMs;
+  /** What the host has measured. Default: nothing takes as long as a tick. */
+  readonly pace?: Pace | undefined;
 }
 
 /** A message arrived whose group and receiver are this replica. */
@@ -110,6 +113,8 @@ export interface TransferInput {
   readonly kind: "transfer";
   readonly nowMs: MonotonicMs;
   readonly target: ReplicaId | undefined;
+  /** The leader is too slow to stay: where the transfer would be aborted, it steps down. */
+  readonly orResigns?: boolean | undefined;
 }
 
 /**

@@ -131,7 +131,7 @@ export type Transition =
   | {
       readonly kind: "steppedDown";
       readonly term: Term;
-      readonly reason: "quorumLost" | "higherTerm" | "diskStalled" | "removed";
+      readonly reason: "quorumLost" | "higherTerm" | "diskStalled" | "slow" | "removed";
     }
   /** A leader appends a configuration: in force from here on, and not yet committed. */
   | {

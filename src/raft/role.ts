@@ -5,6 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { ReplicaId, Term } from "../base/brands.ts";
 import type { Transition } from "./output.ts";
+import { endElectionRounds } from "./pace.ts";
 import { refuseReadsOf } from "./reads/read-index.ts";
 import { type FollowerRole, newFollower, type RaftState } from "./state.ts";
 
@@ -38,6 +39,7 @@ export function followLeader(state: RaftState, leaderId: ReplicaId): FollowerRol
   const { role } = state;
   assert(role.kind !== "leader", "a term has one leader, and it is us (R1)");
   state.isCountedOn = false;
+  endElectionRounds(state);
   if (role.kind === "follower" && role.leaderId === leaderId) {
     role.electionElapsedTicks = 0;
     role.electionTimeoutTicks = undefined;

@@ -14,6 +14,7 @@ import { RaftLog } from "./log/log.ts";
 import type { LogTimeClock } from "./leader/log-time.ts";
 import type { Message } from "./messages.ts";
 import { Outbox } from "./outbox.ts";
+import { FAST_PACE, type Pace } from "./pace.ts";
 import type { Progress } from "./leader/progress.ts";
 import type { HardState, LogPosition, RaftConfig, RestoredState } from "./types.ts";
 
@@ -69,6 +70,8 @@ export interface ReadLease {
 
 export interface Transfer {
   readonly target: ReplicaId;
+  /** If it does not succeed, the leader steps down. */
+  readonly orResigns: boolean;
   elapsedTicks: number;
 }
 
@@ -108,6 +111,12 @@ export interface RaftState {
    * undefined without lease reads, and before the first input.
    */
   promisedUntilMs: number | undefined;
+  /** As the host told it with the last tick. */
+  pace: Pace;
+  /** Terms in which it has voted since it last knew a leader, up to a bound (R33). */
+  electionRounds: number;
+  /** How often it has let another go first since it last voted or knew a leader (R33). */
+  deferrals: number;
   readonly prng: Prng;
   /** Never decreases (R4). */
   term: Term;
@@ -153,6 +162,9 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     isPast: false,
     isCountedOn: false,
     promisedUntilMs: undefined,
+    pace: FAST_PACE,
+    electionRounds: 0,
+    deferrals: 0,
     prng: Prng.fromSeed(config.seed),
     term: hardState.term,
     votedFor: hardState.votedFor,

@@ -9,6 +9,7 @@ import type { Envelope, Message } from "../raft/messages.ts";
 import type { Logger } from "./ports.ts";
 import { type Configuration, membersOf } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/core.ts";
+import type { Pace } from "../raft/pace.ts";
 
 /** What the host needs of a replica, whatever its machine. */
 export interface HostedReplica {
@@ -18,7 +19,7 @@ export interface HostedReplica {
   peerUnreachable(peer: ReplicaId): void;
   /** Without it, every server is taken to hold its first replica. */
   readonly core?: Pick<RaftCore, "configuration">;
-  tick(): void;
+  tick(pace?: Pace): void;
   /** Answers those whose deadline has passed; a tick does so, too. */
   expire(): void;
   stop(): void;
@@ -86,10 +87,10 @@ export class ReplicaHost {
     }
   }
 
-  tick(): void {
+  tick(pace?: Pace): void {
     const takesPart = this.#takesPart();
     for (const replica of this.#replicas.values()) {
-      if (takesPart) replica.tick();
+      if (takesPart) replica.tick(pace);
       else replica.expire();
     }
   }

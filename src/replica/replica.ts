@@ -18,16 +18,13 @@ import { RaftCore } from "../raft/core.ts";
 import type { Input } from "../raft/input.ts";
 import type { Message } from "../raft/messages.ts";
 import type { Outbound, Output, Persist, Transition } from "../raft/output.ts";
+import type { Pace } from "../raft/pace.ts";
 import type { LogPosition } from "../raft/types.ts";
 import { Applier } from "./apply/applier.ts";
 import { Expiry } from "./apply/expiry.ts";
 import { GroupSnapshots } from "./snapshots/group-snapshots.ts";
-import {
-  type MembershipOutcome,
-  Memberships,
-  TAKES_NO_CHANGES,
-  type WantedChange,
-} from "./requests/memberships.ts";
+import { Memberships, TAKES_NO_CHANGES } from "./requests/memberships.ts";
+import type { MembershipOutcome, WantedChange } from "./requests/memberships.ts";
 import { OutputQueue } from "./output-queue.ts";
 import type { ForwardFailure } from "./ports.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
@@ -149,18 +146,17 @@ export class Replica<Request, Answer, Event> {
   }
 
   /** One tick interval has passed; a host that stalled calls it once. */
-  tick(): void {
+  tick(pace?: Pace): void {
     const nowMs = this.#now();
     this.expire();
     this.snapshots.tick(this.appliedIndex);
-    this.#post({ kind: "tick", nowMs });
+    this.#post({ kind: "tick", nowMs, pace });
     this.#expiry.tick(nowMs);
   }
 
   expire(): void {
-    const nowMs = this.#now();
     const waiting = [this.#proposals, this.#applier, this.#reads, this.#memberships];
-    for (const waiters of waiting) waiters.expire(nowMs);
+    for (const waiters of waiting) waiters.expire(this.#now());
   }
 
   /** Appends a request if this replica leads; answers when it was applied, or at the deadline. */
@@ -188,11 +184,11 @@ export class Replica<Request, Answer, Event> {
    * election may still follow from that. "refused" at once if it does not lead, hears no such
    * follower, or already moves its office elsewhere.
    */
-  transferLeadership(target?: ReplicaId): Promise<TransferOutcome> {
+  transferLeadership(target?: ReplicaId, orResigns?: boolean): Promise<TransferOutcome> {
     return new Promise((settle) => {
       if (this.#refusal() !== undefined) return settle("refused");
       this.#transfers.asked(settle);
-      this.#post({ kind: "transfer", nowMs: this.#now(), target });
+      this.#post({ kind: "transfer", nowMs: this.#now(), target, orResigns });
     });
   }
 
@@ -226,9 +222,12 @@ export class Replica<Request, Answer, Event> {
 
   /** Resolves "ready" when the entry at `index` is applied here, whoever leads. */
   waitApplied(index: LogIndex, deadlineMs: MonotonicMs): Promise<ReadOutcome> {
-    return new Promise((resolve) => {
-      this.#applier.whenApplied(index, deadlineMs, resolve);
-    });
+    return new Promise((resolve) => this.#applier.whenApplied(index, deadlineMs, resolve));
+  }
+
+  /** Who waits for a proposal is told to repeat it elsewhere. */
+  abandonProposals(): void {
+    this.#proposals.failAll("leaderChanged");
   }
 
   /** Takes no more part; those who wait are told that the outcome is unknown. */

@@ -28,6 +28,11 @@ export function canonicalForm(state: RaftState): string {
     Number(state.isPast),
     Number(state.isCountedOn),
     state.promisedUntilMs ?? -1,
+    state.pace.roundTripTicks,
+    state.pace.syncTicks,
+    Number(state.pace.standsLast),
+    state.electionRounds,
+    state.deferrals,
     written.term,
     voteNumber(written.votedFor),
     written.commitIndex,
@@ -84,6 +89,7 @@ function leaderForm(role: LeaderRole): string {
     reads.readIndex,
     voteNumber(role.transfer?.target),
     role.transfer?.elapsedTicks ?? -1,
+    Number(role.transfer?.orResigns ?? false),
   ];
   const groups = [numbers.join(","), role.lease?.roundsBeganMs.join(",") ?? "-"];
   for (const list of [reads.confirming, reads.waiting]) {

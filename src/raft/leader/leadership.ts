@@ -14,6 +14,7 @@ import { broadcastHeartbeats } from "./heartbeat.ts";
 import type { ProposeInput } from "../input.ts";
 import type { Refused } from "../output.ts";
 import { LogTimeClock } from "./log-time.ts";
+import { endElectionRounds, exchangeTicks } from "../pace.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum } from "../quorum.ts";
 import { newReadRounds } from "../reads/read-index.ts";
@@ -25,8 +26,8 @@ import { tickTransfer } from "./transfer.ts";
 import { type Entry, ENTRY_OVERHEAD_BYTES } from "../types.ts";
 
 /**
- * Shortest election timeouts that one persist step may take before the leader resigns: long enough
- * for a disk that is only slow, short enough that clients see no outage of minutes.
+ * Shortest election timeouts that one persist step may take, beyond what it takes the others,
+ * before the leader resigns. This is the last resort: a host that can compare acts sooner.
  */
 const DISK_STALL_TIMEOUTS = 4;
 
@@ -54,6 +55,7 @@ export function becomeLeader(state: RaftState, { isTransfer }: CandidateRole): v
     transfer: undefined,
   };
   state.role = leader;
+  endElectionRounds(state);
   state.outbox.transition({ kind: "becameLeader", term: state.term });
   const kind = isTransfer ? "succession" : "noop";
   appendAsLeader(state, leader, [
@@ -109,7 +111,10 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   const inContact = new Set([state.self]);
   for (const progress of leader.progress) {
     progress.contactElapsedTicks++;
-    if (progress.contactElapsedTicks < electionTimeoutTicksMin) inContact.add(progress.peer);
+    // Its first answer waits until the term is on its disk.
+    const addedTicks = progress.hasAnswered ? state.pace.roundTripTicks : exchangeTicks(state);
+    const silentTicks = progress.contactElapsedTicks - addedTicks;
+    if (silentTicks < electionTimeoutTicksMin) inContact.add(progress.peer);
     // It is offered what there is when it comes back.
     else if (progress.mode === "snapshot") progress.startProbing();
   }
@@ -118,11 +123,13 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
     stepDown(state, "quorumLost");
     return;
   }
-  if (state.durability.stalledTicks >= DISK_STALL_TIMEOUTS * electionTimeoutTicksMin) {
+  const stalledTicks = state.durability.stalledTicks - 2 * state.pace.syncTicks;
+  if (stalledTicks >= DISK_STALL_TIMEOUTS * electionTimeoutTicksMin) {
     stepDown(state, "diskStalled");
     return;
   }
   tickTransfer(state, leader);
+  if (state.role !== leader) return;
   leader.heartbeatElapsedTicks++;
   if (leader.heartbeatElapsedTicks < heartbeatTicks) return;
   leader.heartbeatElapsedTicks = 0;

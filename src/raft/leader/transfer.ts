@@ -1,20 +1,23 @@
 /**
  * Moving leadership to a chosen follower (Ongaro §3.10): the leader takes no more proposals, lets
  * the follower catch up, and tells it to stand at once. It goes on as before when it still leads
- * after the shortest election timeout. All of it is part of the leader's role, so nothing of it
- * outlives that role. What the follower does is in election.ts.
+ * after the time for that (R25), unless it is to resign. All of it is part of the leader's role, so
+ * nothing of it outlives that role. What the follower does is in election.ts.
  */
 
 import type { ReplicaId } from "../../base/brands.ts";
 import type { TransferInput } from "../input.ts";
+import { exchangeTicks } from "../pace.ts";
 import type { Progress } from "./progress.ts";
+import { stepDown } from "../role.ts";
 import { type LeaderRole, progressOf, type RaftState } from "../state.ts";
 
 /**
  * Begins, or says in a transition why not. Without a target it is the follower whose log is the
  * longest; asked again for the same one, it goes on.
  */
-export function transfer(state: RaftState, { target }: Pick<TransferInput, "target">): void {
+export function transfer(state: RaftState, input: Omit<TransferInput, "kind" | "nowMs">): void {
+  const { target, orResigns = false } = input;
   const { role, outbox, term } = state;
   if (role.kind !== "leader") {
     outbox.transition({ kind: "transferRefused", term, reason: "notLeader" });
@@ -33,7 +36,7 @@ export function transfer(state: RaftState, { target }: Pick<TransferInput, "targ
   // For the rest of the term: a TimeoutNow may arrive long after the transfer was given up, and
   // the election that it starts passes every promise (R31).
   role.lease = undefined;
-  role.transfer = { target: progress.peer, elapsedTicks: 0 };
+  role.transfer = { target: progress.peer, orResigns, elapsedTicks: 0 };
   outbox.transition({ kind: "transferStarted", term, target: progress.peer });
   tellWhenCaughtUp(state, role);
 }
@@ -52,8 +55,14 @@ export function tickTransfer(state: RaftState, leader: LeaderRole): void {
     return;
   }
   running.elapsedTicks++;
-  if (running.elapsedTicks < state.config.electionTimeoutTicksMin) {
+  // The target catches up, and then stands. A slow leader does not make the group wait for itself.
+  const addedTicks = running.orResigns ? 0 : 2 * exchangeTicks(state);
+  if (running.elapsedTicks < state.config.electionTimeoutTicksMin + addedTicks) {
     tellWhenCaughtUp(state, leader);
+    return;
+  }
+  if (running.orResigns) {
+    stepDown(state, "slow");
     return;
   }
   leader.transfer = undefined;

@@ -119,8 +119,10 @@ export function refuseReadsOf(state: RaftState, former: Role): void {
 export function tickForwardedReads(state: RaftState, follower: FollowerRole): void {
   const reads = follower.forwardedReads;
   for (const read of reads) read.waitedTicks++;
+  // The way there and back, the round that is out, and the read's own round.
+  const limitTicks = state.config.electionTimeoutTicksMax + 3 * state.pace.roundTripTicks;
   for (let oldest = reads[0]; oldest !== undefined; oldest = reads[0]) {
-    if (oldest.waitedTicks < state.config.electionTimeoutTicksMax) return;
+    if (oldest.waitedTicks < limitTicks) return;
     reads.shift();
     refuseRead(state, oldest.readId, "leaderChanged");
   }
