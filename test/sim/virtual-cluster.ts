@@ -19,6 +19,7 @@ import type { BackupPorts } from "../../src/server/features/backups/duties.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
 import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
+import { PACE_METHOD } from "../../src/server/peers/pace/peer-reports.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { MemoryNetwork } from "../../src/testing/memory-transport.ts";
@@ -294,7 +295,8 @@ export class VirtualCluster {
       },
       onForward: (from, call) => {
         if (this.isFrozen(id)) return new Promise(() => {});
-        this.forwards.push({ from, to: id, group: call.group });
+        const isRoutine = call.method?.endsWith(`/${PACE_METHOD}`) === true;
+        if (!isRoutine) this.forwards.push({ from, to: id, group: call.group });
         const refused = { kind: "failed", outcome: "notApplied", reason: "notLeader" } as const;
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },
