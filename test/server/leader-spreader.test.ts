@@ -85,6 +85,7 @@ class Fixture {
       host: { takeHandedOver: () => this.handedOver.splice(0) },
       others: () => [2, 3] as ServerId[],
       isReachable: (server) => !this.unreached.has(server),
+      wantsNoGroups: () => false,
       clock: this.clock,
       logger: quiet,
       settleMs: SETTLE_MS,

@@ -32,6 +32,13 @@ import type { Replica } from "../replica.ts";
 
 /** Between attempts that certainly had no effect; elections take some hundred ms. */
 const RETRY_DELAY_MS = 25;
+/** No election takes so long: the server is cut off, or the group has no quorum. */
+const LEADERLESS_MS = 4_000;
+/**
+ * How long a server that is astray keeps a request that another may answer. A command gets the
+ * time to find a relay.
+ */
+export const ASTRAY_WAIT_MS = { read: 500, command: 1_500 } as const;
 
 export type SubmitOutcome<Answer> =
   | { readonly kind: "applied"; readonly answer: Answer }
@@ -76,6 +83,8 @@ export interface GroupAccessOptions<Request, Answer, Event> {
   readonly elsewhere?: (() => { readonly leader: ServerId | undefined } | undefined) | undefined;
   /** Requests that never wait behind others, unless the caller says otherwise. Default: none. */
   readonly isUrgent?: ((request: Request) => boolean) | undefined;
+  /** What the server has measured. Default: the cluster is fast, and so is this server. */
+  readonly pace?: { readonly slackMs: number; readonly slowness: object | undefined };
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -94,10 +103,12 @@ export class GroupAccess<Request, Answer, Event> {
   readonly #options: GroupAccessOptions<Request, Answer, Event>;
   readonly #relays: Relays;
   readonly #forwards: Forwards;
+  /** Since when the replica has known of no leader. */
+  #leaderlessSinceMs: MonotonicMs | undefined;
 
   constructor(options: GroupAccessOptions<Request, Answer, Event>) {
     this.#options = options;
-    this.#relays = new Relays(options.others);
+    this.#relays = new Relays(options.others, () => this.slackMs);
     this.#forwards = new Forwards(options);
     this.replica = options.replica;
     this.group = options.replica.group;
@@ -112,6 +123,23 @@ export class GroupAccess<Request, Answer, Event> {
 
   get isLeader(): boolean {
     return this.leaderServerId === this.#options.self;
+  }
+
+  /** What an answer takes longer because the cluster's disks or links are slow. */
+  get slackMs(): number {
+    return this.#options.pace?.slackMs ?? 0;
+  }
+
+  /** This server is slow or has lost touch with the group, so callers are better off elsewhere. */
+  get isAstray(): boolean {
+    const { clock, pace } = this.#options;
+    if (this.leaderServerId !== undefined) return pace?.slowness !== undefined && !this.isLeader;
+    return clock.nowMs() - (this.#leaderlessSinceMs ?? Infinity) > LEADERLESS_MS + 2 * this.slackMs;
+  }
+
+  /** The replica knows of no leader at present. */
+  onLeaderLost(): void {
+    this.#leaderlessSinceMs ??= this.#options.clock.nowMs();
   }
 
   /** Whether a request could be brought to the leader now, in whatever way. */
@@ -132,6 +160,7 @@ export class GroupAccess<Request, Answer, Event> {
 
   /** The replica has learnt of a new leader, which may be itself. */
   onLeaderChanged(): void {
+    this.#leaderlessSinceMs = undefined;
     const leader = this.leaderServerId;
     if (leader !== undefined) this.#forwards.onLeader(leader);
   }
@@ -143,11 +172,14 @@ export class GroupAccess<Request, Answer, Event> {
     manner?: Manner,
   ): Promise<SubmitOutcome<Answer>> {
     let command = this.#prepare(request, timeoutMs, manner);
+    const patienceEndMs = this.#deadline(ASTRAY_WAIT_MS.command);
     for (;;) {
       const outcome = await this.#attempt(command);
       const isFinal =
         outcome.kind === "applied" || outcome.outcome === "unknown" || !isPassing(outcome.reason);
-      if (isFinal || !(await this.#pause(command.deadlineMs))) return this.#count(outcome);
+      if (isFinal) return this.#count(outcome);
+      const endMs = Math.min(command.deadlineMs, this.isAstray ? patienceEndMs : Infinity);
+      if (!(await this.#pause(endMs as MonotonicMs))) return this.#count(outcome);
       // An encoding carries its time, and an election may have taken seconds.
       command = { ...command, payload: this.replica.machine.encodeRequest(request) };
     }
@@ -171,7 +203,8 @@ export class GroupAccess<Request, Answer, Event> {
   }
 
   /** Resolves when this replica may answer at the level that is asked for. */
-  async read(level: ReadLevel, timeoutMs: number): Promise<ReadPermission> {
+  async read(level: ReadLevel, allowedMs: number): Promise<ReadPermission> {
+    const timeoutMs = this.isAstray ? Math.min(allowedMs, ASTRAY_WAIT_MS.read) : allowedMs;
     this.counts.reads[level.kind]++;
     // A server without a part in the group hands requests on, and has no state to read.
     const { core, self } = this.replica;
@@ -260,7 +293,8 @@ export class GroupAccess<Request, Answer, Event> {
     // Of one that is the leader no more it says nothing.
     if (this.leaderServerId !== leader) return answer;
     const contact = contactBy(answer);
-    if (contact === "missed") this.#relays.onLeaderMissed(leader, clock.nowMs());
+    // A call that had less time than an answer takes shows nothing.
+    if (contact === "missed" && call.timeoutMs > this.slackMs) this.#relays.onLeaderMissed(leader, clock.nowMs());
     else if (contact === "reached") this.#relays.onLeaderReached();
     return answer;
   }
@@ -292,7 +326,9 @@ export class GroupAccess<Request, Answer, Event> {
       if (this.replica.core.isPast || this.#options.elsewhere?.())
         return { kind: "unavailable", reason: "noReplica" };
       if (outcome === "overloaded") return { kind: "unavailable", reason: "overloaded" };
-      if (!(await this.#pause(deadlineMs))) return { kind: "unavailable", reason: "noLeader" };
+      if (await this.#pause(deadlineMs)) continue;
+      const isSlow = this.isAstray && this.leaderServerId !== undefined;
+      return { kind: "unavailable", reason: isSlow ? "behind" : "noLeader" };
     }
   }
 

@@ -16,6 +16,7 @@ const ASK_ITSELF_EVERY_MS = 5_000;
 
 export class Relays {
   readonly #others: () => readonly ServerId[];
+  readonly #slackMs: () => number;
   /** Since when the leader is unknown, or is not reached; undefined: it is. */
   #missedSinceMs: MonotonicMs | undefined;
   #lastMissedMs = Number.NEGATIVE_INFINITY;
@@ -26,7 +27,9 @@ export class Relays {
   #triedAtMs = Number.NEGATIVE_INFINITY;
   #next = 0;
 
-  constructor(others: () => readonly ServerId[]) {
+  /** `slackMs` is what an answer takes longer in a slow cluster. */
+  constructor(others: () => readonly ServerId[], slackMs: () => number = () => 0) {
+    this.#slackMs = slackMs;
     this.#others = others;
   }
 
@@ -48,7 +51,7 @@ export class Relays {
   isDue(nowMs: MonotonicMs): boolean {
     if (this.#missedSinceMs === undefined) return false;
     if (nowMs - this.#lastMissedMs > MISS_FORGOTTEN_MS) return false;
-    if (nowMs - this.#missedSinceMs < MISSED_MS_MIN) return false;
+    if (nowMs - this.#missedSinceMs < MISSED_MS_MIN + 2 * this.#slackMs()) return false;
     return this.#kept !== undefined || nowMs - this.#triedAtMs >= TRY_EVERY_MS;
   }
 

@@ -67,7 +67,7 @@ export async function reachLevel(
     // One that stops refuses without waiting, and would do so again and again.
     const hasWaited = leftMs - context.timeoutMs > LOOK_EVERY_MS / 2;
     const isOver = context.timeoutMs <= 0 || context.signal?.aborted === true;
-    if (!isBehind || !hasWaited || isOver) return permission;
+    if (!isBehind || !hasWaited || isOver || access.isAstray) return permission;
   }
 }
 

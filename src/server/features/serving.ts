@@ -10,6 +10,7 @@ import type * as api from "../../wire/api.ts";
 import type { Rpcs } from "../../wire/methods.ts";
 import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
+import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
 import type { Routes } from "../calls/records.ts";
 import type { Watches } from "./watch/watches.ts";
@@ -22,6 +23,7 @@ export interface Serving extends CallHost {
   readonly routes: Routes;
   readonly watches: Watches;
   readonly facts: ClusterFacts;
+  readonly pace: PaceGauge;
   readonly logger: Logger;
 }
 

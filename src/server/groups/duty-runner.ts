@@ -55,7 +55,7 @@ export function submitStep<Command, Answer, Event>(
   access: GroupAccess<MachineRequest<Command>, Answer, Event>,
   command: NoInfer<Command>,
 ): Promise<SubmitOutcome<Answer>> {
-  return access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS);
+  return access.submit({ requestId: undefined, command }, STEP_TIMEOUT_MS + access.slackMs);
 }
 
 interface Lane extends Schedule {

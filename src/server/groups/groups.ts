@@ -34,6 +34,7 @@ import { Turns } from "../../replica/snapshots/turns.ts";
 import type { Abstention } from "../../wire/api.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import type { ServerConfig } from "../config/schema.ts";
+import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import { OwnershipCounts } from "./ownership-counts.ts";
 import { AddressLog } from "./address-log.ts";
 import { Beats } from "./beats.ts";
@@ -89,6 +90,7 @@ export interface GroupsOptions {
   /** Dates the ownership history, and decides nothing. Default: `clock`. */
   readonly wallNowMs?: () => number;
   readonly logger: Logger;
+  readonly pace: PaceGauge;
   /** Makes the seed of each group's election jitter. */
   readonly seed: number;
   readonly onHalt: (reason: string) => void;
@@ -280,7 +282,8 @@ function startReplica<Request, Answer, Event>(
   const { config, transport, forwarder, clock, timers, logger } = shared;
   const { group } = machine;
   const self = config.server.id as ServerId;
-  const replica = new Replica({
+  let isHandingOver = false;
+  const replica: Replica<Request, Answer, Event> = new Replica({
     loaded,
     raft: raftConfig(shared, group),
     machine,
@@ -298,7 +301,10 @@ function startReplica<Request, Answer, Event>(
       if (isLeaderChange(transition)) {
         shared.leaderChanges.set(group, (shared.leaderChanges.get(group) ?? 0) + 1);
         access.onLeaderChanged();
-      }
+      } else if (replica.core.leaderId === undefined) access.onLeaderLost();
+      if (transition.kind === "steppedDown" && !isHandingOver) shared.pace.onDeposed();
+      if (transition.kind === "transferStarted") isHandingOver = true;
+      if (transition.kind === "becameLeader") isHandingOver = false;
       logTransition(logger, group, transition);
     },
     onHalt: shared.onHalt,
@@ -310,6 +316,7 @@ function startReplica<Request, Answer, Event>(
     isUrgent: changes.isUrgent,
     elsewhere: changes.elsewhere,
     others: () => shared.servers.others,
+    pace: shared.pace,
     forwarder,
     clock,
     timers,

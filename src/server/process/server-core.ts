@@ -7,6 +7,8 @@ import type { PlacementMetrics, RpcMetrics, SafetyMetrics } from "../../admin/po
 import { BackupError } from "../../backup/errors.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
 import type { ClusterRecord } from "../../machine/root/types.ts";
+import { votersOf } from "../../raft/configuration.ts";
+import { serversOf } from "../../replica/host.ts";
 import { SETTLE_ELECTIONS } from "../../replica/leader-spread.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
 import type { Abstention, ServerStatus } from "../../wire/api.ts";
@@ -25,6 +27,8 @@ import { DutyRunner } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
+import { slowLeaderDuty } from "../features/cluster/slow-leader.ts";
+import { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
@@ -41,7 +45,7 @@ const LEASE_TERM_BYTES = 96;
 
 export interface ServerCoreOptions extends Omit<
   GroupsOptions,
-  "onRootApplied" | "onDigestMark" | "servers"
+  "onRootApplied" | "onDigestMark" | "servers" | "pace"
 > {
   /** By default what the configuration says, and the root. */
   readonly servers?: ClusterServers;
@@ -63,6 +67,7 @@ export interface ServerCoreOptions extends Omit<
 export interface ServerCore extends ServerGroups {
   readonly services: ApiServices;
   readonly clusterFacts: ClusterFacts;
+  readonly pace: PaceGauge;
   /** Answers commands that other servers forward here. */
   readonly onForward: (call: ForwardCall) => Promise<ForwardAnswer>;
   /** One tick interval has passed. */
@@ -85,7 +90,9 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const fence = new RecoveryFence(options.backupPorts?.fenceStore);
   const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
   const own = { ...options, servers, fence, abstention: stopped };
-  const started = startGroups({ ...own, onRootApplied, onDigestMark });
+  const pace = paceGauge(own, () => groups);
+  const store = pace.timed(options.store);
+  const started = startGroups({ ...own, store, pace, onRootApplied, onDigestMark });
   const { groups, host } = started;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
@@ -105,6 +112,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     dataPasses: new Map(),
     watches: startWatches(groups, options),
     facts: clusterFacts,
+    pace,
     logger,
     abstention,
     meters: [],
@@ -116,20 +124,22 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   runner.add(
     ...dutiesOf(serving, { ...options, servers, cluster: clusterRecord(config, servers) }),
     ...placement.duties,
-    ...leaderSpreader(started, options, servers).duties,
+    ...leaderSpreader(started, options, servers, pace).duties,
+    slowLeaderDuty(groups, pace),
   );
   const onCommand = forwardedHandler(groups, renewals);
   return {
     ...started,
     services: pipelines.fromClient,
     clusterFacts,
+    pace,
     onForward: (call) => {
       if (call.method !== undefined) return dispatch(serving, call);
       return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
     },
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
-      host.tick();
+      host.tick(pace.tick(requestsOf(groups), takesPart()));
       if (!takesPart()) return;
       started.lifecycle.reconcile();
       runner.tick();
@@ -140,6 +150,28 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     rpcMetrics: () => serving.meters.flatMap((read) => read() ?? []),
     renewalCounts: () => sumCounts([...renewals.values()]),
   };
+}
+
+function paceGauge(
+  options: ServerCoreOptions & { readonly servers: ClusterServers },
+  groups: () => ClusterGroups,
+): PaceGauge {
+  const { config, servers } = options;
+  const voters = (): readonly ServerId[] => {
+    const { configuration } = groups().root.replica.core.configuration;
+    return serversOf(votersOf(configuration)).filter((server) => server !== servers.self);
+  };
+  const { tickMs } = config.raft;
+  return new PaceGauge({ ...options, tickMs, voters, others: () => servers.others });
+}
+
+/** Grows with the requests of clients, and with the entries that other servers bring about. */
+function requestsOf(groups: ClusterGroups): number {
+  return accessesOf(groups).reduce((sum, { counts: { proposals, reads }, replica }) => {
+    const asked = proposals.applied + proposals.notApplied + proposals.unknown;
+    const read = reads.linearizable + reads.atLeast + reads.local;
+    return sum + asked + read + replica.pendingProposals + replica.core.lastIndex;
+  }, 0);
 }
 
 function backupDuties(
@@ -191,6 +223,7 @@ function leaderSpreader(
   { groups, host }: ServerGroups,
   options: ServerCoreOptions,
   servers: ClusterServers,
+  pace: PaceGauge,
 ): LeaderSpreader {
   const { raft } = options.config;
   return new LeaderSpreader({
@@ -200,6 +233,7 @@ function leaderSpreader(
     mayMove: options.spreadsLeaders ?? (() => true),
     host,
     others: () => servers.others,
+    wantsNoGroups: (server) => pace.wantsNoGroups(server),
     settleMs: SETTLE_ELECTIONS * raft.electionTimeoutTicksMax * raft.tickMs,
   });
 }

@@ -81,7 +81,7 @@ export function addressReporter({ facts, logger, root }: Serving, servers: Clust
     if (fields.every((field) => own?.[field] === server[field])) return;
     if (own === undefined && facts.uptimeMs() < UNFOUND_MS) return;
     const command = { kind: "addServer", server, storeUuid: "" } as const;
-    const outcome = await root.submit({ requestId: undefined, command }, CALL_TIMEOUT_MS);
+    const outcome = await root.submit({ requestId: undefined, command }, CALL_TIMEOUT_MS + root.slackMs);
     if (outcome.kind === "failed" || outcome.answer.result.kind !== "done") return;
     const { serverId: _, ...addresses } = server;
     logger.info("ownAddressTold", addresses);
@@ -94,7 +94,7 @@ export function readProbe(groups: Serving): Duty<Access> {
   return {
     where: () => accessesOf(groups),
     everyMs: 1_000,
-    next: (access) => access.read({ kind: "linearizable" }, CALL_TIMEOUT_MS),
+    next: (access) => access.read({ kind: "linearizable" }, CALL_TIMEOUT_MS + access.slackMs),
   };
 }
 

@@ -44,6 +44,8 @@ export interface LeaderSpreaderOptions {
   /** All other servers of the cluster now. */
   readonly others: () => readonly ServerId[];
   readonly isReachable: (server: ServerId) => boolean;
+  /** Whether that server is slow or was lately. It gets no group then. */
+  readonly wantsNoGroups: (server: ServerId) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Nothing moves before leaders and connections were the same for so long. */
@@ -121,6 +123,7 @@ export class LeaderSpreader {
   }
 
   #isSteady(server: ServerId, nowMs: MonotonicMs): boolean {
+    if (this.#options.wantsNoGroups(server)) return false;
     const sinceMs = this.#reachedSinceMs.get(server);
     return sinceMs !== undefined && nowMs - sinceMs >= this.#options.settleMs;
   }

@@ -17,7 +17,7 @@ import { TokenBucket } from "../../../base/token-bucket.ts";
 import type { Renewal, RenewalAnswer } from "../../../machine/shard/sessions/renewals.ts";
 import type { HoldChange } from "../../../machine/shard/types.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
-import { isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
+import { ASTRAY_WAIT_MS, isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
 import type { ShardAccess } from "../../groups/cluster-groups.ts";
 import { recordBytes } from "../../calls/records.ts";
 
@@ -71,6 +71,7 @@ interface Waiting {
   readonly isForwarded: boolean;
   readonly renewals: readonly Renewal[];
   readonly bytes: number;
+  readonly cameMs: number;
   readonly deadlineMs: number;
   /** In an entry that may be applied: a timeout is "unknown" then. */
   isSent: boolean;
@@ -129,6 +130,7 @@ export class RenewalBatcher {
         isForwarded,
         renewals,
         bytes: renewals.reduce((sum, renewal) => sum + renewalBytes(renewal), 0),
+        cameMs: this.#clock.nowMs(),
         deadlineMs: this.#clock.nowMs() + timeoutMs,
         isSent: false,
         isSettled: false,
@@ -179,6 +181,7 @@ export class RenewalBatcher {
   #send(): void {
     this.#stopListening?.();
     this.#stopListening = undefined;
+    if (this.#access.isAstray) this.#turnAway();
     this.#waiting = this.#waiting.filter(({ isSettled }) => !isSettled);
     if (!this.#access.isLeader) this.#returnForwarded(this.#waiting);
     if (this.#waiting.length === 0) return;
@@ -190,6 +193,14 @@ export class RenewalBatcher {
     const batch = this.#takeBatch();
     if (this.#waiting.length > 0) this.#plan();
     void this.#submit(batch);
+  }
+
+  /** Renewals that have found no way to the leader from here are sent to another server. */
+  #turnAway(): void {
+    for (const { cameMs, settle } of this.#waiting) {
+      if (this.#clock.nowMs() - cameMs < ASTRAY_WAIT_MS.command) continue;
+      settle({ kind: "failed", outcome: "notApplied", reason: "noLeader" });
+    }
   }
 
   /** A forwarded renewal that finds another leader goes back to where it came from. */
