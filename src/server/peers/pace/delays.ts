@@ -4,7 +4,7 @@
  */
 
 /** A sync or a round trip below this is never held against a server, however fast its peers are. */
-export const SLOW_MS = 250;
+export const SLOW_MS = 150;
 /** Shorter delays change no timeout, and are not kept. This also bounds the lists. */
 const NOTABLE_MS = 20;
 /** How long a delay is remembered. Several renewals of an otherwise idle cluster fall into it. */

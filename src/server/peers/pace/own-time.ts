@@ -7,7 +7,7 @@ import type { Clock } from "../../../replica/ports.ts";
 import { Delays } from "./delays.ts";
 
 /** A tick that is later than this shows a pause. */
-const PAUSE_MS = 150;
+const PAUSE_MS = 50;
 /** So many requests within a second make a server busy, and it stays so for a while. */
 const BUSY_REQUESTS = 100;
 const BUSY_MS = 3_000;
