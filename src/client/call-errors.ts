@@ -19,6 +19,22 @@ export interface History {
   denial: Refusal | undefined;
 }
 
+export function newHistory(
+  { name, requestId }: Pick<History, "name" | "requestId">,
+  deadlineMs: number,
+): History {
+  return {
+    name,
+    requestId,
+    deadlineMs,
+    attempts: [],
+    mayBeApplied: false,
+    lastRefusal: undefined,
+    failedShard: undefined,
+    denial: undefined,
+  };
+}
+
 export function noteRefusal(history: History, refusal: Refusal): void {
   const { address, cause, group } = refusal.metadata;
   history.lastRefusal = refusal;
