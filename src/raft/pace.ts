@@ -1,5 +1,5 @@
 /**
- * How long a replica waits for others when disks or links are slow (R33; decision 0071).
+ * How long a replica waits for others when disks or links are slow (SPEC.md; decision 0071).
  *
  * The host measures, and tells the core with each tick. Only waits for an answer grow. The wait for
  * a heartbeat does not, because heartbeats need no disk and do not wait for each other, and neither

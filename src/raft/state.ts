@@ -113,9 +113,9 @@ export interface RaftState {
   promisedUntilMs: number | undefined;
   /** As the host told it with the last tick. */
   pace: Pace;
-  /** Terms in which it has voted since it last knew a leader, up to a bound (R33). */
+  /** Terms in which it has voted since it last knew a leader, up to a bound. */
   electionRounds: number;
-  /** How often it has let another go first since it last voted or knew a leader (R33). */
+  /** How often it has let another go first since it last voted or knew a leader. */
   deferrals: number;
   readonly prng: Prng;
   /** Never decreases (R4). */

@@ -71,6 +71,7 @@ class Fixture {
   readonly clock = new VirtualClock();
   readonly groups: FakeGroup[];
   readonly unreached = new Set<number>();
+  readonly slow = new Set<number>();
   readonly drain = new AbortController();
   mayMove = true;
   handedOver: GroupId[] = [];
@@ -85,7 +86,7 @@ class Fixture {
       host: { takeHandedOver: () => this.handedOver.splice(0) },
       others: () => [2, 3] as ServerId[],
       isReachable: (server) => !this.unreached.has(server),
-      wantsNoGroups: () => false,
+      wantsNoGroups: (server) => this.slow.has(server),
       clock: this.clock,
       logger: quiet,
       settleMs: SETTLE_MS,
@@ -132,6 +133,16 @@ test("while one transfer runs, no other is begun; one that failed waits a minute
   expect(failing.asked).toEqual(["3>2"]);
   await failing.run(3_000);
   expect(failing.asked).toEqual(["3>2", "3>2"]);
+});
+
+test("a server that was slow gets nothing until it wants groups again", async () => {
+  const server = new Fixture(3);
+  server.slow.add(2);
+  await server.run(5 * SETTLE_MS);
+  expect(server.asked).toEqual(["2>3"]);
+  server.slow.clear();
+  await server.run(2 * SETTLE_MS);
+  expect(server.asked).toEqual(["1>2", "2>3"]);
 });
 
 test("a server that has just come back gets nothing, nor does a replica that is behind", async () => {

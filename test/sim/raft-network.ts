@@ -151,10 +151,16 @@ export class RaftNetwork {
     replica.incarnation++;
     replica.running = { core, config, status: core.status() };
     const { incarnation } = replica;
+    // A host's measurements may be wrong, so this one keeps them after the faults have healed.
+    const pace = {
+      roundTripTicks: Math.floor(this.#mix.delayMsMax / this.#mix.tickMs),
+      syncTicks: Math.floor(this.#mix.diskMsMax / this.#mix.tickMs / 2),
+      standsLast: this.#mix.diskStepsMax === 1 && replica.id === 1,
+    };
     const tick = (): void => {
       if (replica.incarnation !== incarnation) return;
       if (replica.isPaused) replica.missedTick = true;
-      else this.give(replica, { kind: "tick" });
+      else this.give(replica, { kind: "tick", pace });
       this.#queue.after(this.#mix.tickMs, tick);
     };
     this.#queue.after(this.#upToMs(this.#mix.tickMs), tick);

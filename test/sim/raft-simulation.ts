@@ -287,6 +287,7 @@ class RaftSimulation {
         this.#network.give(replica, {
           kind: "transfer",
           target: this.#prng.chance(0.5) ? undefined : this.#anyReplica().id,
+          orResigns: replica.id === 2,
         });
         return;
       case "unreachable":

@@ -27,6 +27,8 @@ interface Waiting {
 }
 
 export class ReadSlices {
+  /** Of all reads since the start. */
+  totalCost = 0;
   readonly #timers: Pick<Timers, "afterReading">;
   readonly #waiting: Waiting[] = [];
   #spent = 0;
@@ -41,6 +43,7 @@ export class ReadSlices {
    * was looked at before may have changed. What costs more than a slice has a turn for itself.
    */
   turn(cost: number): Promise<void> | undefined {
+    this.totalCost += cost;
     this.#plan();
     if (this.#waiting.length > 0 || this.#spent >= SLICE_COST) {
       return new Promise((go) => {

@@ -28,6 +28,7 @@ import { forwardedHandler } from "../features/leases/forwarded.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
 import { slowLeaderDuty } from "../features/cluster/slow-leader.ts";
+import type { Load } from "../peers/pace/own-time.ts";
 import { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
@@ -139,7 +140,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     },
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
-      host.tick(pace.tick(requestsOf(groups), takesPart()));
+      host.tick(pace.tick(loadOf(groups), takesPart()));
       if (!takesPart()) return;
       started.lifecycle.reconcile();
       runner.tick();
@@ -165,13 +166,16 @@ function paceGauge(
   return new PaceGauge({ ...options, tickMs, voters, others: () => servers.others });
 }
 
-/** Grows with the requests of clients, and with the entries that other servers bring about. */
-function requestsOf(groups: ClusterGroups): number {
-  return accessesOf(groups).reduce((sum, { counts: { proposals, reads }, replica }) => {
+/** Entries count too, since peers bring requests here. Large entries and reads count as several. */
+function loadOf(groups: ClusterGroups): Load {
+  const accesses = accessesOf(groups);
+  const requests = accesses.reduce((sum, { counts: { proposals, reads }, replica }) => {
     const asked = proposals.applied + proposals.notApplied + proposals.unknown;
     const read = reads.linearizable + reads.atLeast + reads.local;
-    return sum + asked + read + replica.pendingProposals + replica.core.lastIndex;
-  }, 0);
+    const logged = replica.core.lastIndex + replica.core.logBytes / 1_024;
+    return sum + asked + read + replica.pendingProposals + logged;
+  }, groups.readSlices.totalCost / 16);
+  return { requests, groups: accesses.length };
 }
 
 function backupDuties(

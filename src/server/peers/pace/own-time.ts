@@ -14,6 +14,13 @@ const BUSY_MS = 3_000;
 /** So many pauses, of so much time together, make a suspect, if the last one is recent. */
 const SUSPECT = { count: 3, ms: 3_000, lastWithinMs: 1_000 };
 
+export interface Load {
+  /** Counts what this server has been asked to do since its start. */
+  readonly requests: number;
+  /** Each is read once a second even when nobody asks. */
+  readonly groups: number;
+}
+
 export class OwnTime {
   readonly #clock: Clock;
   readonly #tickMs: number;
@@ -37,13 +44,12 @@ export class OwnTime {
     return this.#ranMs + Math.min(this.#clock.nowMs() - this.#tickedAtMs, 2 * this.#tickMs);
   }
 
-  /** `requests` counts what this server has been asked to do since its start. */
-  tick(requests: number): void {
+  tick({ groups, requests }: Load): void {
     const atMs = this.#clock.nowMs();
     const lateMs = atMs - this.#tickedAtMs - this.#tickMs;
     this.#ranMs = this.nowMs();
     this.#tickedAtMs = atMs;
-    if (requests - this.#counted.requests >= BUSY_REQUESTS) this.#busyAtMs = atMs;
+    if (requests - this.#counted.requests >= BUSY_REQUESTS + 2 * groups) this.#busyAtMs = atMs;
     if (atMs - this.#counted.atMs >= 1_000) this.#counted = { atMs, requests };
     if (lateMs >= this.#tickMs / 2) this.#lateAtMs = atMs;
     if (lateMs < PAUSE_MS) return;

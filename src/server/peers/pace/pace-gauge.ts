@@ -12,7 +12,7 @@ import type { Pace } from "../../../raft/pace.ts";
 import type { Logger, LogStore } from "../../../replica/ports.ts";
 import type { PeerPorts } from "../failover.ts";
 import { DiskDelays, LinkDelays, SLOW_MS } from "./delays.ts";
-import { OwnTime } from "./own-time.ts";
+import { type Load, OwnTime } from "./own-time.ts";
 import { type PaceReport, type PeerAnswer, PeerReports } from "./peer-reports.ts";
 import { Probation } from "./probation.ts";
 
@@ -130,9 +130,8 @@ export class PaceGauge {
     };
   }
 
-  /** `requests` counts what this server has been asked to do since its start. */
-  tick(requests: number, takesPart: boolean): Pace {
-    this.#time.tick(requests);
+  tick(load: Load, takesPart: boolean): Pace {
+    this.#time.tick(load);
     const nowMs = this.#time.nowMs();
     const voters = this.#options.voters();
     const answers = this.#peers.current().filter(({ server }) => voters.includes(server));
