@@ -8,6 +8,10 @@ import type { Timers } from "./ports.ts";
 import { sleep } from "./wait.ts";
 
 const RETRY_MS = 500;
+/** Six default deadlines are as long as a registration is given. */
+const BUSY_TRIES_MAX = 6;
+/** An attempt that fails sooner has met a server that is down, not one that is busy. */
+const BUSY_MS = 1_000;
 const PASSING: ReadonlySet<string> = new Set(["TRANSIENT", "UNCERTAIN", "OVERLOADED"]);
 
 export interface WaitOptions {
@@ -38,6 +42,32 @@ export async function untilAvailable<T>(
       if (isOver()) throw error;
     }
   }
+}
+
+/**
+ * Repeats a read a few times if it has failed because the cluster or this process is busy. With
+ * `wait` it is not repeated here, so that `onWait` hears of every failure.
+ */
+export async function despiteLoad<T>(
+  read: () => Promise<T>,
+  { signal, timers, wait }: WaitOptions & { readonly timers: Timers },
+): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await read();
+    } catch (error) {
+      const isOver = wait === true || tries === BUSY_TRIES_MAX || signal?.aborted === true;
+      if (isOver || !(error instanceof CoordinationError) || !isFromLoad(error)) throw error;
+      await sleep(timers, error.refusal.retryAfterMs ?? 0, signal);
+    }
+  }
+}
+
+function isFromLoad({ attempts, reason }: CoordinationError): boolean {
+  if (!PASSING.has(reason)) return false;
+  // A pause of this process may have left time for one attempt only.
+  if (attempts.length <= 1) return true;
+  return attempts.some((one) => one.reason === "OVERLOADED" || one.elapsedMs >= BUSY_MS);
 }
 
 function mayPass({ reason, refusal }: CoordinationError): boolean {

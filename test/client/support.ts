@@ -15,6 +15,7 @@ import type { Span } from "../../src/base/span.ts";
 import type { ServerChannel } from "../../src/client/channel.ts";
 import { Client } from "../../src/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
+import type { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { CallContext } from "../../src/wire/api-services.ts";
 import type * as api from "../../src/wire/api.ts";
@@ -51,12 +52,12 @@ export class FakeNetwork {
     for (const address of addresses) this.handlers.set(address, handler);
   }
 
-  client(endpoints: readonly string[], clientId = "client-1", seed = 7): Client {
+  client(endpoints: readonly string[], clientId = "client-1", seed = 7, own?: ProcessClock): Client {
     return new Client({
       endpoints,
       channels: (address) => this.#channel(address),
-      clock: this.clock,
-      timers: this.clock,
+      clock: own ?? this.clock,
+      timers: own ?? this.clock,
       prng: Prng.fromSeed(seed),
       clientId,
     });

@@ -2,58 +2,16 @@
 // loses them. "Busy" is a process clock that is paused: nothing comes to the seat meanwhile.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { RemoteSender } from "../../src/fence/renewal/remote-sender.ts";
-import { DirectSender, type OpenSender } from "../../src/fence/renewal/renewal-sender.ts";
-import {
-  RenewalStandIn,
-  type RenewalWord,
-  type StandInRenewal,
-} from "../../src/fence/renewal/renewal-stand-in.ts";
 import type { Seat } from "../../src/fence/seat.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { ADDRESSES, FakeDirectory, holding } from "./fake-directory.ts";
+import { FakeDirectory, holding } from "./fake-directory.ts";
+import { threadOf } from "./fake-thread.ts";
 import { LEASE_MS } from "./service-model.ts";
 import { epoch } from "./support.ts";
 
 const KEY = utf8ToBytes("a");
 /** Longer than a lease lasts here without a renewal, shorter than with those of the thread. */
 const BUSY_MS = LEASE_MS + 500;
-
-/** The thread, without one: words between the two are copied, and wait while the seat is busy. */
-function threadOf(directory: FakeDirectory, own: ProcessClock): OpenSender {
-  const { clock } = directory;
-  let nonce = 0;
-  return (session, onRenewed) => {
-    const inbox: RenewalWord[] = [];
-    const catchUp = (): boolean => {
-      const words = inbox.splice(0);
-      for (const word of words) sender.hear(word);
-      return words.length > 0;
-    };
-    const client = directory.network.client(ADDRESSES);
-    const standIn = new RenewalStandIn({
-      clock,
-      timers: clock,
-      post: (word) => {
-        inbox.push(structuredClone(word));
-        own.enter(catchUp);
-      },
-      openSender: (onAnswer) =>
-        new DirectSender<StandInRenewal>(
-          { ...session, client, clock, freshNonce: () => ++nonce },
-          onAnswer,
-        ),
-    });
-    const sender = new RemoteSender({
-      ...session,
-      common: clock,
-      onRenewed,
-      ask: (ask) => void standIn.onAsk(structuredClone(ask)),
-      catchUp,
-    });
-    return sender;
-  };
-}
 
 interface Busy {
   readonly directory: FakeDirectory;

@@ -83,15 +83,16 @@ test.each([0, 400, 800, 1_150])(
   },
 );
 
-test("a renewal's attempts are shorter than a third of the lease and change servers", async () => {
+test("a renewal leaves a silent server within a third of the lease, and stays away", async () => {
   const { directory, seat } = await holding();
   const last = directory.network.addressesOf("renew").at(-1) ?? "";
+  const before = directory.network.callsOf("renew").length;
   directory.cut([last]);
   await directory.pass(6_000);
   expect(seat.isHeld("k", KEY_0)).toBe(true);
-  for (const { timeoutMs } of directory.network.callsOf("renew")) {
-    expect(timeoutMs).toBeLessThan(LEASE_MS / 3);
-  }
+  const [silent, next] = directory.network.callsOf("renew").slice(before);
+  expect(silent?.address).toBe(last);
+  expect((next?.atMs ?? Infinity) - (silent?.atMs ?? 0)).toBeLessThan(LEASE_MS / 3);
   const later = directory.network.addressesOf("renew").slice(-3);
   expect(later).not.toContain(last);
 });

@@ -4,7 +4,7 @@
  */
 
 import { knownOptions } from "../../base/unknown-options.ts";
-import { untilAvailable } from "../../client/until-available.ts";
+import { despiteLoad, untilAvailable } from "../../client/until-available.ts";
 import { SEAT_OPTIONS } from "../../fence/seat-options.ts";
 import { freshNonce } from "../../fence/process/fresh-nonce.ts";
 import { OwnMeasures } from "../../fence/load/own-measures.ts";
@@ -51,7 +51,10 @@ export async function openNode<Node>(
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };
   const { signal } = options;
-  const records = await untilAvailable(() => keyspacesByName(client, { signal }), world);
+  const records = await untilAvailable(
+    () => despiteLoad(() => keyspacesByName(client, { signal }), world),
+    world,
+  );
   const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();

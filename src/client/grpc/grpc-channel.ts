@@ -33,11 +33,13 @@ import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
 import { fromGrpcError } from "../../wire/status-details.ts";
 import { WATCH_MANY } from "../../wire/watch-many.ts";
+import { afterListening } from "../calls/own-time.ts";
 import type { ServerChannel } from "../channel.ts";
 import { cancelStream } from "./cancel.ts";
 import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
+import { PROCESS_TIME } from "./process-time.ts";
 import { ResetBudget } from "./reset-budget.ts";
 import { sharedWatches, type SharedWatchesOptions } from "./shared-watches.ts";
 import { WatchIterator } from "./watch-iterator.ts";
@@ -225,7 +227,7 @@ export class GrpcChannel implements ServerChannel {
       const metadata = new Metadata();
       metadata.set("grpc-timeout", `${Math.ceil(timeoutMs)}m`);
       const end = (result: Result<unknown, Refusal>): void => {
-        clearTimeout(timer);
+        stopTimer();
         signal?.removeEventListener("abort", cancel);
         resolve(result);
       };
@@ -250,9 +252,9 @@ export class GrpcChannel implements ServerChannel {
         },
       );
       const cancel = (): void => giveUp(localError(status.CANCELLED, "cancelled"));
-      const timer = setTimeout(() => {
+      const stopTimer = afterListening(PROCESS_TIME, timeoutMs, () => {
         giveUp(localError(status.DEADLINE_EXCEEDED, `no answer within ${timeoutMs} ms`));
-      }, timeoutMs);
+      });
       this.#openCalls.add(call);
       signal?.addEventListener("abort", cancel);
     });

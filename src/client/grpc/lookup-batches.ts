@@ -13,6 +13,8 @@ import { ITEMS_MAX, KEY_BYTES_MAX, NAME_CHARS_MAX, REQUEST_BYTES_MAX } from "../
 import { LOOKUP_STREAM, type StreamedRoutes } from "../../wire/lookup-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import { headerOfRoute } from "../../wire/spans.ts";
+import { afterListening } from "../calls/own-time.ts";
+import { PROCESS_TIME } from "./process-time.ts";
 
 /** Of the keys of one batch; what is around them has room beside. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX / 4;
@@ -54,7 +56,7 @@ interface Batch {
 
 interface SentBatch extends Batch {
   /** undefined: nobody waits for it any more. */
-  timer: NodeJS.Timeout | undefined;
+  stopTimer: (() => void) | undefined;
 }
 
 export class LookupBatches {
@@ -114,15 +116,15 @@ export class LookupBatches {
     const leftMs = Math.max(...asked.map(({ endMs }) => endMs)) - performance.now();
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     clearTimeout(this.#idle);
-    this.#sent.set(id, { ...batch, timer: this.#armTimer(id, asked) });
+    this.#sent.set(id, { ...batch, stopTimer: this.#armTimer(id, asked) });
     const lookups = { id, timeoutMs, batch: ok({ keyspace, keys, read, hashKeys }) };
     stream.value.write(LOOKUP_STREAM.encodeRequest(lookups));
   }
 
   /** For whoever has the least time. */
-  #armTimer(id: number, callers: readonly Caller[]): NodeJS.Timeout {
+  #armTimer(id: number, callers: readonly Caller[]): () => void {
     const endMs = Math.min(...callers.map((caller) => caller.endMs));
-    return setTimeout(() => this.#expire(id), Math.max(0, endMs - performance.now()));
+    return afterListening(PROCESS_TIME, Math.max(0, endMs - performance.now()), () => this.#expire(id));
   }
 
   #expire(id: number): void {
@@ -136,7 +138,7 @@ export class LookupBatches {
       caller.settle(failed(late));
     }
     const left = batch.callers.flatMap((caller) => caller ?? []);
-    batch.timer = left.length === 0 ? undefined : this.#armTimer(id, left);
+    batch.stopTimer = left.length === 0 ? undefined : this.#armTimer(id, left);
   }
 
   #openStream(): Result<Stream, Refusal> {
@@ -166,7 +168,7 @@ export class LookupBatches {
     const batch = this.#sent.get(id);
     if (batch === undefined) return;
     this.#sent.delete(id);
-    clearTimeout(batch.timer);
+    batch.stopTimer?.();
     if (this.#sent.size === 0) this.#idle = setTimeout(() => this.#leave(), IDLE_MS);
     if (!outcome.ok) {
       const isOfAll = outcome.error.reason !== "INVALID" || batch.callers.length === 1;
@@ -219,7 +221,7 @@ export class LookupBatches {
     const batches = [...this.#sent.values()];
     this.#sent.clear();
     for (const batch of batches) {
-      clearTimeout(batch.timer);
+      batch.stopTimer?.();
       // It has no place for another stream, or something in one of them was too much.
       if (why.reason === "OVERLOADED") this.#askAlone(batch);
       else settleAll(batch, failed(why));

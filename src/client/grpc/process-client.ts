@@ -4,16 +4,15 @@
  */
 
 import { randomInt } from "node:crypto";
-import { performance } from "node:perf_hooks";
-import type { MonotonicMs } from "../../base/brands.ts";
-import { startTimer } from "../../base/long-timer.ts";
 import { Prng } from "../../base/prng.ts";
 import { optionCheck } from "../../base/unknown-options.ts";
 import { tlsFilesOf, warnOfTlsOptions } from "../../tls/tls-files.ts";
 import { Client } from "../client.ts";
 import type { ClientOptions } from "../client-options.ts";
-import type { Clock, Timers } from "../ports.ts";
 import { CHANNEL_OPTION_NAMES, GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+import { processClock, processTimers } from "./process-time.ts";
+
+export { processClock, processTimers };
 
 const warnOfConnectOptions = optionCheck<NonNullable<Parameters<typeof connect>[1]>>("connect", {
   clientId: true,
@@ -23,20 +22,6 @@ const warnOfConnectOptions = optionCheck<NonNullable<Parameters<typeof connect>[
 });
 
 const SEED_LIMIT = 2 ** 48 - 1;
-
-/** The process's monotonic clock. It stops during a suspend, so a seat needs an `OwnerClock`. */
-export const processClock: Clock = { nowMs: () => performance.now() as MonotonicMs };
-
-/** The process's timers, for clients and seats. */
-export const processTimers: Timers = {
-  after: startTimer,
-  afterReading: (run) => {
-    setImmediate(() => setImmediate(run));
-  },
-  soon: (run) => {
-    queueMicrotask(run);
-  },
-};
 
 /**
  * Creates a client over gRPC; nothing is sent yet. `endpoints` are one or more host:port addresses,

@@ -13,6 +13,7 @@
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
 import { Backoff } from "../../base/backoff.ts";
+import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
@@ -163,7 +164,7 @@ export class HandOvers {
       });
       const answer = await client.ownership.release(
         { owner, group, ranges },
-        { deadlineMs: RELEASE_DEADLINE_MS, signal: stopped },
+        leaseCall({ deadlineMs: RELEASE_DEADLINE_MS, signal: stopped }),
       );
       if (stopped.aborted) return false;
       const byId = new Map(answer.outcomes.map((outcome) => [outcome.rangeId, outcome]));

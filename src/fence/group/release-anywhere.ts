@@ -3,6 +3,7 @@
  * watch may not show the split yet, so the directory is asked where each range is.
  */
 
+import { leaseCall } from "../../client/calls/lease-call.ts";
 import type { GroupId } from "../../base/brands.ts";
 import type { Descriptor, ItemOutcome } from "../../wire/api.ts";
 import type { GroupContext } from "./group-context.ts";
@@ -17,7 +18,7 @@ export async function releaseAnywhere(
   const ranges = released.map(({ descriptorRevision, epoch, rangeId }) => {
     return { rangeId, epoch, descriptorRevision };
   });
-  const { outcomes } = await client.ownership.release({ owner, group, ranges }, { signal });
+  const { outcomes } = await client.ownership.release({ owner, group, ranges }, leaseCall({ signal }));
   const missing = released.filter((_, at) => outcomes[at]?.mayBeElsewhere === true);
   if (missing.length === 0) return outcomes;
   const groups = await Promise.all(

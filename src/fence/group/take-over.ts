@@ -11,6 +11,7 @@
 import { commandLine } from "../../base/command-line.ts";
 import type { Revision } from "../../base/brands.ts";
 import { Backoff } from "../../base/backoff.ts";
+import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
@@ -113,7 +114,7 @@ export class TakeOver {
     try {
       const { header } = await client.ownership.release(
         { owner, group, ranges, untrusted: true },
-        { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
+        leaseCall({ deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped }),
       );
       if (stopped.aborted) return false;
       const { revision } = header;
@@ -166,7 +167,7 @@ export class TakeOver {
             descriptorRevision,
           })),
         },
-        { deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped },
+        leaseCall({ deadlineMs: ACCEPT_DEADLINE_MS, signal: stopped }),
       );
       if (stopped.aborted) return false;
       return this.#onAnswer(ranges, answer.outcomes, answer.header.revision);

@@ -5,6 +5,7 @@
  * A watch that is delivering a large change is left alone, because a restart would begin it anew.
  */
 
+import { afterListening } from "../../client/calls/own-time.ts";
 import type { WatchFrame } from "../../wire/api.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { GroupContext } from "./group-context.ts";
@@ -59,7 +60,7 @@ export class WatchRepair {
   }
 
   #arm(withinMs: number): void {
-    this.#cancel = this.#with.timers.after(withinMs, () => {
+    this.#cancel = afterListening(this.#with, withinMs, () => {
       if (this.#with.stopped.aborted) return;
       this.restart();
       this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX));

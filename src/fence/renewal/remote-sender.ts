@@ -8,6 +8,7 @@ import type { MonotonicMs } from "../../base/brands.ts";
 import { CoordinationError } from "../../client/errors.ts";
 import type { Clock } from "../../client/ports.ts";
 import { onAbort } from "../../client/wait.ts";
+import { KNOWN_PAIRS_MAX } from "../../wire/limits.ts";
 import type {
   FailedRenewal,
   OnRenewed,
@@ -68,7 +69,8 @@ export class RemoteSender implements RenewalSender {
   hear(word: RenewalWord): void {
     if (word.kind === "done") {
       const failed = this.#toFailed(word.failed);
-      this.#forget(word.askedNumber, word.failed?.number);
+      // The last ones may yet be answered late.
+      this.#forget(word.askedNumber - KNOWN_PAIRS_MAX, word.failed?.number);
       this.#waiting.get(word.askedNumber)?.(failed);
       this.#waiting.delete(word.askedNumber);
       return;

@@ -2,13 +2,17 @@
  * A seat's session in one group: opened, renewed, opened again when it has ended, and left when the
  * group has closed it because two processes are this incarnation (law 13). Waits for nothing but
  * the directory's answers and its own clock.
+ *
+ * A renewal that takes long leaves little of the lease for the next one. So while the cluster or
+ * this process is slow, renewals go out three times as often, and do not wait for each other.
  */
 
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { largest, smallest } from "../../base/extremes.ts";
 import { Backoff } from "../../base/backoff.ts";
+import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
-import { sleep, Waker } from "../../client/wait.ts";
+import { limited, sleep, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
@@ -77,8 +81,12 @@ export class GroupSession {
   #isRenewed = false;
   /** The process has asked for a renewal that has not begun yet: others who ask share it. */
   #isAskedFor = false;
-  /** Answers take longer than a third of the interval: then one attempt has all of it. */
-  #isSlow = false;
+  /** How long the last renewal took; 0 after one has failed. */
+  #answerMs = 0;
+  /** How long after it was due this process came to send the last renewal. */
+  #lateMs = 0;
+  /** Of a renewal that was not waited for. */
+  #failedMeanwhile: FailedRenewal | undefined;
   /** The last renewal succeeded, and nothing has asked for the next one. */
   #isRoutine = false;
   /** Another process is this incarnation, the group has said in these words. */
@@ -167,6 +175,7 @@ export class GroupSession {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
       if (nextMs !== undefined && waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
       if (isAborted(stopped)) return;
+      this.#lateMs = clock.nowMs() - (nextMs ?? Infinity);
       nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
     }
     const message = this.#copied;
@@ -179,8 +188,9 @@ export class GroupSession {
   async #open(): Promise<number | undefined> {
     const { group, stopped, timers, emit, fail } = this.#with;
     try {
-      const answer = await this.#opener.open({ deadlineMs: CALL_DEADLINE_MS, signal: stopped });
+      const answer = await this.#opener.open(leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }));
       if (stopped.aborted) return undefined;
+      this.#failedMeanwhile = undefined;
       this.#backoff.reset();
       const { alreadyOpen, durations, header } = answer;
       const { revision } = header;
@@ -202,36 +212,56 @@ export class GroupSession {
   /** One renewal. Answers when to send the next; undefined: the session is over. */
   async #renew(): Promise<number | undefined> {
     const { clock, prng, stopped } = this.#with;
+    if (this.#failedMeanwhile !== undefined) return this.#onRenewalFailed(this.#failedMeanwhile);
     const intervalMs = this.#intervalMs();
     this.#isAskedFor = false;
     const startMs = clock.nowMs();
     const sent = this.#freshRenewal(startMs);
     if (sent === undefined) return startMs + intervalMs;
-    const attemptMs = this.#isSlow ? intervalMs : intervalMs / 3;
-    const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
-    this.#isRoutine = true;
-    const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, mayWaitMs };
     const conditions: (() => boolean)[] = (this.#afterRenewal = []);
-    const failed = await this.#sender.send(sent, { ...limits, patienceMs: this.#patienceMs() });
+    const failed = await this.#send(sent, intervalMs);
     this.#afterRenewal = undefined;
     for (const isNeedless of conditions) this.wakeUnless(isNeedless);
     if (stopped.aborted) return undefined;
-    if (failed !== undefined) {
-      // In turns: it may as well be one server that does not answer at all.
-      this.#isSlow = !this.#isSlow;
-      this.#isRoutine = false;
-      return this.#onRenewalFailed(failed);
-    }
-    this.#isSlow = clock.nowMs() - startMs > intervalMs / 3;
-    this.#backoff.reset();
+    if (failed !== undefined) return this.#onRenewalFailed(failed);
     const jitter = 0.9 + prng.nextFraction() / 10;
-    return startMs + this.#intervalMs() * jitter;
+    return startMs + (this.#hurriedMs() ?? this.#intervalMs()) * jitter;
+  }
+
+  /** Waits for its end, or until the next one is due in a hurry. */
+  async #send(sent: SentRenewal, intervalMs: number): Promise<FailedRenewal | undefined> {
+    const { stopped, timers } = this.#with;
+    const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
+    this.#isRoutine = true;
+    const leaseMs = this.shortestLeaseMs();
+    const limits = { deadlineMs: intervalMs, attemptMs: intervalMs / 3, intervalMs, mayWaitMs };
+    // A process that hangs for longer than half a lease is renewed by nobody.
+    const sending = this.#sender.send(sent, { ...limits, leaseMs, patienceMs: leaseMs / 2 });
+    const hurriedMs = this.#hurriedMs();
+    if (hurriedMs === undefined) return sending;
+    const ended = await limited(sending, timers, hurriedMs, stopped);
+    if (ended.kind === "answered") return ended.value;
+    void sending.then((failed) => {
+      if (failed === undefined) return;
+      this.#failedMeanwhile = failed;
+      this.#waker.wake();
+    });
+    return undefined;
+  }
+
+  /** The interval while the cluster or this process is slow; undefined: neither is. */
+  #hurriedMs(): number | undefined {
+    const thirdMs = this.#intervalMs() / 3;
+    return Math.max(this.#answerMs, this.#lateMs) > thirdMs ? thirdMs : undefined;
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
-    const { emit, group, stopped } = this.#with;
+    const { clock, emit, group, stopped } = this.#with;
     if (stopped.aborted) return;
     this.#isRenewed = true;
+    this.#answerMs = (heardMs ?? clock.nowMs()) - sent.firstSentMs;
+    this.#failedMeanwhile = undefined;
+    this.#backoff.reset();
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
     const told = answer.changes.at(-1)?.revision;
     if (told !== undefined) this.#repair.expect(told);
@@ -249,6 +279,10 @@ export class GroupSession {
   #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
     const { clock, emit, fail, group } = this.#with;
     const { reason, message } = failure;
+    this.#failedMeanwhile = undefined;
+    this.#isRoutine = false;
+    // A directory that is away gets one renewal at a time, which its servers keep for a leader.
+    this.#answerMs = 0;
     emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
     this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
     if (reason === "NO_SESSION") {
@@ -309,11 +343,6 @@ export class GroupSession {
     if (held.length > 0) return Math.min(...held.map(({ renewIntervalMs }) => renewIntervalMs));
     const any = [...this.#keeper.durations.values()].map(({ renewIntervalMs }) => renewIntervalMs);
     return Math.min(SESSION_DURATION_MS / 3, ...any);
-  }
-
-  /** Half of the shortest lease: a process that hangs for longer is renewed by nobody. */
-  #patienceMs(): number {
-    return this.shortestLeaseMs() / 2;
   }
 
   /** Of the keyspaces that are held; the session's own while nothing is. */

@@ -6,6 +6,7 @@ import type { RenewalAsk } from "../../../src/fence/renewal/renewal-stand-in.ts"
 import type { SentRenewal } from "../../../src/fence/leases/lease-steps.ts";
 import { localRefusal } from "../../../src/client/errors.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { KNOWN_PAIRS_MAX } from "../../../src/wire/limits.ts";
 import { GROUP, ms, OWNER, renewAnswer, revision } from "../support.ts";
 
 const LIMITS = { deadlineMs: 1_000, attemptMs: 333, intervalMs: 1_000, patienceMs: 1_500 };
@@ -59,13 +60,13 @@ class Bench {
 test("while the directory is away, only what may still be answered is remembered", async () => {
   const bench = new Bench();
   expect(await bench.fail(101, 1)).toBe(101);
-  for (let asOf = 102; asOf <= 110; asOf++) expect(await bench.fail(asOf, 1)).toBe(101);
+  const last = 10 + KNOWN_PAIRS_MAX;
+  for (let at = 2; at <= last; at++) expect(await bench.fail(100 + at, 1)).toBe(101);
   for (let number = 2; number <= 9; number++) bench.answer(number);
   expect(bench.renewed).toEqual([]);
-  // Sent again in the place of the others; and the last, by which the thread goes on.
-  bench.answer(1);
-  bench.answer(10);
-  expect(bench.renewed).toEqual([101, 110]);
+  // Sent again in the place of the others; a late one; the last, by which the thread goes on.
+  for (const number of [1, 10, last]) bench.answer(number);
+  expect(bench.renewed).toEqual([101, 110, 100 + last]);
 });
 
 test("a renewal that the thread repeats does not answer who has asked since it was made", async () => {
