@@ -50,6 +50,13 @@ test.each([
   }
 });
 
+test("a process that has paused renews at once, because more pauses may follow", async () => {
+  const { own, pass, renewedAt } = await world(false);
+  const before = renewedAt().length;
+  await inSteps(own, pass, { stepMs: 2_000, forMs: 2_000 });
+  expect(renewedAt()).toHaveLength(before + 1);
+});
+
 test.each(PHASES_MS)("one pause of 6.2 s costs no lease, %i ms after a renewal", async (ms) => {
   const { expectKept, own, pass } = await world(false);
   await pass(ms);

@@ -11,6 +11,7 @@ import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { largest, smallest } from "../../base/extremes.ts";
 import { Backoff } from "../../base/backoff.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
+import { onPause } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { limited, sleep, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
@@ -83,8 +84,6 @@ export class GroupSession {
   #isAskedFor = false;
   /** How long the last renewal took; 0 after one has failed. */
   #answerMs = 0;
-  /** How long after it was due this process came to send the last renewal. */
-  #lateMs = 0;
   /** Of a renewal that was not waited for. */
   #failedMeanwhile: FailedRenewal | undefined;
   /** The last renewal succeeded, and nothing has asked for the next one. */
@@ -161,7 +160,7 @@ export class GroupSession {
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
   async run(parent?: GroupSession): Promise<void> {
-    const { clock, emit, group, onCopied, stopped, timers } = this.#with;
+    const { clock, emit, group, onCopied, stopped } = this.#with;
     /** undefined: there is no open session. */
     let nextMs: number | undefined;
     // A session that a shard split has brought here is open. Only the parent knows the renewals
@@ -173,15 +172,22 @@ export class GroupSession {
     }
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
-      if (nextMs !== undefined && waitMs > 0) await this.#waker.pause(timers, waitMs, stopped);
+      if (nextMs !== undefined && waitMs > 0) await this.#pause(waitMs);
       if (isAborted(stopped)) return;
-      this.#lateMs = clock.nowMs() - (nextMs ?? Infinity);
       nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
     }
     const message = this.#copied;
     if (message === undefined) return;
     emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
     await onCopied(message);
+  }
+
+  /** Ends early after a pause of this process: more may follow, and delay the next renewal. */
+  async #pause(waitMs: number): Promise<void> {
+    const { stopped, timers } = this.#with;
+    const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
+    await this.#waker.pause(timers, waitMs, stopped);
+    stopLooking();
   }
 
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
@@ -252,7 +258,7 @@ export class GroupSession {
   /** The interval while the cluster or this process is slow; undefined: neither is. */
   #hurriedMs(): number | undefined {
     const thirdMs = this.#intervalMs() / 3;
-    return Math.max(this.#answerMs, this.#lateMs) > thirdMs ? thirdMs : undefined;
+    return this.#answerMs > thirdMs ? thirdMs : undefined;
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
