@@ -8,7 +8,7 @@ import type { Clock, Timers } from "../ports.ts";
 /** Whoever measures looks at the clock this often. A pause counts as little more than one look. */
 export const LOOK_MS = 200;
 /** A timer that is later than this has been held up by a pause. */
-const LATE_MS = 50;
+export const LATE_MS = 50;
 
 /** A stopwatch that leaves out pauses. It must be read at least every {@link LOOK_MS}. */
 export class OwnTime {

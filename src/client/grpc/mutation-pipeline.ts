@@ -18,6 +18,8 @@ import { ITEMS_MAX } from "../../wire/limits.ts";
 import { BATCH_BYTES, MUTATION_STREAM, type StreamedCall } from "../../wire/mutation-stream.ts";
 import { refusal } from "../../wire/refusal.ts";
 import type { MethodRow } from "../../wire/rpc.ts";
+import { LATE_MS } from "../calls/own-time.ts";
+import { processTimers } from "./process-time.ts";
 import { SentCalls } from "./sent-calls.ts";
 
 /** When a stream is opened, written and closed. */
@@ -255,8 +257,13 @@ export class MutationPipeline {
     if (atMs >= this.#timerDueMs) return;
     clearTimeout(this.#timer);
     this.#timerDueMs = atMs;
+    const sweep = (): void => {
+      // After a pause of this process, answers may lie in the socket.
+      if (performance.now() - atMs > LATE_MS) processTimers.afterReading(() => this.#sweep());
+      else this.#sweep();
+    };
     // The stream keeps the process alive while there is one.
-    this.#timer = setTimeout(() => this.#sweep(), Math.max(0, atMs - nowMs)).unref();
+    this.#timer = setTimeout(sweep, Math.max(0, atMs - nowMs)).unref();
   }
 
   /** Fails the calls whose time is over, and closes a stream that is idle. */
