@@ -8,7 +8,7 @@ import type { Clock, Timers } from "../ports.ts";
 /** Whoever measures looks at the clock this often. A pause counts as little more than one look. */
 export const LOOK_MS = 200;
 /** A timer that is later than this has been held up by a pause. */
-const LATE_MS = 50;
+export const LATE_MS = 50;
 
 /** A stopwatch that leaves out pauses. It must be read at least every {@link LOOK_MS}. */
 export class OwnTime {
@@ -51,4 +51,22 @@ export function afterListening(
     isCancelled = true;
     cancel();
   };
+}
+
+/**
+ * Looks at the clock at intervals, and runs once when a look is half an interval late. Returns a
+ * function that stops it.
+ */
+export function onPause(
+  { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
+  everyMs: number,
+  run: () => void,
+): () => void {
+  let cancel: () => void;
+  const look = (): void => {
+    const lateAtMs = clock.nowMs() + 1.5 * everyMs;
+    cancel = timers.after(everyMs, () => (clock.nowMs() > lateAtMs ? run() : look()));
+  };
+  look();
+  return () => cancel();
 }
