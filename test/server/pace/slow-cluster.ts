@@ -92,7 +92,7 @@ function slowedCore(id: ServerId, delays: ReadonlyMap<ServerId, Delay>): typeof 
   };
 }
 
-/** As on a real disk, steps that come during a write wait for it, and share the next one. */
+/** As in the real store, steps that wait share the next write, and a vote takes two syncs. */
 function slowStore(store: LogStore, timers: Timers, syncMs: () => number): LogStore {
   const waiting: DurableStep[] = [];
   let isWriting = false;
@@ -100,7 +100,8 @@ function slowStore(store: LogStore, timers: Timers, syncMs: () => number): LogSt
     const steps = waiting.splice(0);
     isWriting = steps.length > 0;
     if (!isWriting) return;
-    timers.after(syncMs(), () => {
+    const syncs = steps.some(({ hardState }) => hardState !== undefined) ? 2 : 1;
+    timers.after(syncs * syncMs(), () => {
       for (const step of steps) store.submit(step);
       write();
     });

@@ -18,7 +18,7 @@ test.each<[Delay, string]>([
   [{ syncMs: 200 }, "disk"],
   [{ syncMs: 2_000 }, "disk"],
   [{ syncMs: 1e9 }, "disk"],
-  [{ roundTripMs: 200 }, "links"],
+  [{ roundTripMs: 120 }, "links"],
   [{ roundTripMs: 500 }, "links"],
   [{ stepMs: 200 }, "pauses"],
   [{ stepMs: 500 }, "pauses"],
@@ -38,7 +38,7 @@ test.each<[Delay, string]>([
   expect(await cluster.result(write(follower))).toBeLessThan(50);
 });
 
-test.each<Delay>([{ syncMs: 60 }, { roundTripMs: 100 }])("%o is harmless", async (delay) => {
+test.each<Delay>([{ syncMs: 60 }, { roundTripMs: 60 }])("%o is harmless", async (delay) => {
   const { delays, leader, follower, work, terms, blamed } = await started();
   const before = terms(follower);
   delays.set(leader, delay);

@@ -3,8 +3,10 @@
  * servers needs to answer it, and how long its event loop stands still. Pure: time is an input.
  */
 
-/** A sync or a round trip below this is never held against a server, however fast its peers are. */
+/** A sync below this is never held against a server, however fast its peers are. */
 export const SLOW_MS = 150;
+/** The same for a round trip, of which a follower's read takes three. */
+export const SLOW_LINK_MS = 100;
 /** Shorter delays change no timeout, and are not kept. This also bounds the lists. */
 const NOTABLE_MS = 20;
 /** How long a delay is remembered. Several renewals of an otherwise idle cluster fall into it. */
@@ -99,7 +101,7 @@ export class LinkDelays {
   /** An open round counts with its age, so that lost messages count as slow ones. */
   latestMs(nowMs: number): readonly number[] {
     return this.#rounds
-      .filter(({ beganMs, tookMs }) => tookMs !== undefined || nowMs - beganMs >= SLOW_MS)
+      .filter(({ beganMs, tookMs }) => tookMs !== undefined || nowMs - beganMs >= SLOW_LINK_MS)
       .slice(-ROUNDS_JUDGED)
       .map(({ beganMs, tookMs }) => tookMs ?? nowMs - beganMs);
   }

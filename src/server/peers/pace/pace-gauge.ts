@@ -11,7 +11,7 @@ import type { ServerId } from "../../../base/brands.ts";
 import type { Pace } from "../../../raft/pace.ts";
 import type { Logger, LogStore } from "../../../replica/ports.ts";
 import type { PeerPorts } from "../failover.ts";
-import { DiskDelays, LinkDelays, SLOW_MS } from "./delays.ts";
+import { DiskDelays, LinkDelays, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
 import { type Load, OwnTime } from "./own-time.ts";
 import { type PaceReport, type PeerAnswer, PeerReports } from "./peer-reports.ts";
 import { Probation } from "./probation.ts";
@@ -233,5 +233,5 @@ export class PaceGauge {
 }
 
 function isSlow(ms: number): boolean {
-  return ms >= SLOW_MS;
+  return ms >= SLOW_LINK_MS;
 }
