@@ -32,12 +32,13 @@ function stand(core: CheckedCore, pace: Pace): number {
 }
 
 function emptyPreVote(): ReturnType<typeof preVote> {
-  return preVote({ term: 0, lastIndex: 0, lastTerm: 0 });
+  return preVote({ term: 0, nextTerm: 1, lastIndex: 0, lastTerm: 0 });
 }
 
 test("a silent leader is missed as soon in a slow cluster, but votes are waited for longer", () => {
   const core = new CheckedCore({}, EXACT);
   core.receive(2, heartbeat({ term: 1 }));
+  core.persistAll();
   expect([stand(core, SLOW), stand(core, SLOW)]).toEqual([11, 31]);
 });
 
