@@ -166,7 +166,7 @@ function paceGauge(
   return new PaceGauge({ ...options, tickMs, voters, others: () => servers.others });
 }
 
-/** Entries count too, since peers bring requests here. Large entries and reads count as several. */
+/** Entries count too, since peers bring requests. Large entries and reads count as several. */
 function loadOf(groups: ClusterGroups): Load {
   const accesses = accessesOf(groups);
   const requests = accesses.reduce((sum, { counts: { proposals, reads }, replica }) => {
