@@ -294,7 +294,8 @@ export class GroupAccess<Request, Answer, Event> {
     if (this.leaderServerId !== leader) return answer;
     const contact = contactBy(answer);
     // A call that had less time than an answer takes shows nothing.
-    if (contact === "missed" && call.timeoutMs > this.slackMs) this.#relays.onLeaderMissed(leader, clock.nowMs());
+    if (contact === "missed" && call.timeoutMs > this.slackMs)
+      this.#relays.onLeaderMissed(leader, clock.nowMs());
     else if (contact === "reached") this.#relays.onLeaderReached();
     return answer;
   }

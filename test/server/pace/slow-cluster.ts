@@ -28,7 +28,10 @@ export interface SlowCluster {
   blamed(): ServerId[];
 }
 
-export async function slowCluster(options: { seed?: number; count?: number }): Promise<SlowCluster> {
+export async function slowCluster(options: {
+  seed?: number;
+  count?: number;
+}): Promise<SlowCluster> {
   const delays = new Map<ServerId, Delay>();
   const coreOf = (id: ServerId): typeof createServerCore => slowedCore(id, delays);
   const cluster = await clusterWith([], { ...options, coreOf });

@@ -81,7 +81,10 @@ export function addressReporter({ facts, logger, root }: Serving, servers: Clust
     if (fields.every((field) => own?.[field] === server[field])) return;
     if (own === undefined && facts.uptimeMs() < UNFOUND_MS) return;
     const command = { kind: "addServer", server, storeUuid: "" } as const;
-    const outcome = await root.submit({ requestId: undefined, command }, CALL_TIMEOUT_MS + root.slackMs);
+    const outcome = await root.submit(
+      { requestId: undefined, command },
+      CALL_TIMEOUT_MS + root.slackMs,
+    );
     if (outcome.kind === "failed" || outcome.answer.result.kind !== "done") return;
     const { serverId: _, ...addresses } = server;
     logger.info("ownAddressTold", addresses);

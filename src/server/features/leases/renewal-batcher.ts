@@ -17,7 +17,11 @@ import { TokenBucket } from "../../../base/token-bucket.ts";
 import type { Renewal, RenewalAnswer } from "../../../machine/shard/sessions/renewals.ts";
 import type { HoldChange } from "../../../machine/shard/types.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
-import { ASTRAY_WAIT_MS, isPassing, type SubmitFailure } from "../../../replica/requests/group-access.ts";
+import {
+  ASTRAY_WAIT_MS,
+  isPassing,
+  type SubmitFailure,
+} from "../../../replica/requests/group-access.ts";
 import type { ShardAccess } from "../../groups/cluster-groups.ts";
 import { recordBytes } from "../../calls/records.ts";
 
