@@ -30,7 +30,6 @@ import { propose, tickLeader } from "./leader/leadership.ts";
 import { changeMembership, isHeard, onRemoved, settleMembership } from "./membership.ts";
 import type { Message } from "./messages.ts";
 import type { Output, Persist } from "./output.ts";
-import { FAST_PACE } from "./pace.ts";
 import { onReadIndexReply, onReadIndexRequest, readHere } from "./reads/read-index.ts";
 import { inheritPromise } from "./reads/read-lease.ts";
 import {
@@ -50,6 +49,7 @@ import { onTransferProgress, transfer } from "./leader/transfer.ts";
 import { type RaftStatus, statusOf } from "./inspect/status.ts";
 import {
   type Entry,
+  FAST_PACE,
   type HardState,
   INITIAL_HARD_STATE,
   LOG_START,

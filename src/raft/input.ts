@@ -7,8 +7,7 @@ import type { Bytes } from "../base/bytes.ts";
 import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../base/brands.ts";
 import type { MembershipChange } from "./configuration.ts";
 import type { Message } from "./messages.ts";
-import type { Pace } from "./pace.ts";
-import type { LogPosition, SnapshotPoint } from "./types.ts";
+import type { LogPosition, Pace, SnapshotPoint } from "./types.ts";
 
 export type Input =
   | TickInput

@@ -8,17 +8,6 @@
 
 import type { RaftState } from "./state.ts";
 
-export interface Pace {
-  /** Whole ticks that a round trip to a majority of the servers takes. */
-  readonly roundTripTicks: number;
-  /** Whole ticks that a majority of the servers needs for a synced write. */
-  readonly syncTicks: number;
-  /** This server is, or lately was, much slower than its peers: it lets them stand first. */
-  readonly standsLast: boolean;
-}
-
-export const FAST_PACE: Pace = { roundTripTicks: 0, syncTicks: 0, standsLast: false };
-
 /** A split vote is bad luck, and is repeated at once. More failures show a wait that is short. */
 const ROUNDS_WITHOUT_BACKOFF = 2;
 /** Each further round doubles what is added, from one shortest election timeout to four. */

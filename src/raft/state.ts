@@ -14,9 +14,15 @@ import { RaftLog } from "./log/log.ts";
 import type { LogTimeClock } from "./leader/log-time.ts";
 import type { Message } from "./messages.ts";
 import { Outbox } from "./outbox.ts";
-import { FAST_PACE, type Pace } from "./pace.ts";
 import type { Progress } from "./leader/progress.ts";
-import type { HardState, LogPosition, RaftConfig, RestoredState } from "./types.ts";
+import {
+  FAST_PACE,
+  type HardState,
+  type LogPosition,
+  type Pace,
+  type RaftConfig,
+  type RestoredState,
+} from "./types.ts";
 
 export interface FollowerRole {
   readonly kind: "follower";

@@ -96,6 +96,18 @@ export interface RaftConfig {
   readonly seed: number;
 }
 
+/** What the host has measured (pace.ts). */
+export interface Pace {
+  /** Whole ticks that a round trip to a majority of the servers takes. */
+  readonly roundTripTicks: number;
+  /** Whole ticks that a majority of the servers needs for a synced write. */
+  readonly syncTicks: number;
+  /** This server is, or lately was, much slower than its peers: it lets them stand first. */
+  readonly standsLast: boolean;
+}
+
+export const FAST_PACE: Pace = { roundTripTicks: 0, syncTicks: 0, standsLast: false };
+
 /** What a core starts from after a restart; empty for a new replica. */
 export interface RestoredState {
   readonly hardState: HardState;

@@ -9,7 +9,7 @@ import type { Envelope, Message } from "../raft/messages.ts";
 import type { Logger } from "./ports.ts";
 import { type Configuration, membersOf } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/core.ts";
-import type { Pace } from "../raft/pace.ts";
+import type { Pace } from "../raft/types.ts";
 
 /** What the host needs of a replica, whatever its machine. */
 export interface HostedReplica {

@@ -19,13 +19,13 @@ export interface SlowCluster {
   readonly cluster: VirtualCluster;
   readonly delays: Map<ServerId, Delay>;
   /** Resolves with the time that a write through this server took; Infinity if it failed. */
-  write(at: ServerId): Promise<number>;
+  readonly write: (at: ServerId) => Promise<number>;
   /** Lets time pass, with a write through this server every `everyMs`. */
-  work(ms: number, at: ServerId, everyMs?: number): Promise<void>;
-  leads(id: ServerId): number;
+  readonly work: (ms: number, at: ServerId, everyMs?: number) => Promise<void>;
+  readonly leads: (id: ServerId) => number;
   /** The sum of the groups' terms, which every election raises. */
-  terms(at: ServerId): number;
-  blamed(): ServerId[];
+  readonly terms: (at: ServerId) => number;
+  readonly blamed: () => ServerId[];
 }
 
 export async function slowCluster(options: {

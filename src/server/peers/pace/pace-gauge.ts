@@ -8,7 +8,7 @@
  */
 
 import type { ServerId } from "../../../base/brands.ts";
-import type { Pace } from "../../../raft/pace.ts";
+import { FAST_PACE, type Pace } from "../../../raft/types.ts";
 import type { Logger, LogStore } from "../../../replica/ports.ts";
 import type { PeerPorts } from "../failover.ts";
 import { DiskDelays, LinkDelays, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
@@ -69,7 +69,7 @@ export class PaceGauge {
   readonly #suspected = new Map<Slowness["cause"], { sinceMs: number; shownMs?: number }>();
   #askedMs = -Infinity;
   #slowness: Slowness | undefined;
-  #pace: Pace = { roundTripTicks: 0, syncTicks: 0, standsLast: false };
+  #pace: Pace = FAST_PACE;
 
   constructor(options: PaceGaugeOptions) {
     this.#options = options;
