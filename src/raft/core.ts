@@ -49,6 +49,7 @@ import { onTransferProgress, transfer } from "./leader/transfer.ts";
 import { type RaftStatus, statusOf } from "./inspect/status.ts";
 import {
   type Entry,
+  FAST_PACE,
   type HardState,
   INITIAL_HARD_STATE,
   LOG_START,
@@ -182,6 +183,7 @@ function dispatch(state: RaftState, input: Input): void {
   const { role } = state;
   switch (input.kind) {
     case "tick":
+      state.pace = input.pace ?? FAST_PACE;
       state.durability.tick();
       if (role.kind === "leader") tickLeader(state, role);
       else if (!state.isPast) tickElection(state, role);
