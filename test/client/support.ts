@@ -52,7 +52,12 @@ export class FakeNetwork {
     for (const address of addresses) this.handlers.set(address, handler);
   }
 
-  client(endpoints: readonly string[], clientId = "client-1", seed = 7, own?: ProcessClock): Client {
+  client(
+    endpoints: readonly string[],
+    clientId = "client-1",
+    seed = 7,
+    own?: ProcessClock,
+  ): Client {
     return new Client({
       endpoints,
       channels: (address) => this.#channel(address),

@@ -105,7 +105,11 @@ describe.each([false, true])("thread: %s", (hasThread) => {
     const before = renewedAt().length;
     await pass(60_000);
     expectKept();
-    expect(renewedAt().slice(before).filter((one) => one === slow).length).toBeLessThanOrEqual(2);
+    expect(
+      renewedAt()
+        .slice(before)
+        .filter((one) => one === slow).length,
+    ).toBeLessThanOrEqual(2);
   });
 
   test("a late answer counts from its request's first transmission (law 10)", async () => {

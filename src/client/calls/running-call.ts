@@ -198,7 +198,16 @@ export class RunningCall<Answer extends Headed> {
     const context = new CallScope(Math.max(1, Math.floor(limitMs)));
     const answer = this.#spec.send(servers.channel(address).services, context);
     const result = undefined;
-    const sent: Sent<Answer> = { address, sentMs, sentOwnMs, limitMs, floors, context, answer, result };
+    const sent: Sent<Answer> = {
+      address,
+      sentMs,
+      sentOwnMs,
+      limitMs,
+      floors,
+      context,
+      answer,
+      result,
+    };
     this.#open.push(sent);
     this.#front = sent;
     // A server is asked a second time only after twice as long.

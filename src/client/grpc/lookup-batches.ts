@@ -124,7 +124,9 @@ export class LookupBatches {
   /** For whoever has the least time. */
   #armTimer(id: number, callers: readonly Caller[]): () => void {
     const endMs = Math.min(...callers.map((caller) => caller.endMs));
-    return afterListening(PROCESS_TIME, Math.max(0, endMs - performance.now()), () => this.#expire(id));
+    return afterListening(PROCESS_TIME, Math.max(0, endMs - performance.now()), () =>
+      this.#expire(id),
+    );
   }
 
   #expire(id: number): void {

@@ -18,7 +18,10 @@ export async function releaseAnywhere(
   const ranges = released.map(({ descriptorRevision, epoch, rangeId }) => {
     return { rangeId, epoch, descriptorRevision };
   });
-  const { outcomes } = await client.ownership.release({ owner, group, ranges }, leaseCall({ signal }));
+  const { outcomes } = await client.ownership.release(
+    { owner, group, ranges },
+    leaseCall({ signal }),
+  );
   const missing = released.filter((_, at) => outcomes[at]?.mayBeElsewhere === true);
   if (missing.length === 0) return outcomes;
   const groups = await Promise.all(

@@ -194,7 +194,9 @@ export class GroupSession {
   async #open(): Promise<number | undefined> {
     const { group, stopped, timers, emit, fail } = this.#with;
     try {
-      const answer = await this.#opener.open(leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }));
+      const answer = await this.#opener.open(
+        leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }),
+      );
       if (stopped.aborted) return undefined;
       this.#failedMeanwhile = undefined;
       this.#backoff.reset();
