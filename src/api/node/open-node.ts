@@ -50,11 +50,7 @@ export async function openNode<Node>(
   checkJoinOptions(options, hooks.isWorker);
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };
-  const { signal } = options;
-  const records = await untilAvailable(
-    () => despiteLoad(() => keyspacesByName(client, { signal }), world),
-    world,
-  );
+  const records = await untilAvailable(() => readKeyspaces(host, options), world);
   const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
@@ -112,4 +108,11 @@ export async function openNode<Node>(
     await release();
     throw error;
   }
+}
+
+function readKeyspaces(
+  { client, timers }: Host,
+  { signal, wait }: JoinOptions,
+): ReturnType<typeof keyspacesByName> {
+  return despiteLoad(() => keyspacesByName(client, { signal }), { signal, timers, wait });
 }
