@@ -160,7 +160,7 @@ export class GroupSession {
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
   async run(parent?: GroupSession): Promise<void> {
-    const { clock, emit, group, onCopied, stopped } = this.#with;
+    const { clock, emit, group, onCopied, stopped, timers } = this.#with;
     /** undefined: there is no open session. */
     let nextMs: number | undefined;
     // A session that a shard split has brought here is open. Only the parent knows the renewals
@@ -172,7 +172,12 @@ export class GroupSession {
     }
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
-      if (nextMs !== undefined && waitMs > 0) await this.#pause(waitMs);
+      if (nextMs !== undefined && waitMs > 0) {
+        // After one pause of this process more may follow, and delay the next renewal.
+        const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
+        await this.#waker.pause(timers, waitMs, stopped);
+        stopLooking();
+      }
       if (isAborted(stopped)) return;
       nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
     }
@@ -180,14 +185,6 @@ export class GroupSession {
     if (message === undefined) return;
     emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
     await onCopied(message);
-  }
-
-  /** Ends early after a pause of this process: more may follow, and delay the next renewal. */
-  async #pause(waitMs: number): Promise<void> {
-    const { stopped, timers } = this.#with;
-    const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
-    await this.#waker.pause(timers, waitMs, stopped);
-    stopLooking();
   }
 
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
