@@ -73,6 +73,23 @@ test("with nothing in hand, a range is handed over at once", async () => {
   expect(directory.model.ranges[0]).toMatchObject({ node: "n2" });
 });
 
+test("a renewal that tells of the release before its own answer does ends a hand-over", async () => {
+  const { directory, seat } = await seatOfRange();
+  const running = admit(seat);
+  await ask(directory);
+  directory.cut(directory.network.addressesOf("watch").slice(-1));
+  directory.override = (method, { ranges }: api.ReleaseRequest) => {
+    if (method !== "release") return undefined;
+    for (const one of ranges) directory.model.release(one.rangeId, one.epoch, one.handOverRevision);
+    return new Promise(() => {});
+  };
+  running.finish();
+  await directory.pass(LEASE_MS / 2);
+  expect(directory.events.filter(({ kind }) => kind === "ended")).toMatchObject([
+    { why: "handedOver" },
+  ]);
+});
+
 test("what has not ended when the time is up makes nothing of it, and does not hold it up", async () => {
   const { directory, seat } = await seatOfRange();
   const slow = admit(seat);

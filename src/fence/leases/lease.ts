@@ -299,8 +299,7 @@ export class LeaseKeeper {
     const hold = this.#holds.get(rangeId);
     // A renewal can tell of a split before the watch does.
     if (hold === undefined || shownFrom(hold.record) > this.#view.readingTo) return;
-    const isOurDoing = cause === "released" && hold.handOver?.isDrained === true;
-    this.#end(hold, isOurDoing ? "handedOver" : cause);
+    this.#end(hold, causeFor(hold, cause));
   }
 
   #recheck(rangeId: string): void {
@@ -338,7 +337,7 @@ export class LeaseKeeper {
       if (kind === "retired") this.#endedEpochs.note(rangeId, { epoch, seenAt: revision });
       if (kind !== "released" && kind !== "expired") continue;
       for (const hold of this.#holds.named([range.descriptor]))
-        this.#end(hold, kind, header.revision);
+        this.#end(hold, causeFor(hold, kind), header.revision);
     }
     for (const { range, revision } of successors) {
       for (const hold of this.#holds.named([range.descriptor]))
@@ -371,4 +370,9 @@ export class LeaseKeeper {
   #noteDurations(durations: readonly api.LeaseDuration[]): void {
     for (const duration of durations) this.#durations.set(duration.keyspace, duration);
   }
+}
+
+/** The release of a hold that has drained for its successor is this node's own hand-over. */
+function causeFor({ handOver }: Hold, cause: EndCause): EndCause {
+  return cause === "released" && handOver?.isDrained === true ? "handedOver" : cause;
 }
