@@ -160,7 +160,7 @@ export class GroupSession {
 
   /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
   async run(parent?: GroupSession): Promise<void> {
-    const { clock, emit, group, onCopied, stopped } = this.#with;
+    const { clock, emit, group, onCopied, stopped, timers } = this.#with;
     /** undefined: there is no open session. */
     let nextMs: number | undefined;
     // A session that a shard split has brought here is open. Only the parent knows the renewals
@@ -172,7 +172,12 @@ export class GroupSession {
     }
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
-      if (nextMs !== undefined && waitMs > 0) await this.#pause(waitMs);
+      if (nextMs !== undefined && waitMs > 0) {
+        // After one pause of this process more may follow, and delay the next renewal.
+        const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
+        await this.#waker.pause(timers, waitMs, stopped);
+        stopLooking();
+      }
       if (isAborted(stopped)) return;
       nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
     }
@@ -182,19 +187,13 @@ export class GroupSession {
     await onCopied(message);
   }
 
-  /** Ends early after a pause of this process: more may follow, and delay the next renewal. */
-  async #pause(waitMs: number): Promise<void> {
-    const { stopped, timers } = this.#with;
-    const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
-    await this.#waker.pause(timers, waitMs, stopped);
-    stopLooking();
-  }
-
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
   async #open(): Promise<number | undefined> {
     const { group, stopped, timers, emit, fail } = this.#with;
     try {
-      const answer = await this.#opener.open(leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }));
+      const answer = await this.#opener.open(
+        leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }),
+      );
       if (stopped.aborted) return undefined;
       this.#failedMeanwhile = undefined;
       this.#backoff.reset();
