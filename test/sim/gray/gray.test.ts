@@ -8,7 +8,8 @@ const SLOW = { timeout: 120_000 };
 describe("a gray failure costs no lease and little time", () => {
   test.each([
     ["all-disks-kill", 400],
-    ["all-both-kill", 500],
+    ["all-both", 500],
+    ["all-both-kill", 300],
     ["leader-disk", 300],
     ["leader-disk", 2_000],
     ["leader-steps", 400],
@@ -16,7 +17,7 @@ describe("a gray failure costs no lease and little time", () => {
     ["follower-client-links", 900],
     ["all-forgotten", 1],
     ["node-steps", 1_500],
-    ["node-steps", 6_000],
+    ["node-steps", 2_000],
     ["node-flood", 10_000],
   ])("%s at %d", SLOW, async (fault, severity) => {
     const run = await runGraySeed(1, { fault, severity });

@@ -35,13 +35,23 @@ export interface Observed {
 }
 
 /** Property 47. */
-export function judgeSoundNode(node: OwnerProcess, event: SeatEvent): void {
-  const isLoss = event.kind === "expired" || (event.kind === "ended" && !isHandOver(event));
-  must(!isLoss, 47, `${node.name} has lost a lease through no fault of its own`);
-}
+export class LeaseJudge {
+  /** Those that may lose no lease. */
+  sound: readonly OwnerProcess[] = [];
+  /** The grants whose owners were asked to hand them over. */
+  readonly #asked = new Set<string>();
 
-function isHandOver({ why }: Extract<SeatEvent, { kind: "ended" }>): boolean {
-  return why === "handedOver";
+  onEvent(node: OwnerProcess, event: SeatEvent): void {
+    if (!this.sound.includes(node) || !("epoch" in event)) return;
+    const grant = `${event.rangeId}@${event.epoch}`;
+    if (event.kind === "handingOver") this.#asked.add(grant);
+    const why = event.kind === "ended" ? event.why : undefined;
+    // A release that is sent twice is refused the second time.
+    const isKept = why === undefined || why === "handedOver";
+    const isRepeat = why === "refused" && this.#asked.has(grant);
+    const isLoss = event.kind === "expired" || !(isKept || isRepeat);
+    must(!isLoss, 47, `${node.name} has lost a lease through no fault of its own`);
+  }
 }
 
 export function judgeRun(observed: Observed): void {

@@ -10,13 +10,12 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { keyspaceNamed } from "../actors/administrator.ts";
 import { AUTO, SPLIT_KEYS } from "../actors/keyspaces.ts";
-import type { OwnerProcess } from "../actors/owner.ts";
 import type { DataRun } from "../data/run-data-seed.ts";
 import { must } from "../must.ts";
 import { SeedFailure } from "../seed-failure.ts";
 import type { SimServer } from "../sim-server.ts";
 import { World } from "../world.ts";
-import { judgeRun, judgeSoundNode, NOTICE_MS } from "./judge.ts";
+import { judgeRun, LeaseJudge, NOTICE_MS } from "./judge.ts";
 import { MANUAL, Probe } from "./probe.ts";
 import { type Scenario, SCENARIOS } from "./scenarios.ts";
 import { defaultShape, LEASE_MS } from "./shape.ts";
@@ -48,8 +47,7 @@ class GraySimulation {
   readonly #severity: number;
   readonly #world: World;
   readonly #plant: GrayOptions["plant"];
-  /** Those that may lose no lease. */
-  #sound: readonly OwnerProcess[] = [];
+  readonly #leases = new LeaseJudge();
 
   constructor(seed: number, { fault, severity, print, plant }: GrayOptions) {
     const scenario =
@@ -73,9 +71,7 @@ class GraySimulation {
       onDue: ignore,
       onJointBegun: ignore,
       onSnapshot: ignore,
-      onSeatEvent: (node, event) => {
-        if (this.#sound.includes(node)) judgeSoundNode(node, event);
-      },
+      onSeatEvent: (node, event) => this.#leases.onEvent(node, event),
     });
   }
 
@@ -133,7 +129,7 @@ class GraySimulation {
     const node = processes.at(-1);
     must(node !== undefined, 0, "there is no node");
     const isExcused = scenario.at === "node" && severity > (scenario.bearable ?? 0);
-    this.#sound = processes.filter((one) => one !== node || !isExcused);
+    this.#leases.sound = processes.filter((one) => one !== node || !isExcused);
     const probe = new Probe(world);
     probe.start(processes.slice(0, 2));
     await this.#pass(WARM_UP_MS + prng.nextFraction() * LEASE_MS);

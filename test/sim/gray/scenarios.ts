@@ -23,8 +23,10 @@ import { LEASE_MS } from "./shape.ts";
 
 /** Law 43: up to this time for a sync or a round trip, a cluster that is slow alike only slows. */
 const ALIKE_MS_MAX = LEASE_MS / 20;
-/** The longest step that the manual allows a storage node's event loop. */
-const STEP_MS_MAX = 6_200;
+/** A failover takes six syncs and four round trips. With both this slow, it still fits a lease. */
+const FAILOVER_MS_MAX = 300;
+/** The longest steps that the manual allows a storage node, one after the other. */
+const STEP_MS_MAX = 2_000;
 /** A node renews in time while each callback takes no longer, or its links lose no more. */
 const CALLBACK_MS_MAX = 50;
 const LOSS_MAX = 0.05;
@@ -160,10 +162,11 @@ const SHARED_FAULTS: readonly Fault[] = [
   ...[false, true].flatMap((killsLeader): Fault[] => {
     const end = killsLeader ? "-kill" : "";
     const both = (scene: Scene): void => [slowDisks, slowLinks].forEach((one) => one(scene));
+    const scale = [ALIKE.scale[0], killsLeader ? FAILOVER_MS_MAX : ALIKE_MS_MAX] as const;
     return [
       { ...ALIKE, name: `disks${end}`, killsLeader, callsTake: 5, inject: slowDisks },
       { ...ALIKE, name: `links${end}`, killsLeader, callsTake: 5, inject: slowLinks },
-      { ...ALIKE, name: `both${end}`, killsLeader, callsTake: 9, inject: both },
+      { scale, name: `both${end}`, killsLeader, callsTake: 9, inject: both },
     ];
   }),
   {
