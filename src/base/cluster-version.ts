@@ -37,3 +37,5 @@ export function upgradeNeededText(
 export const COPIES_PROTOCOL = 2;
 /** A node's store error begins so if the store works, but has lost data for good. */
 export const LOST_DATA = "it has lost data from the only copy of";
+/** It begins so if the node works, but much more slowly than its peers. */
+export const SLOW_NODE = "it is slow";
