@@ -105,7 +105,8 @@ export class CheckIns {
     } = this.#with;
     const group = this.#group;
     const reached = links.probe(this.#probes);
-    const storeError = (this.#with.storeError() ?? this.#with.loss())?.slice(0, WHY_CHARS_MAX);
+    const trouble = this.#with.storeError() ?? this.#with.loss() ?? links.slowness.why;
+    const storeError = trouble?.slice(0, WHY_CHARS_MAX);
     const health = {
       protocol: COPIES_PROTOCOL,
       storeError,

@@ -38,6 +38,8 @@ export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
  * for any text.
  */
 export const HORIZON_SUFFIX = "/horizon";
+/** An owner that knows the reply "timed" ends its link ids so. Earlier nodes take any text. */
+export const TIMED_SUFFIX = "/timed";
 /** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
 export const TABLE_CURSORS: number = 2 ** 53 - 2 ** 32;
 
@@ -126,6 +128,26 @@ export interface Heartbeat {
   readonly answered: number;
   /** The sessions whose copies have begun, or ceased, to have every acknowledged write. */
   readonly changed: readonly { readonly session: string; readonly isCurrent: boolean }[];
+  /** Only for a node that has sent its own. */
+  readonly times?: Times | undefined;
+  /** The link seems slow, so the receiver should measure its own links to the sender and to this. */
+  readonly witness?: { readonly nodeId: string; readonly address: string } | undefined;
+}
+
+/** A node's delays, as it has measured them itself. */
+export interface Times {
+  readonly storeMs: number;
+  readonly pauseMs: number;
+  /** The round trip of its fastest link. undefined: it has fewer than two. */
+  readonly linkMs: number | undefined;
+  /** It has found itself much slower than its peers, or its store fails. */
+  readonly isUnfit: boolean;
+}
+
+interface Alive {
+  readonly incarnation: number;
+  readonly hasReaders: boolean;
+  readonly isStoreFailing: boolean;
 }
 
 /** The questions by which an owner finds out how a copy differs. They change nothing. */
@@ -186,12 +208,8 @@ export type Reply =
   | { readonly kind: "refused"; readonly why: string }
   /** For each batch, why it was refused. */
   | { readonly kind: "bundled"; readonly refusals: readonly (string | undefined)[] }
-  | {
-      readonly kind: "alive";
-      readonly incarnation: number;
-      readonly hasReaders: boolean;
-      readonly isStoreFailing: boolean;
-    }
+  | ({ readonly kind: "alive" } & Alive)
+  | ({ readonly kind: "timed"; readonly times: Times } & Alive)
   /** undefined: the node does not remember that far back. */
   | { readonly kind: "touched"; readonly touched: Touched | undefined }
   /** Without `keys`, the digests match. With `nextKey`, the list stops short of the span's end. */
@@ -241,6 +259,23 @@ const batch = {
 const catchUp = optional(
   struct<CatchUp>({ base: optional(VERSION), forks, isLog: bool, isLevel: bool }),
 );
+const heartbeat = {
+  ownerId: text,
+  address: text,
+  toNodeId: text,
+  linkId: text,
+  sequence: uint,
+  answered: uint,
+  changed: list(struct({ session: text, isCurrent: bool })),
+};
+const times = struct<Times>({
+  storeMs: uint,
+  pauseMs: uint,
+  linkMs: optional(uint),
+  isUnfit: bool,
+});
+const witness = optional(struct({ nodeId: text, address: text }));
+const alive = { incarnation: uint, hasReaders: bool, isStoreFailing: bool };
 
 const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   ...ARCHIVE_REQUESTS,
@@ -277,15 +312,10 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
   bundle: { tag: 7, fields: struct({ batches: list(struct(batch)) }) },
   heartbeat: {
     tag: 8,
-    fields: struct({
-      ownerId: text,
-      address: text,
-      toNodeId: text,
-      linkId: text,
-      sequence: uint,
-      answered: uint,
-      changed: list(struct({ session: text, isCurrent: bool })),
-    }),
+    fields: struct<Omit<Heartbeat, "kind" | "times" | "witness">>(heartbeat),
+    later: [
+      { tag: 29, when: "times", fields: struct({ ...heartbeat, times: optional(times), witness }) },
+    ],
   },
   touched: { tag: 9, fields: struct({ session: text, span, since: VERSION }) },
   compare: { tag: 10, fields: struct({ session: text, span, digest: byteString }) },
@@ -314,7 +344,8 @@ export const REPLY: Codec<Reply> = union<Reply>({
   share: [19, struct({ units: uint })],
   refused: [4, struct({ why: text })],
   bundled: [5, struct({ refusals: list(optional(text)) })],
-  alive: [6, struct({ incarnation: uint, hasReaders: bool, isStoreFailing: bool })],
+  alive: [6, struct(alive)],
+  timed: [20, struct({ ...alive, times })],
   touched: [7, struct({ touched: optional(touched) })],
   compared: [8, struct({ keys: optional(keyDigests), nextKey })],
   receipts: [9, struct({ receipts: list(receipt), next: optional(uint) })],

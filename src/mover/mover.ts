@@ -29,6 +29,7 @@ import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
 import { serveFrame, type Serving } from "./serving.ts";
 import type { RangeSizes } from "./sizes.ts";
+import { Delays } from "./slow/delays.ts";
 import { SpanIndex } from "./span-index.ts";
 import { swappedWarning } from "./store/emptied.ts";
 import { probeRegularly } from "./store/health.ts";
@@ -37,7 +38,8 @@ import { Trails } from "./store/trail.ts";
 
 const DRAIN_LOOK_MS = 2;
 
-export interface MoverParts extends Omit<MoverContext, "owner" | "isBusy" | "trails">, OpenStore {
+export interface MoverParts
+  extends Omit<MoverContext, "owner" | "isBusy" | "trails" | "delays">, OpenStore {
   readonly seat: Seat;
   readonly keyspaces: {
     get(name: string): KeyspaceRecord | undefined;
@@ -90,7 +92,8 @@ export class Mover implements RangeCopies {
     this.handlers = new Handlers(tail, pace);
     const isBusy = (range: KeyRange): boolean => this.handlers.areUsing(range);
     const trails = new Trails(parts.limits.trailBytes);
-    const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails };
+    const delays = new Delays(parts.clock, parts.copyTimeoutMs, parts.probes);
+    const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails, delays };
     this.#parts = parts;
     this.#context = {
       ...context,
@@ -134,7 +137,12 @@ export class Mover implements RangeCopies {
       this.#damage.warn();
     });
     for (const group of groups) this.#checkInsOf(group);
-    this.#context.links.run(() => this.#tellShards()).catch(warn);
+    this.#context.links
+      .run(
+        () => this.#tellShards(),
+        (why) => this.#stepDown(({ members }) => members.stepDownSlow(why)),
+      )
+      .catch(warn);
     probeRegularly(this.#context, {
       probes,
       isInUse: (namespace) =>
@@ -299,15 +307,20 @@ export class Mover implements RangeCopies {
     const { warn } = this.#parts;
     if ((error === undefined) !== (this.#storeError === undefined)) {
       this.#storeError = error;
+      this.#context.delays.isStoreFailing = error !== undefined;
       this.#tellShards();
       if (error !== undefined)
         warn(new Error(`${error}; its ranges go to their in-sync replicas until it works again`));
     }
-    if (error === undefined || this.#isSteppingDown) return;
+    if (error !== undefined) this.#stepDown((tenure) => tenure.stepDown(error));
+  }
+
+  #stepDown(leave: (tenure: Tenure) => Promise<unknown>): void {
+    if (this.#isSteppingDown) return;
     this.#isSteppingDown = true;
-    Promise.all([...this.#tenures.values()].map((tenure) => tenure.stepDown(error)))
+    Promise.all([...this.#tenures.values()].filter(({ hasEnded }) => !hasEnded).map(leave))
       .finally(() => (this.#isSteppingDown = false))
-      .catch(warn);
+      .catch(this.#parts.warn);
   }
 
   #begin(range: EventRange): void {

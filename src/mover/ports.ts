@@ -12,6 +12,7 @@ import type { Holdings } from "./holdings.ts";
 import type { MoverLimits } from "./limits.ts";
 import type { Frame } from "./messages.ts";
 import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.ts";
+import type { Delays } from "./slow/delays.ts";
 import type { Tail } from "./store/tail.ts";
 import type { Trails } from "./store/trail.ts";
 
@@ -62,6 +63,7 @@ export interface MoverContext {
   /** undefined: the store replicates by itself. */
   readonly tail: Tail | undefined;
   readonly trails: Trails;
+  readonly delays: Delays;
   readonly limits: MoverLimits;
   readonly owner: Owner;
   readonly endpoint: TransferEndpoint;

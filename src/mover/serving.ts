@@ -13,6 +13,7 @@ import {
   type Reply,
   REQUEST,
   type Request,
+  TIMED_SUFFIX,
   toFrame,
 } from "./messages.ts";
 import type { Tenure } from "./owner/tenure.ts";
@@ -78,7 +79,10 @@ function answer(
   if (request.toNodeId !== owner.nodeId) throw new Error(`this is node ${owner.nodeId}`);
   owners.onHeartbeat(request, (id) => receiver.session(id, request.ownerId));
   const state = { hasReaders: receiver.hasReaders, isStoreFailing: storeError() !== undefined };
-  return { kind: "alive", incarnation: owner.incarnation, ...state };
+  const alive = { incarnation: owner.incarnation, ...state };
+  if (!request.linkId.endsWith(TIMED_SUFFIX)) return { kind: "alive", ...alive };
+  links.onHeartbeat(request);
+  return { kind: "timed", ...alive, times: serving.delays.own };
 }
 
 /** An owner knows its forks only once it has claimed the range. */

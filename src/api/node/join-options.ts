@@ -54,7 +54,10 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
    * of `0.0.0.0` or `[::]`.
    */
   readonly advertisedTransferAddress?: string | undefined;
-  /** How long requests wait for a silent replica before it is removed. Default: 2,000 ms. */
+  /**
+   * How long requests wait for a silent replica before it is removed. A round trip of less than a
+   * tenth of this never counts as slow. Default: 2,000 ms.
+   */
   readonly copyTimeoutMs?: number | undefined;
   /**
    * On these signals the node leaves. Afterwards the process exits, unless the application listens

@@ -235,7 +235,7 @@ export class Follower implements Rider {
   }
 
   get #patienceMs(): number {
-    return this.isAwaited ? this.#with.copyTimeoutMs : BUILD_PATIENCE_MS;
+    return this.isAwaited ? this.#with.delays.patienceMs : BUILD_PATIENCE_MS;
   }
 
   async #call(request: Request): Promise<Reply> {

@@ -8,16 +8,19 @@ import { Waker } from "../../client/wait.ts";
 import type { CopyRef } from "../../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "../exchange.ts";
 import type { Batch, Reply, Request } from "../messages.ts";
-import { ignoreRefusal, messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
+import { ignoreRefusal, messageOf, type MoverContext, type Peer, RETRY_MS } from "../ports.ts";
 import { bytesOf } from "../range-mover.ts";
+import { RoundTrips } from "../slow/round-trips.ts";
 import { Turns } from "./turns.ts";
 
 export const TICK_MS = 100;
 const HEARTBEAT_MS = 1_000;
 /** A copy's staleness is up to two heartbeats. */
 const READERS_HEARTBEAT_MS = 100;
+const DOUBTFUL_HEARTBEAT_MS = 200;
 /** A link without ranges stays for a while, because a hand-over or a repair may need it next. */
 const LINGER_MS = 30_000;
+const LATE_BUNDLE_MS = 4 * TICK_MS;
 const BUNDLE_RANGES = 1_000;
 /** Sessions that are being opened at once. Each costs the other node a read of the directory. */
 const OPENING_MAX = 32;
@@ -57,6 +60,9 @@ export class Link {
   /** How long ago a live bundle was last answered. */
   quietMs: number = Infinity;
   unusedMs = 0;
+  readonly trips: RoundTrips;
+  /** The node with which the other one should compare this link. */
+  witness: Pick<Peer, "nodeId" | "address"> | undefined;
   readonly openings: Turns = new Turns(() => (this.isUp ? OPENING_MAX : 0));
   readonly scans: Turns = new Turns(() => SCANS_MAX);
   readonly #with: MoverContext;
@@ -69,8 +75,12 @@ export class Link {
   #incarnation = 0;
   #leftIncarnation = 0;
   #isStoreFailing = false;
+  /** The other node tells its times, and takes this one's. */
+  #isTimed = false;
   #hasReaders = false;
   #isSending = false;
+  /** How long ago the last bundle was sent. */
+  #sentMs = 0;
   #sequence = 0;
   #answered = 0;
   /** Multiplies the timeouts, so that a very slow store still gets its answers through. */
@@ -80,6 +90,19 @@ export class Link {
     this.#with = context;
     this.nodeId = nodeId;
     this.#id = id;
+    this.trips = new RoundTrips(context.delays);
+  }
+
+  /** Why writes should not wait for the other node, although it answers. */
+  get whySlow(): string | undefined {
+    const isUnfit = this.#with.delays.peers.get(this.nodeId)?.times.isUnfit === true;
+    return isUnfit && !this.#isStoreFailing
+      ? "its node is much slower than its peers"
+      : this.trips.suspicion.why;
+  }
+
+  get hasRiders(): boolean {
+    return this.#riders.size > 0;
   }
 
   /** Waiting for the node is known to be in vain. */
@@ -132,6 +155,8 @@ export class Link {
     if (this.downMs !== undefined) this.downMs += TICK_MS;
     if (this.#riders.size === 0) this.unusedMs += TICK_MS;
     this.quietMs += TICK_MS;
+    this.#sentMs += TICK_MS;
+    if (this.#isSending && this.#sentMs === LATE_BUNDLE_MS) this.#with.delays.onSlowCopy();
   }
 
   /** `patienceMs` is halved for the timeout, so that one lost frame does not cost the copy. */
@@ -165,7 +190,8 @@ export class Link {
       if (!this.isUp) await this.#locate();
       if (this.address !== undefined) await this.#beat(this.address);
       const retryMs = Math.min(RETRY_MS + (this.downMs ?? 0) / 10, HEARTBEAT_MS);
-      const beatMs = this.#hasReaders ? READERS_HEARTBEAT_MS : HEARTBEAT_MS;
+      const usualMs = this.trips.isDoubtful ? DOUBTFUL_HEARTBEAT_MS : HEARTBEAT_MS;
+      const beatMs = this.#hasReaders ? READERS_HEARTBEAT_MS : usualMs;
       await this.#waker.pause(timers, this.isUp ? beatMs : retryMs, stopped);
     }
     onEnd();
@@ -197,20 +223,21 @@ export class Link {
   }
 
   async #beat(address: string): Promise<void> {
-    const { copyTimeoutMs, endpoint, owner } = this.#with;
+    const { copyTimeoutMs, delays, endpoint, owner } = this.#with;
     const changed = [...this.#vouched].map(([session, isCurrent]) => ({ session, isCurrent }));
     const ends = { ownerId: owner.nodeId, address: endpoint.address, toNodeId: this.nodeId };
     const order = { linkId: this.#id, sequence: ++this.#sequence, answered: this.#answered };
+    const timed = this.#isTimed ? { times: delays.own, witness: this.witness } : undefined;
+    const [peer, startMs] = [{ nodeId: this.nodeId, address }, delays.runningMs];
     try {
-      const beat = { kind: "heartbeat", ...ends, ...order, changed } as const;
-      const reply = await exchange(
-        this.#with,
-        { nodeId: this.nodeId, address },
-        beat,
-        copyTimeoutMs / 2,
-      );
-      const { hasReaders, incarnation, isStoreFailing } = expectReply("alive", reply);
+      const beat = { kind: "heartbeat", ...ends, ...order, changed, ...timed } as const;
+      const reply = await exchange(this.#with, peer, beat, copyTimeoutMs / 2);
+      const alive = reply.kind === "timed" ? reply : expectReply("alive", reply);
+      const { hasReaders, incarnation, isStoreFailing } = alive;
       if (incarnation <= this.#leftIncarnation) return;
+      this.trips.onAnswered(delays.runningMs - startMs, 2 * copyTimeoutMs);
+      this.#isTimed = alive.kind === "timed";
+      if (alive.kind === "timed") delays.hear(peer, alive.times);
       this.#answered = order.sequence;
       for (const { isCurrent, session } of changed) {
         if (this.#vouched.get(session) === isCurrent) this.#vouched.delete(session);
@@ -222,7 +249,11 @@ export class Link {
       this.#isStoreFailing = isStoreFailing;
       this.isOld = false;
     } catch (error) {
+      if (delays.runningMs - startMs > copyTimeoutMs / 4) this.trips.onLost();
       if (!(error instanceof OldPeer)) return this.#onDown(messageOf(error));
+      this.#isTimed = false;
+      // The node has gone back to an earlier release, and the next heartbeat shows to which.
+      if (timed !== undefined) return this.#waker.wake();
       this.isOld = true;
       this.#isStoreFailing = false;
       for (const rider of this.#riders) this.offer(rider);
@@ -263,8 +294,9 @@ export class Link {
     const request = batches.length > 1 ? ({ kind: "bundle", batches } as const) : batches[0];
     if (request === undefined) return;
     let refusals: readonly (string | undefined)[] = [];
+    this.#sentMs = 0;
     try {
-      const reply = await this.call(request, this.#with.copyTimeoutMs);
+      const reply = await this.call(request, this.#with.delays.patienceMs);
       if (request.kind === "batch") expectReply("done", reply);
       else refusals = expectReply("bundled", reply).refusals;
       this.quietMs = 0;

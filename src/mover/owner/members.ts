@@ -17,6 +17,8 @@ const REPORT_AGAIN_MS = 1_000;
 /** The replicas learn from their next check-in that they should try to reach each other. */
 const ISOLATION_TRIES = 5;
 const ISOLATION_RETRY_MS = 400;
+/** A new copy waits for a slow link as long as for one that is down. */
+const SLOW_LINK_WAITS = 20;
 
 export class Members {
   /** Changes when a shard split takes the range. */
@@ -67,7 +69,7 @@ export class Members {
       const known = before.find(({ name }) => name.nodeId === nodeId && name.copyId === copyId);
       const follower = known ?? follow({ rangeId, nodeId, copyId });
       follower.isMember ||= inSync;
-      if (known === undefined) follower.run().catch(this.#with.warn);
+      if (known === undefined) this.#feed(follower).catch(this.#with.warn);
       return follower;
     });
     this.fellows = this.followers.filter(({ isMember }) => isMember);
@@ -98,6 +100,25 @@ export class Members {
     this.#giveUpOn(follower)
       .finally(() => this.#reporting.delete(follower))
       .catch(this.#with.warn);
+  }
+
+  /** A request waits for the copy. A slow one leaves, if the others are enough to take writes. */
+  onAwaited(follower: Follower): void {
+    const why = follower.isMember ? follower.link.whySlow : undefined;
+    if (why === undefined || this.#reporting.size > 0 || !this.#canDoWithout(follower)) return;
+    this.#reporting.set(follower, 1);
+    this.#reportSlow(follower, why)
+      .then(() => sleep(this.#with.timers, REPORT_AGAIN_MS, this.#with.stopped))
+      .finally(() => this.#reporting.delete(follower))
+      .catch(this.#with.warn);
+  }
+
+  /** This node is slow. Its ranges go to the members that are not, in turn. */
+  stepDownSlow(why: string): Promise<boolean | undefined> {
+    const heirs = this.#working.filter(({ link }) => link.whySlow === undefined);
+    heirs.push(...heirs.splice(0, this.#with.links.stepDownCount++ % heirs.length));
+    const asked = heirs.filter(({ name }) => name.nodeId === this.heirId);
+    return this.stepDown(asked.length > 0 ? asked : heirs, { event: "stepDown", why });
   }
 
   /** Whether one of the heirs has become the successor. undefined: the directory did not answer. */
@@ -141,6 +162,36 @@ export class Members {
 
   get #lost(): Follower[] {
     return this.fellows.filter(({ isStalled, link }) => isStalled || link.isLost);
+  }
+
+  get #working(): Follower[] {
+    return this.fellows.filter(({ isStalled, link }) => !isStalled && !link.isLost);
+  }
+
+  /** An owner that is unwell itself may need this very copy to take over. */
+  #canDoWithout(follower: Follower): boolean {
+    const { links, minInSync, storeError } = this.#with;
+    if ((links.slowness.why ?? storeError()) !== undefined) return false;
+    const others = this.#working.filter((one) => one !== follower && one.link.isUp);
+    return others.length + 1 >= minInSync(this.#descriptor.keyspace);
+  }
+
+  #reportSlow(follower: Follower, why: string): Promise<unknown> {
+    const report = { event: "failed", why: `${follower.name.nodeId} is too slow: ${why}` } as const;
+    return this.report(follower, report);
+  }
+
+  /** The planner avoids a slow node, but may have no choice other than a slow link. */
+  async #feed(follower: Follower): Promise<void> {
+    const { replicas, stopped, timers } = this.#with;
+    const isSpare = (): boolean =>
+      !follower.isMember && replicas(this.#descriptor.keyspace) > 1 && this.#canDoWithout(follower);
+    for (let waits = 1; !follower.hasEnded && !stopped.aborted; waits++) {
+      const { why } = follower.link.trips.suspicion;
+      if (why === undefined || !isSpare()) return follower.run();
+      if (waits > SLOW_LINK_WAITS) await this.#reportSlow(follower, why);
+      await sleep(timers, REPORT_AGAIN_MS, stopped);
+    }
   }
 
   async #giveUpOn(follower: Follower): Promise<void> {

@@ -134,6 +134,7 @@ export class Tenure implements FollowedRange<Follower> {
     if (isWrite && this.#isUnraised && !(await this.#pull(true))) return false;
     const { wroteAt } = this;
     const behind = members.followers.filter((one) => one.isAwaited && one.acknowledged < wroteAt);
+    for (const one of behind) members.onAwaited(one);
     const reached =
       behind.length === 0 ? [] : await Promise.all(behind.map((one) => one.reach(wroteAt)));
     return reached.every(Boolean) && this.isReady && (!isWrite || members.spareCount >= 0);

@@ -9,8 +9,10 @@ import { limited, sleep, Waker } from "../../client/wait.ts";
 import type { Holding } from "../holding.ts";
 import { messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
 import type { RangeMover } from "../range-mover.ts";
+import type { Traffic } from "../slow/delays.ts";
 
 const PROBE_EVERY_MS = 5_000;
+const SLOW_PROBE_EVERY_MS = 500;
 const FAILING_PROBE_EVERY_MS = 1_000;
 /** A hanging store is timed in slices, so that a pause of the process counts as one slice only. */
 const SLICE_MS = 1_000;
@@ -22,6 +24,7 @@ const FILLER_BYTES = 64 * 1024;
 /** Asks for a probe ahead of its time. */
 export class Probes extends Waker {
   isSuspected = false;
+  readonly traffic: Traffic = { begunBytes: 0, endedBytes: 0 };
 
   suspect(): void {
     this.isSuspected = true;
@@ -42,7 +45,7 @@ export interface HealthHooks {
 
 /** Runs until the node stops. */
 export async function probeRegularly(
-  { holdings, isBusy, stopped, tail, timers }: MoverContext,
+  { delays, holdings, isBusy, stopped, tail, timers }: MoverContext,
   { isInUse, onApplied, onProbed, onVerdict, probes }: HealthHooks,
 ): Promise<void> {
   if (tail === undefined) return;
@@ -57,14 +60,15 @@ export async function probeRegularly(
       failures > 1 || (wasSuspected && failures === 0) ? FAILING_PROBE_EVERY_MS : RETRY_MS / 2,
       stopped,
     );
-    if (failures === 0) await probes.pause(timers, PROBE_EVERY_MS, stopped);
+    const everyMs = delays.store.hasAbove(delays.harmlessMs) ? SLOW_PROBE_EVERY_MS : PROBE_EVERY_MS;
+    if (failures === 0) await probes.pause(timers, everyMs, stopped);
     if (stopped.aborted) return;
     wasSuspected = probes.isSuspected;
     probes.isSuspected = false;
     const unused = tail.followed().filter(isUnused);
     const room = wasSuspected ? tryRoom(tail.store) : Promise.resolve();
     const probe = holdings
-      .settle(() => room.then(() => tail.checkpoint()), onApplied)
+      .settle(() => room.then(() => delays.timeProbe(() => tail.checkpoint())), onApplied)
       .then(() => undefined, messageOf);
     let ended = await limited(probe, timers, SLICE_MS);
     for (let slices = 1; ended.kind !== "answered"; slices++) {

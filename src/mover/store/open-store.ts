@@ -33,7 +33,9 @@ export async function openStore(
   witness: StoreWitness = {},
 ): Promise<OpenStore> {
   const probes = new Probes();
-  const store = isRangeMover(given) ? watchedStore(given, () => probes.suspect()) : undefined;
+  const store = isRangeMover(given)
+    ? watchedStore(given, () => probes.suspect(), probes.traffic)
+    : undefined;
   const holdings = await Holdings.load(store);
   const horizon = store && (await Horizon.load(store, holdings, clock));
   const onDue = (): void => probes.wake();

@@ -3,13 +3,14 @@
  */
 
 import { withImportedEntries } from "../archive/imported-entries.ts";
-import type { RangeMover } from "../range-mover.ts";
+import { bytesOf, type RangeMover } from "../range-mover.ts";
+import type { Traffic } from "../slow/delays.ts";
 
 export class StoreError extends Error {
   override readonly name = "StoreError";
 }
 
-export function watchedStore(store: RangeMover, onError: () => void): RangeMover {
+export function watchedStore(store: RangeMover, onError: () => void, traffic: Traffic): RangeMover {
   const watched = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
@@ -34,7 +35,17 @@ export function watchedStore(store: RangeMover, onError: () => void): RangeMover
     snapshot: (range, maxBytes) => watched(() => store.snapshot(range, maxBytes)),
     changes: (range, after, maxBytes) =>
       watched(() => store.changes(range, after, maxBytes)).then(withImportedEntries),
-    apply: (changes) => watched(() => store.apply(changes)),
+    apply: (changes) => {
+      const bytes = bytesOf(changes);
+      traffic.begunBytes += bytes;
+      return watched(async () => {
+        try {
+          await store.apply(changes);
+        } finally {
+          traffic.endedBytes += bytes;
+        }
+      });
+    },
     drop: (range) => watched(() => store.drop(range)),
     receipt: (id) => watched(() => store.receipt(id)),
     sizeBytes: (range) => watched(async () => (await store.sizeBytes?.(range)) ?? 0),
