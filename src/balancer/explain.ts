@@ -36,7 +36,7 @@ export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   draining: "is draining",
   down: "has no session",
   silent: "has stopped renewing",
-  storeFails: "has a failing store",
+  storeFails: "has a failing store or is slow",
   tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
 };
 

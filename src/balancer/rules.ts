@@ -3,6 +3,7 @@
  * planner acts on these verdicts and `explain` reports them, so the two cannot disagree.
  */
 
+import { SLOW_NODE } from "../base/cluster-version.ts";
 import { fitnessOf, fittest, isBarred } from "./readiness/rules.ts";
 import {
   type ClusterView,
@@ -56,6 +57,12 @@ export function isTooOld(node: NodeView, { minInSync = 1 }: Rules): boolean {
 /** Whether the node can keep copies: it runs with a mover and a working store, and is staying. */
 export function isSound({ hasMover, health, isLeaving, storeError }: NodeView): boolean {
   return health === "up" && hasMover === true && isLeaving !== true && storeError === undefined;
+}
+
+/** Whether only its slowness keeps the node from being sound. It is then better than none. */
+export function isMerelySlow(node: NodeView): boolean {
+  const isSlow = node.storeError?.startsWith(SLOW_NODE) === true;
+  return isSlow && isSound({ ...node, storeError: undefined });
 }
 
 export function reaches(from: NodeView | undefined, to: NodeView): boolean {
@@ -134,10 +141,11 @@ export function judgeUnowned(
   });
   // A copy on a draining node is better than none, and only as the owner can it be moved away.
   const eligible = live.filter((node) => obstacleOf(node, keyspace) === undefined);
-  const heirs = eligible.length > 0 ? eligible : live.filter(isSound);
+  const slow = live.filter((node) => node !== waitsFor && isMerelySlow(node));
+  const heirs = [eligible, live.filter(isSound)].find(({ length }) => length > 0) ?? slow;
   // With no healthy copy left, the last owner's failing store may still serve reads.
   const failing = live.find((node) => node === waitsFor && node.storeError !== undefined);
-  if (heirs.length === 0)
+  if (heirs.length === 0 || (heirs === slow && failing !== undefined && isMerelySlow(failing)))
     return failing === undefined ? verdict : { kind: "return", node: failing };
   const waitMs = keyspace.policy.reassignAfterMs - ageMs;
   const mayCome = waitsFor !== undefined && ruleAgainst(waitsFor, keyspace) === undefined;

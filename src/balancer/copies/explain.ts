@@ -5,7 +5,7 @@
 import { type Explanation, OBSTACLES } from "../explain.ts";
 import { waitingFor } from "../../machine/shard/moves/records.ts";
 import { explainReadiness } from "../readiness/explain.ts";
-import { isTooOld, obstacleOf, ruleAgainst } from "../rules.ts";
+import { isMerelySlow, isTooOld, obstacleOf, ruleAgainst } from "../rules.ts";
 import { type Repair, repairsOf, workingIds } from "./repair.ts";
 import { awaitedIds, hasSender, heirsOf, mayReceive, receivers, refugesOf } from "./rules.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
@@ -103,6 +103,7 @@ export function secondsText(ms: number): string {
 function faultText({ cluster }: CopiesView, { view }: CopiedKeyspace, nodeId: string): string {
   const node = cluster.nodes.get(nodeId);
   if (node?.health !== "up") return `${nodeId} ${OBSTACLES[node?.health ?? "down"]}`;
+  if (isMerelySlow(node)) return `${nodeId} is avoided, because ${node.storeError}`;
   if (node.storeError !== undefined) return `the store of ${nodeId} fails (${node.storeError})`;
   if (node.isLeaving === true) return `${nodeId} is shutting down`;
   if (node.hasMover !== true) return `${nodeId} has no mover`;

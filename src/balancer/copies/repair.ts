@@ -3,7 +3,7 @@
  * it copies its data elsewhere (law 38). The planner and the explanations share them.
  */
 
-import { isSound, isTooOld, ruleAgainst } from "../rules.ts";
+import { isMerelySlow, isSound, isTooOld, ruleAgainst } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
 import { mayReceive } from "./rules.ts";
 import type { CopiedKeyspace, CopiedRange, CopiesView } from "./types.ts";
@@ -21,14 +21,26 @@ export function isUsable(node: NodeView | undefined, keyspace: KeyspaceView): bo
   return node !== undefined && isSound(node) && !isTooOld(node, keyspace);
 }
 
-/** The members of the in-sync set that can take writes. */
+function isSlowButUsable(node: NodeView | undefined, keyspace: KeyspaceView): boolean {
+  return node !== undefined && isMerelySlow(node) && !isTooOld(node, keyspace);
+}
+
+/** The members of the in-sync set that can take writes, if only slowly. */
 export function workingIds(
   { cluster }: CopiesView,
   keyspace: KeyspaceView,
   { copyIds, stalledIds }: CopiedRange,
 ): string[] {
-  return copyIds.filter(
-    (nodeId) => isUsable(cluster.nodes.get(nodeId), keyspace) && !stalledIds.includes(nodeId),
+  return copyIds.filter((nodeId) => {
+    const node = stalledIds.includes(nodeId) ? undefined : cluster.nodes.get(nodeId);
+    return isUsable(node, keyspace) || isSlowButUsable(node, keyspace);
+  });
+}
+
+/** The nodes that could keep copies of the keyspace, were they not slow. */
+export function slowReceivers({ cluster }: CopiesView, keyspace: KeyspaceView): NodeView[] {
+  return [...cluster.nodes.values()].filter(
+    (node) => isSlowButUsable(node, keyspace) && ruleAgainst(node, keyspace) === undefined,
   );
 }
 
@@ -39,7 +51,10 @@ export function repairsOf(
   range: CopiedRange,
 ): Repair[] {
   const { copyIds, ownerId } = range;
-  const working = workingIds(copies, keyspace.view, range);
+  // A slow copy is replaced like a dead one.
+  const working = workingIds(copies, keyspace.view, range).filter((nodeId) =>
+    isUsable(copies.cluster.nodes.get(nodeId), keyspace.view),
+  );
   const isWaived = isUrgent(copies, keyspace.view, range);
   const waitMsFor = (nodeId: string, lostMs: number): number =>
     isWaived ? 0 : delayLeftMs(copies.cluster.nodes.get(nodeId), keyspace, lostMs);

@@ -4,8 +4,8 @@
  */
 
 import { moveToBest } from "../copies/moves.ts";
-import { type Repair, repairsOf } from "../copies/repair.ts";
-import { receivers } from "../copies/rules.ts";
+import { type Repair, repairsOf, slowReceivers, workingIds } from "../copies/repair.ts";
+import { mayReceive, receivers } from "../copies/rules.ts";
 import { type CopiedKeyspace, COPY_TUNING, type RangeFilter } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
 import type { NodeView } from "../types.ts";
@@ -41,7 +41,8 @@ function repairIn(draft: Draft, keyspace: CopiedKeyspace, search: "urgent" | "ro
   const targets = receivers(draft.copies, keyspace.view);
   const hasRoom = (nodeId: string): boolean =>
     draft.budget.slots.full("repair", nodeId) === undefined;
-  let open = targets.filter(({ nodeId }) => hasRoom(nodeId));
+  const slow = search === "urgent" ? slowReceivers(draft.copies, keyspace.view) : [];
+  let open = [...targets, ...slow].filter(({ nodeId }) => hasRoom(nodeId));
   const couldStart: RangeFilter = (ownerId, listed) =>
     hasRoom(ownerId) &&
     open.some(({ nodeId }) => nodeId !== ownerId && listed.every((one) => one.nodeId !== nodeId));
@@ -51,7 +52,12 @@ function repairIn(draft: Draft, keyspace: CopiedKeyspace, search: "urgent" | "ro
     for (const repair of repairsOf(draft.copies, keyspace, range)) {
       const intent = { cause: "repair", range, fromNodeId: repair.fromNodeId } as const;
       if (repair.waitMs > 0) draft.delayed.add(keyspace);
-      const nodes = allowedOf(targets, repair);
+      // Slow writes are better than none.
+      const isLastResort =
+        slow.length > 0 &&
+        workingIds(draft.copies, keyspace.view, range).length < (keyspace.view.minInSync ?? 1) &&
+        !targets.some((node) => mayReceive(draft.copies, range, node, repair.fromNodeId));
+      const nodes = allowedOf(isLastResort ? slow : targets, repair);
       if (moveToBest(draft, keyspace, intent, nodes) === "crowded") crowdedCount++;
     }
     if (draft.budget.hasStep(range.rangeId)) open = open.filter(({ nodeId }) => hasRoom(nodeId));
