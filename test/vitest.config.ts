@@ -39,7 +39,7 @@ const LONG_UNIT = tests(
   "cli/{bootstrap,ci-run}",
   "sim/{determinism,main,minimise,progress}",
   "sim/gray/gray",
-  "sim/data/{mixed,moves,splits}",
+  "sim/data/{mixed,moves,splits,slow/seeds}",
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",
   "fence/stores/node-data",

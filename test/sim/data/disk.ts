@@ -47,6 +47,8 @@ export class Disk {
   failure: DiskFailure | undefined;
   /** Each call takes up to this much longer. */
   slowMs = 0;
+  /** Writes wait for a sync of this length, which those that come during the last one share. */
+  syncMs = 0;
   /** A process cannot prove that its predecessor has ended if the machine has booted since. */
   boots = 0;
   /** Ranges whose deletion a rollback has undone. The cluster cannot know that they are back. */
@@ -58,6 +60,7 @@ export class Disk {
   #journal: Edit[] = [];
   #epochs = new EpochMap();
   #startCount = 0;
+  #lastSync = { startMs: 0, endMs: 0 };
 
   constructor(id: string, world: Surroundings, options: DiskOptions) {
     this.#id = id;
@@ -106,6 +109,8 @@ export class Disk {
       await this.reach(clock);
       return work(this.store);
     };
+    const synced = (work: () => Promise<void>): Promise<void> =>
+      this.syncMs > 0 ? this.sync(clock).then(() => read(work)) : read(work);
     const table = () => (this.store as TabledStore).receiptTable;
     return {
       receiptTable: table() && {
@@ -118,9 +123,9 @@ export class Disk {
       changes: (range, after, maxBytes) =>
         read((store) => store.changes(range, after, Math.min(maxBytes, 2 * pageBytes))),
       apply: (changes) =>
-        read(async () => this.#change("applies", changes, () => this.store.apply(changes))),
+        synced(async () => this.#change("applies", changes, () => this.store.apply(changes))),
       drop: (range) =>
-        read(async () => {
+        synced(async () => {
           this.#change("drops", range, () => this.store.drop(range));
           this.#drops.push({ atMs: this.#world.nowMs, range });
         }),
@@ -134,6 +139,15 @@ export class Disk {
     const { prng } = this.#world;
     await clock.passing(prng.nextInteger(0, usualMsMax + this.slowMs));
     if (this.failure === "broken" || (this.failure === "flaky" && prng.chance(0.2))) this.#fail();
+  }
+
+  sync(clock: ProcessClock): Promise<void> {
+    const { nowMs } = this.#world;
+    if (this.#lastSync.startMs < nowMs) {
+      const startMs = Math.max(nowMs, this.#lastSync.endMs);
+      this.#lastSync = { startMs, endMs: startMs + this.syncMs };
+    }
+    return clock.passing(this.#lastSync.endMs - nowMs);
   }
 
   /** A handler's write. */

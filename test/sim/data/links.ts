@@ -33,6 +33,8 @@ export class Links {
   readonly noises = new Set<Noise>();
   /** Added to every request for this node. */
   readonly slowMs = new Map<string, number>();
+  /** Added to every frame, in either direction. */
+  delayMs: (from: string, to: string) => number = () => 0;
   readonly #world: Surroundings;
   readonly #onBatch = new Map<string, () => void>();
 
@@ -66,6 +68,8 @@ export class Links {
 
   async #cross(from: string, to: string, frame: Frame): Promise<Frame> {
     if (this.isCut(from, to) || this.#befalls("lost", from, to)) return new Promise(() => {});
+    const delayMs = this.delayMs(from, to);
+    if (delayMs > 0) await this.#world.pass(delayMs);
     if (this.#befalls("reset", from, to)) throw new Error("the connection was reset");
     if (this.#befalls("late", from, to)) await this.#delay();
     if (!this.#befalls("damaged", from, to)) return frame;

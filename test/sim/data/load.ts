@@ -177,7 +177,7 @@ export class Load {
 
   #send(claim: Claim, call: Call): Promise<Answer> {
     const silence = this.#world
-      .pass(NO_ANSWER_MS)
+      .pass(this.#world.options.noAnswerMs ?? NO_ANSWER_MS)
       .then(() => failed(localRefusal("UNCERTAIN", "no answer")));
     const answer = this.#deliver(claim, call).catch((error: unknown) => {
       if (!(error instanceof DiskError)) this.#world.pacer.fail(error);
@@ -199,6 +199,7 @@ export class Load {
       this.keepsAllReceipts || (claim.operationAgeMs !== undefined && !call.wasDelayed);
     let run: Run | undefined;
     const handler = async (context: RequestContext): Promise<string> => {
+      if (write !== undefined && disk.syncMs > 0) await disk.sync(clock);
       await disk.reach(clock, 6);
       const namespace = namespaceOf(context);
       this.namespace ||= namespace;

@@ -19,3 +19,7 @@ export const ONE_SIGNAL = 43;
 export const SERIAL = 44;
 export const SICK_AVOIDED = 45;
 export const STAYS_PUT = 46;
+export const SLOW_IS_HARMLESS = 50;
+export const NOBODY_BLAMED = 51;
+export const SLOW_IS_NAMED = 52;
+export const RETURNS_LATER = 53;

@@ -6,11 +6,19 @@ import { appProfile } from "./apps/app-profile.ts";
 import { show, type TraceOptions } from "./events.ts";
 import { mixedProfile } from "./mixed-profile.ts";
 import { moveProfile } from "./move-profile.ts";
+import { slowProfile } from "./slow/slow-profile.ts";
 import { splitProfile } from "./split-profile.ts";
 import { DataWorld, type Profile } from "./world.ts";
 
+/** Tests and MUTANTS.md name earlier seeds. */
+const SLOW_FROM = 40;
+
 const PROFILES: Readonly<Record<ProfileName, (seed: number) => Profile>> = {
-  data: (seed) => (seed % 7 === 0 ? appProfile(seed) : mixedProfile(seed)),
+  data: (seed) => {
+    if (seed % 7 === 0) return appProfile(seed);
+    return seed >= SLOW_FROM && seed % 11 === 0 ? slowProfile(seed) : mixedProfile(seed);
+  },
+  "slow-nodes": slowProfile,
   apps: appProfile,
   moves: moveProfile,
   splits: (seed) => splitProfile(seed, 3),

@@ -41,6 +41,8 @@ export interface WorldOptions extends VirtualClusterOptions, DiskOptions, TraceO
   readonly replicas?: number;
   readonly minInSync?: number;
   readonly copyTimeoutMs?: number;
+  /** How long a client waits for one attempt. */
+  readonly noAnswerMs?: number;
   readonly limits?: MoverLimits;
   /** How long the run waits for any one thing. Default: two minutes. */
   readonly patienceMs?: number;
@@ -83,6 +85,8 @@ export class DataWorld {
   program: Program = (cadastre, options) => cadastre.join(options);
   /** The data directories of workers, which run beside the node of their process. */
   readonly workerDisks = new Map<string, Disk>();
+  /** Of all nodes, each after the node's id. */
+  readonly warnings: string[] = [];
   readonly events: Events;
   readonly links: Links = new Links(this);
   readonly map: MapChecks = new MapChecks(this);
@@ -170,7 +174,10 @@ export class DataWorld {
     } catch (error) {
       return this.#restart(process, error as Error);
     }
-    process.node.on("warning", (error) => this.onError(`node ${id} warns`, error));
+    process.node.on("warning", (error) => {
+      this.warnings.push(`${id}: ${error.message}`);
+      this.onError(`node ${id} warns`, error);
+    });
     process.node.on("stopped", (error) => {
       if (error !== undefined) this.pacer.inBackground(this.#restart(process, error));
     });
