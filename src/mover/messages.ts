@@ -130,7 +130,7 @@ export interface Heartbeat {
   readonly changed: readonly { readonly session: string; readonly isCurrent: boolean }[];
   /** Only for a node that has sent its own. */
   readonly times?: Times | undefined;
-  /** The link seems slow, so the receiver should measure its own links to the sender and to this. */
+  /** The link seems slow, so the receiver should measure its links to the sender and to this. */
   readonly witness?: { readonly nodeId: string; readonly address: string } | undefined;
 }
 

@@ -30,7 +30,7 @@ export interface Probing {
   wake(): void;
 }
 
-/** The bytes of all writes that the library has given to the store, and of those that have ended. */
+/** The bytes of the writes that the library has begun, and of those that have ended. */
 export interface Traffic {
   begunBytes: number;
   endedBytes: number;
