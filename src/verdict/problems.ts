@@ -3,6 +3,7 @@
  * console, the metrics and the alerts all show what {@link problemsOf} returns.
  */
 
+import { SLOW_NODE } from "../base/cluster-version.ts";
 import { commandLine } from "../base/command-line.ts";
 import { compareStrings } from "../base/ordered-map.ts";
 import type { Problem } from "../wire/api.ts";
@@ -127,6 +128,13 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
 
 export const PROBLEM_KINDS = Object.keys(WORDS) as readonly ProblemKind[];
 
+/** A slow node reports that as an error of its store, so both have one kind and one alert. */
+const slowNode: Words = ({ subject }) => [
+  "warning",
+  `node ${subject} is much slower than its peers`,
+  "fix that cause on the node, which is then used again without a restart",
+];
+
 /** Adds up the findings of several shards. The first one's cause stands for all. */
 export function problemsOf(findings: readonly Finding[]): Problem[] {
   const merged = new Map<string, Finding>();
@@ -137,7 +145,8 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
   }
   const problems = [...merged.values()].map((finding) => {
     const { cause, count = 0, keyspace, kind, subject } = finding;
-    const [severity, summary, usual] = WORDS[kind](finding);
+    const isSlowNode = kind === "storeFails" && cause.startsWith(SLOW_NODE);
+    const [severity, summary, usual] = (isSlowNode ? slowNode : WORDS[kind])(finding);
     const keyspaces = keyspace === undefined ? [] : [keyspace];
     const remedy = finding.remedy ?? usual;
     return { kind, severity, subject, keyspaces, count, summary, cause, remedy };

@@ -35,6 +35,9 @@ test("a slow copy leaves the in-sync set only when a request waits for it", asyn
   slowDown(world, "c");
   await world.pass(NOTICED_MS);
   expect(await problems(world)).toContain("storeFails c");
+  const [first] = (await world.cadastre.client.directory.getVerdict({})).problems;
+  expect(first?.summary).toBe("node c is much slower than its peers");
+  expect(first?.cause).toContain("its store takes 150 ms, against 0 ms on its peers");
   expect(await world.members()).toBe("abc");
   await world.append("k", "1");
   await world.pass(500);
