@@ -131,7 +131,12 @@ export interface Heartbeat {
   /** Only for a node that has sent its own. */
   readonly times?: Times | undefined;
   /** The link seems slow, so the receiver should measure its links to the sender and to this. */
-  readonly witness?: { readonly nodeId: string; readonly address: string } | undefined;
+  readonly witness?: NodeAddress | undefined;
+}
+
+export interface NodeAddress {
+  readonly nodeId: string;
+  readonly address: string;
 }
 
 /** A node's delays, as it has measured them itself. */

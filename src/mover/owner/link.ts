@@ -7,8 +7,8 @@ import type { GroupId, Incarnation } from "../../base/brands.ts";
 import { Waker } from "../../client/wait.ts";
 import type { CopyRef } from "../../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "../exchange.ts";
-import type { Batch, Reply, Request } from "../messages.ts";
-import { ignoreRefusal, messageOf, type MoverContext, type Peer, RETRY_MS } from "../ports.ts";
+import type { Batch, NodeAddress, Reply, Request } from "../messages.ts";
+import { ignoreRefusal, messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
 import { bytesOf } from "../range-mover.ts";
 import { RoundTrips } from "../slow/round-trips.ts";
 import { Turns } from "./turns.ts";
@@ -62,7 +62,7 @@ export class Link {
   unusedMs = 0;
   readonly trips: RoundTrips;
   /** The node with which the other one should compare this link. */
-  witness: Pick<Peer, "nodeId" | "address"> | undefined;
+  witness: NodeAddress | undefined;
   readonly openings: Turns = new Turns(() => (this.isUp ? OPENING_MAX : 0));
   readonly scans: Turns = new Turns(() => SCANS_MAX);
   readonly #with: MoverContext;

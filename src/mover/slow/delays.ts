@@ -4,8 +4,7 @@
  */
 
 import type { Clock } from "../../client/ports.ts";
-import type { Times } from "../messages.ts";
-import type { Peer } from "../ports.ts";
+import type { NodeAddress, Times } from "../messages.ts";
 import { Samples } from "./samples.ts";
 
 /** A delay below this is harmless. It is a twentieth of the default `copyTimeoutMs`. */
@@ -19,7 +18,7 @@ const PEERS_MAX = 256;
 /** A probe may wait for other writes as if the store took them at this rate. */
 const BYTES_PER_MS = 10_000;
 
-export interface Heard extends Peer {
+export interface Heard extends NodeAddress {
   readonly times: Times;
   readonly atMs: number;
 }
@@ -117,7 +116,7 @@ export class Delays {
     for (const [nodeId, { atMs }] of this.peers) if (atMs < oldestMs) this.peers.delete(nodeId);
   }
 
-  hear({ address, nodeId }: Peer, times: Times): void {
+  hear({ address, nodeId }: NodeAddress, times: Times): void {
     if (this.peers.size === 0) this.onFirstPeer();
     if (this.peers.size < PEERS_MAX || this.peers.has(nodeId))
       this.peers.set(nodeId, { nodeId, address, times, atMs: this.runningMs });
