@@ -40,6 +40,7 @@ import { type ReadStatus, shareStatusReads } from "./status-reads.ts";
 import { warnOfSpan } from "./unknown-fields.ts";
 import { VersionGate } from "./version-gate.ts";
 import { type WatchContext, watchFrames, type WatchOptions } from "./watch.ts";
+import { CallWindow } from "./window.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
 import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 import { type Destination, Redirects } from "./shards/redirects.ts";
@@ -73,6 +74,7 @@ export class Client {
   readonly #redirects: Redirects;
   readonly #context: WatchContext;
   readonly #shardMap: ShardMapCache;
+  readonly #window: CallWindow;
   readonly #closing = new AbortController();
   #lastStatusMs = Number.NEGATIVE_INFINITY;
 
@@ -88,6 +90,7 @@ export class Client {
     const { signal: closed } = this.#closing;
     this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
     this.#shardMap = new ShardMapCache(this.#context);
+    this.#window = new CallWindow({ clock, timers, defaultDeadlineMs });
     this.#methods = this.#core();
     this.#readStatus = shareStatusReads(options, defaultDeadlineMs, (group, limits) =>
       readStatus(this.#methods, group, limits),
@@ -220,6 +223,7 @@ export class Client {
   /** Ends all watches and calls in flight, and closes all channels. */
   close(): void {
     this.#closing.abort();
+    this.#window.close();
     this.#servers.close();
   }
 
@@ -247,6 +251,7 @@ export class Client {
         this.#withRequestId(given, group, options, run),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
       shardMap: this.#shardMap,
+      window: this.#window,
       warningLog: this.warningLog,
     };
   }

@@ -1,6 +1,6 @@
 /**
- * The client's stubs, derived from the RPC declarations. A stub completes the request, gives it a
- * request id if it needs one, and hands it to the retry loop.
+ * The client's stubs, derived from the RPC declarations. A stub completes the request, waits for a
+ * place in the window, gives it a request id if it needs one, and hands it to the retry loop.
  */
 
 import { type GroupId, ROOT_GROUP } from "../base/brands.ts";
@@ -18,6 +18,7 @@ import { warnOfCallOptions } from "./option-names.ts";
 import type { Call, Stubs } from "./requests.ts";
 import type { ShardMapCache } from "./shards/map-cache.ts";
 import { warnOfFields } from "./unknown-fields.ts";
+import type { CallWindow } from "./window.ts";
 
 /** What the methods need from the client. */
 export interface MethodCore {
@@ -37,6 +38,7 @@ export interface MethodCore {
   /** Throws NOT_FOUND. */
   groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId>;
   readonly shardMap: ShardMapCache;
+  readonly window: Pick<CallWindow, "run">;
   readonly warningLog?: WarningLog | undefined;
 }
 
@@ -45,6 +47,19 @@ interface AnyRequest {
   readonly requestId?: api.RequestId | undefined;
   readonly read?: api.ReadOptions;
   readonly pageToken?: string;
+}
+
+type GivenId = api.RequestId | undefined;
+
+/** A complete request, and where it goes as far as the client knows. */
+interface Plan {
+  readonly request: AnyRequest;
+  readonly givenId: GivenId;
+  readonly need: Need | undefined;
+  readonly group: GroupId | undefined;
+  /** If the request names its group by a keyspace. */
+  readonly keyspace: string | undefined;
+  readonly isByKey: boolean;
 }
 
 type Rules = CallRules<AnyRequest, api.HeaderAnswer, AnyRequest>;
@@ -59,42 +74,37 @@ export function stubs(core: MethodCore): Stubs {
 }
 
 function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest, api.HeaderAnswer> {
-  const { complete = (input) => input, group: groupOf, needs, retry } = rules;
-  const targetOf = (request: AnyRequest): GroupId | string | undefined => {
-    if (typeof groupOf === "function") return groupOf(request);
-    return groupOf === "root" ? ROOT_GROUP : undefined;
-  };
-  const call = (
-    request: AnyRequest,
-    need: Need | undefined,
-    group: GroupId | undefined,
+  const { complete = (input) => input, retry } = rules;
+  const isOfNode = named.row.role === "node" || named.row.admission === "keepsRanges";
+  const start = (
+    plan: Plan,
     options: CallOptions,
+    onOverloaded?: () => void,
   ): Promise<api.HeaderAnswer> => {
-    const spec = specOf(named, rules, request, group);
-    if (need === undefined) return core.call(spec, options);
-    return core.requireVersion(need, options).then(() => core.call(spec, options));
-  };
-  const start = (input: AnyRequest, options: CallOptions): Promise<api.HeaderAnswer> => {
-    const request = complete(input);
-    const need = needs?.(request);
-    const target = targetOf(request);
+    const { givenId, group: hint, keyspace, need, request } = plan;
+    const call = (
+      whole: AnyRequest,
+      group: GroupId | undefined,
+      left: CallOptions,
+    ): Promise<api.HeaderAnswer> => {
+      const spec = specOf(named, rules, whole, group, onOverloaded);
+      if (need === undefined) return core.call(spec, left);
+      return core.requireVersion(need, left).then(() => core.call(spec, left));
+    };
+    const target = keyspace ?? hint;
     if (retry !== "requestId" || target === undefined) {
-      if (typeof target !== "string") return call(request, need, target, options);
-      const key = rules.routingKey?.(request);
-      const group = core.shardMap.groupOf(target, key);
-      if (key === undefined) return call(request, need, group, options);
-      return call(request, need, group, options).then((answer) => {
-        core.shardMap.noteRead(group, answer.header.group);
+      if (!plan.isByKey) return call(request, hint, options);
+      return call(request, hint, options).then((answer) => {
+        core.shardMap.noteRead(hint, answer.header.group);
         return answer;
       });
     }
     // A request id belongs to one group, so here the group is more than a hint.
     const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
-      core.withRequestId(input.requestId, group, options, (requestId, left, to) =>
+      core.withRequestId(givenId, group, options, (requestId, left, to) =>
         // A spread with a new field would give each request a shape of its own in V8.
         call(
           Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }),
-          need,
           to,
           left,
         ),
@@ -105,12 +115,43 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
   return (input, options = {}) => {
     warnOfFields(named, input, core.warningLog);
     warnOfCallOptions(options, core.warningLog);
-    try {
-      return start(input, options);
-    } catch (error) {
-      return Promise.reject(mistypedField(named, input) ?? error);
-    }
+    return orRejected(named, input, () => {
+      const request = complete(input);
+      const plan = planOf(core, rules, request, input.requestId);
+      // Leases and sessions depend on a node's calls. A given id would expire behind later ones.
+      if (isOfNode || input.requestId !== undefined) return start(plan, options);
+      return core.window.run({
+        method: named.method,
+        // Reads that need no leader go on while the others wait for one.
+        target: `${plan.group ?? plan.keyspace} ${request.read?.kind ?? "linearizable"}`,
+        options,
+        start: (left, tell) => orRejected(named, input, () => start(plan, left, tell)),
+      });
+    });
   };
+}
+
+function planOf(core: MethodCore, rules: Rules, request: AnyRequest, givenId: GivenId): Plan {
+  const need = rules.needs?.(request);
+  const fixed = rules.group === "root" ? ROOT_GROUP : undefined;
+  const target = typeof rules.group === "function" ? rules.group(request) : fixed;
+  if (typeof target !== "string")
+    return { request, givenId, need, group: target, keyspace: undefined, isByKey: false };
+  const key = rules.routingKey?.(request);
+  const group = core.shardMap.groupOf(target, key);
+  return { request, givenId, need, group, keyspace: target, isByKey: key !== undefined };
+}
+
+function orRejected(
+  named: NamedRow,
+  input: AnyRequest,
+  run: () => Promise<api.HeaderAnswer>,
+): Promise<api.HeaderAnswer> {
+  try {
+    return run();
+  } catch (error) {
+    return Promise.reject(mistypedField(named, input) ?? error);
+  }
 }
 
 /** The rules read some fields before the encoder does. If they throw, it can name the field. */
@@ -133,6 +174,7 @@ function specOf(
   rules: Rules,
   request: AnyRequest,
   group: GroupId | undefined,
+  onOverloaded: (() => void) | undefined,
 ): CallSpec<api.HeaderAnswer> {
   const isRead = rules.retry === "read";
   const mayLag = request.read !== undefined && request.read.kind !== "linearizable";
@@ -146,7 +188,8 @@ function specOf(
     // A late copy of another idempotent call could undo the caller's next one, as with addresses.
     mayHedge: rules.retry !== "idempotent" || named.row.admission === "keepsRanges",
     requestId: request.requestId,
-    send: (services, context) => send(methodOf(services, named), rules, request, context),
+    send: (services, context) =>
+      send(methodOf(services, named), rules, request, context, onOverloaded),
   };
 }
 
@@ -155,11 +198,13 @@ function send(
   { verify }: Rules,
   request: AnyRequest,
   context: CallContext,
+  onOverloaded: (() => void) | undefined,
 ): Promise<Answered> {
   const sent = method(request, context) as Promise<Answered>;
-  if (verify === undefined) return sent;
+  if (verify === undefined && onOverloaded === undefined) return sent;
   return sent.then((answer) => {
-    const unusable = answer.ok ? verify(request, answer.value) : undefined;
+    if (onOverloaded && !answer.ok && answer.error.reason === "OVERLOADED") onOverloaded();
+    const unusable = answer.ok ? verify?.(request, answer.value) : undefined;
     return unusable === undefined ? answer : failed(unusable);
   });
 }

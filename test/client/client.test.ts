@@ -277,11 +277,22 @@ test("reads are linearizable and lists begin at the first page unless said other
 
 test("no id of a burst is acknowledged while its call is under way", async () => {
   const network = new FakeNetwork();
-  network.serve(ADDRESSES, (method) =>
-    method === "getStatus" ? status(ADDRESSES, { 0: 4, 1: 77 }) : answer({ revision: 80 }),
-  );
+  const open = new Set<number>();
+  const early: RequestId[] = [];
+  network.serve(ADDRESSES, async (method, { requestId: id }: { requestId: RequestId }) => {
+    if (method === "getStatus") return status(ADDRESSES, { 0: 4, 1: 77 });
+    open.add(id.sequence);
+    if (id.acknowledgedBelow > Math.min(...open)) early.push(id);
+    // All the later ones overtake it.
+    if (id.sequence === 2) await new Promise<void>((resolve) => network.clock.after(100, resolve));
+    open.delete(id.sequence);
+    return answer({ revision: 80 });
+  });
   const client = network.client(ADDRESSES);
   await grant(client);
-  await Promise.all(Array.from({ length: 1_500 }, () => grant(client)));
-  expect(new Set(idsOf(network).map((id) => id.acknowledgedBelow))).toEqual(new Set([1, 2]));
+  const burst = Promise.all(Array.from({ length: 1_500 }, () => grant(client)));
+  await network.clock.advance(100);
+  await burst;
+  expect(early).toEqual([]);
+  expect(idsOf(network)).toHaveLength(1_501);
 });

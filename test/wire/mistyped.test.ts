@@ -67,6 +67,7 @@ const STUBS = stubs({
   requireVersion: async () => {},
   groupOfKeyspace: async () => 1 as never,
   shardMap: { groupOf: () => {}, noteRead: () => {} } as never,
+  window: { run: ({ options, start }) => start(options) },
 } satisfies MethodCore);
 
 /** The value that the server reads from a field. A method without a stub is called on a channel. */
