@@ -13,8 +13,8 @@ import { CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { onAbort } from "./wait.ts";
 
-/** A server refuses nothing for delay while it has fewer calls than this. */
-export const WINDOW_CALLS = 512;
+/** Fills a server's batches, and is half of what a server takes before it refuses for delay. */
+export const WINDOW_CALLS = 256;
 /** What a lane can earn beyond its share, for long round trips and for lookups in batches. */
 const EXTRA_CALLS_MAX = 16_384;
 export const WAITING_CALLS_MAX = 250_000;
@@ -24,8 +24,12 @@ const LANES_MAX = 256;
 const QUEUED_MS = 200;
 /** After a refusal, a lane keeps to its share until the refused calls have had their turn. */
 const REFUSED_MS = 10_000;
-/** A call that takes longer, and several times the fastest, goes on without its place. */
-const PLACE_MS = 2_500;
+/**
+ * A call goes on without its place after half the default deadline, within these bounds, or after
+ * several times the fastest call if that is more. Sooner would add load to a server that is slow.
+ */
+const PLACE_MS_MIN = 2_500;
+const PLACE_MS_MAX = 5_000;
 const PLACE_ROUND_TRIPS = 4;
 /** With less time, or a tenth of a short deadline, sending only makes the outcome unknown. */
 const WORTH_SENDING_MS = 100;
@@ -62,6 +66,7 @@ interface Lane {
 
 interface Place {
   readonly takenAtMs: number;
+  readonly takenAtRunningMs: number;
   /** undefined: given back. */
   link: Link | undefined;
 }
@@ -131,7 +136,12 @@ export class CallWindow {
   }
 
   #start<Answer>(lane: Lane, call: WindowedCall<Answer>, options: CallOptions): Promise<Answer> {
-    const place: Place = { takenAtMs: this.#with.clock.nowMs(), link: undefined };
+    const takenAtMs = this.#with.clock.nowMs();
+    const place: Place = {
+      takenAtMs,
+      takenAtRunningMs: this.#runningMs(takenAtMs),
+      link: undefined,
+    };
     place.link = lane.places.push(place);
     lane.placeCount++;
     this.#placeCount++;
@@ -236,8 +246,8 @@ export class CallWindow {
   }
 
   /** Stands still while the tick is overdue, which is this process's own pause. */
-  #runningMs(): number {
-    return Math.min(this.#with.clock.nowMs(), this.#tick?.dueMs ?? Infinity) - this.#pausedMs;
+  #runningMs(nowMs: number = this.#with.clock.nowMs()): number {
+    return Math.min(nowMs, this.#tick?.dueMs ?? Infinity) - this.#pausedMs;
   }
 
   #planTick(): void {
@@ -251,15 +261,18 @@ export class CallWindow {
   }
 
   #stopTick(): void {
-    this.#pausedMs = this.#with.clock.nowMs() - this.#runningMs();
+    const nowMs = this.#with.clock.nowMs();
+    this.#pausedMs = nowMs - this.#runningMs(nowMs);
     this.#tick?.cancel();
     this.#tick = undefined;
   }
 
   #freeOldPlaces(lane: Lane): void {
-    const limitMs = Math.max(PLACE_MS, PLACE_ROUND_TRIPS * (lane.fastestMs ?? 0));
-    const beforeMs = this.#with.clock.nowMs() - limitMs;
-    for (let old = lane.places.first; old && old.takenAtMs <= beforeMs; old = lane.places.first) {
+    const halfMs = Math.min(this.#with.defaultDeadlineMs / 2, PLACE_MS_MAX);
+    const limitMs = Math.max(PLACE_MS_MIN, halfMs, PLACE_ROUND_TRIPS * (lane.fastestMs ?? 0));
+    const beforeMs = this.#runningMs() - limitMs;
+    for (let old = lane.places.first; old !== undefined; old = lane.places.first) {
+      if (old.takenAtRunningMs > beforeMs) break;
       this.#giveBack(lane, old);
       lane.extraCalls = 0;
     }
