@@ -94,6 +94,18 @@ test("an open way lets bytes pass both ways, and the end of a connection", async
   await until(() => caller.isClosed);
 });
 
+test("a forgotten connection carries nothing and stays open, and a new one works", async () => {
+  const echo = await Echo.start();
+  const proxy = await proxyTo(echo.address);
+  const old = await connected(proxy.address);
+  proxy.forget();
+  old.say(1);
+  echo.sockets[0]?.write(Buffer.of(2));
+  await until(() => proxy.swallowedBytes === 2);
+  await connected(proxy.address);
+  expect([echo.heard, old.heard, old.isClosed]).toEqual([[0, 0], [0], false]);
+});
+
 test("nobody who listens at the far end is an end of the connection, too", async () => {
   const proxy = await proxyTo("127.0.0.1:1");
   const caller = new Caller(proxy.address);

@@ -68,6 +68,13 @@ export class TcpProxy {
     for (const connection of this.#connections) connection.setPassage(direction, passage);
   }
 
+  /** As a NAT that loses its table: open connections carry nothing more, and new ones work. */
+  forget(): void {
+    for (const connection of this.#connections) {
+      for (const way of ["out", "back"] as const) connection.setPassage(way, { kind: "swallowed" });
+    }
+  }
+
   /** Breaks every connection, so that both ends see it at once. Answers how many. */
   reset(): number {
     const { size } = this.#connections;
