@@ -26,6 +26,8 @@ export interface Sizes {
   readonly pauses: number;
   /** Between two outages, so that the one that was away is a quiet follower again. */
   readonly settleMs: number;
+  /** How long a gray failure lasts. */
+  readonly faultMs: number;
   readonly nodes: number;
   readonly rangesPerNode: number;
   readonly renewIntervalMs: number;

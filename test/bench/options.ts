@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
 import { failover } from "./outages/failover.ts";
+import { grayFailures } from "./outages/gray/scenario.ts";
 import { guardCheck } from "./leases/guard-check.ts";
 import { GRANT_SCENARIOS } from "./writes/grants.ts";
 import { lookupStream } from "./reads/lookup-streams.ts";
@@ -38,6 +39,7 @@ export const SCENARIOS: readonly Scenario[] = [
   largeNode,
   watchFanout,
   failover,
+  grayFailures,
   renewals,
   renewalsMillion,
   massExpiry,
@@ -68,6 +70,7 @@ const FULL: Sizes = {
   kills: 5,
   pauses: 5,
   settleMs: 1_000,
+  faultMs: 25_000,
   nodes: 1_000,
   rangesPerNode: 100,
   renewIntervalMs: 3_000,
@@ -84,6 +87,7 @@ const QUICK: Sizes = {
   ranges: 30_000,
   kills: 2,
   pauses: 2,
+  faultMs: 12_000,
   ownerLeaseMs: 3_000,
   overloadMs: 8_000,
   largeRanges: 100_000,
@@ -101,6 +105,7 @@ const SHORT: Sizes = {
   kills: 1,
   pauses: 1,
   settleMs: 50,
+  faultMs: 300,
   nodes: 20,
   rangesPerNode: 5,
   renewIntervalMs: 500,

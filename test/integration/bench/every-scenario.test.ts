@@ -1,17 +1,24 @@
 // The whole benchmark, each scenario for a moment.
 import { afterAll, test } from "vitest";
 import { SCENARIOS } from "../../bench/options.ts";
+import { leftOutOf } from "../../chaos/host/instruments.ts";
 import { cleanUp } from "../cli/processes.ts";
 import { expectMeasured } from "./measured.ts";
 
 afterAll(cleanUp);
 
 const SLOW = SCENARIOS.filter(({ name }) =>
-  /^(shards|sidecar|balance|replicated-.*|rolling-restart)$/.test(name),
+  /^(shards|sidecar|gray-failures|balance|replicated-.*|rolling-restart)$/.test(name),
 );
 
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {
   await expectMeasured(SCENARIOS.filter((scenario) => !SLOW.includes(scenario)));
 });
 
-test.each(SLOW)("so is $name, in a run of its own", (scenario) => expectMeasured([scenario]));
+// As in the chaos runs, a host may forbid attaching strace to a running process.
+const LEFT_OUT = await leftOutOf([{ name: "gray-failures", instrument: "strace" }]);
+
+test.each(SLOW.filter(({ name }) => !(name in LEFT_OUT)))(
+  "so is $name, in a run of its own",
+  (scenario) => expectMeasured([scenario]),
+);
