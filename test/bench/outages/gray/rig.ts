@@ -1,4 +1,4 @@
-/** What `gray-failures` needs from each contestant, and the faults that both get in the same way. */
+/** What `gray-failures` needs from each contestant, and the faults that both get alike. */
 
 import { Prng } from "../../../../src/base/prng.ts";
 import { TcpProxy } from "../../../chaos/tcp-proxy.ts";
