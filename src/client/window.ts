@@ -33,6 +33,8 @@ const PLACE_MS_MAX = 5_000;
 const PLACE_ROUND_TRIPS = 4;
 /** With less time, or a tenth of a short deadline, sending only makes the outcome unknown. */
 const WORTH_SENDING_MS = 100;
+/** A lane is empty between two batches, and keeps what it has earned for so long. */
+const REST_MS = 1_000;
 const TICK_MS = 100;
 
 export interface WindowOptions {
@@ -57,6 +59,8 @@ interface Lane {
   readonly waiting: LinkedList<Waiter>;
   placeCount: number;
   extraCalls: number;
+  /** When a call last had to wait. */
+  fullAtMs: number;
   refusedAtMs: number;
   /** undefined: no call has succeeded yet. */
   fastestMs: number | undefined;
@@ -80,6 +84,7 @@ export class CallWindow {
   readonly #with: WindowOptions;
   /** Only those with a place or a waiter. */
   readonly #lanes = new Map<string, Lane>();
+  readonly #resting = new Map<string, { readonly lane: Lane; readonly untilMs: number }>();
   #placeCount = 0;
   #waitingCount = 0;
   #isClosed = false;
@@ -116,18 +121,26 @@ export class CallWindow {
     const key = this.#lanes.size < LANES_MAX || this.#lanes.has(own) ? own : method;
     const known = this.#lanes.get(key);
     if (known !== undefined) return known;
-    const lane: Lane = {
+    const lane: Lane = this.#wake(key) ?? {
       key,
       places: new LinkedList(),
       waiting: new LinkedList(),
       placeCount: 0,
       extraCalls: 0,
+      fullAtMs: -Infinity,
       refusedAtMs: -Infinity,
       fastestMs: undefined,
       answeredAtMs: -Infinity,
     };
     this.#lanes.set(key, lane);
     return lane;
+  }
+
+  #wake(key: string): Lane | undefined {
+    const resting = this.#resting.get(key);
+    if (resting === undefined) return undefined;
+    this.#resting.delete(key);
+    return this.#with.clock.nowMs() <= resting.untilMs ? resting.lane : undefined;
   }
 
   #hasRoom({ extraCalls, placeCount }: Lane): boolean {
@@ -149,8 +162,9 @@ export class CallWindow {
       lane.extraCalls = 0;
       lane.refusedAtMs = this.#with.clock.nowMs();
     };
-    // Only a call that has waited can be one too many.
-    return call.start(options, options === call.options ? undefined : onOverloaded).then(
+    // Listening for refusals has a cost, and matters only to a lane that grows.
+    const mayGrow = lane.extraCalls > 0 || !lane.waiting.isEmpty;
+    return call.start(options, mayGrow ? onOverloaded : undefined).then(
       (answer) => {
         const tookMs = this.#with.clock.nowMs() - place.takenAtMs;
         lane.fastestMs = Math.min(lane.fastestMs ?? tookMs, tookMs);
@@ -166,7 +180,8 @@ export class CallWindow {
   }
 
   #end(lane: Lane, place: Place, isAnswered: boolean): void {
-    if (isAnswered && !lane.waiting.isEmpty) {
+    const wasFull = !lane.waiting.isEmpty || lane.fullAtMs >= place.takenAtMs;
+    if (isAnswered && wasFull) {
       lane.answeredAtMs = this.#runningMs();
       const nowMs = this.#with.clock.nowMs();
       const oldestMs = nowMs - (lane.places.first ?? place).takenAtMs;
@@ -191,12 +206,17 @@ export class CallWindow {
   #advance(lane: Lane): void {
     while (!lane.waiting.isEmpty && this.#hasRoom(lane)) lane.waiting.first?.leave();
     // A call without a place may end after its lane was replaced.
-    if (lane.placeCount === 0 && this.#lanes.get(lane.key) === lane) this.#lanes.delete(lane.key);
+    if (lane.placeCount > 0 || this.#lanes.get(lane.key) !== lane) return;
+    this.#lanes.delete(lane.key);
+    if (lane.extraCalls === 0) return;
+    if (this.#resting.size === LANES_MAX) this.#resting.clear();
+    this.#resting.set(lane.key, { lane, untilMs: this.#with.clock.nowMs() + REST_MS });
   }
 
   #wait<Answer>(lane: Lane, call: WindowedCall<Answer>, deadlineMs: number): Promise<Answer> {
     const { method, options } = call;
-    const { timers } = this.#with;
+    const { clock, timers } = this.#with;
+    lane.fullAtMs = clock.nowMs();
     if (this.#waitingCount++ === 0) this.#planTick();
     const leftMs = this.#countdown(lane, options, deadlineMs);
     const leastMs = Math.min(WORTH_SENDING_MS, deadlineMs / 10);

@@ -26,7 +26,7 @@ interface Asked {
   readonly keyspace?: string;
 }
 
-/** Answers `perStep` calls in each step of time, oldest first, and keeps those that it `ignores`. */
+/** Answers `perStep` calls in each step of time, oldest first, but none that it `ignores`. */
 class World {
   readonly network = new FakeNetwork();
   readonly clock = this.network.clock;
@@ -102,6 +102,16 @@ test("the window grows to fill a long round trip", async () => {
   const world = new World(Infinity, 300);
   expect(await world.msUntil(world.burst(7_000, () => world.lookup("k")))).toBe(5 * 300);
   expect(world.ends).toEqual({ ok: 7_000 });
+});
+
+test("callers that are all answered at once keep the window that they have earned", async () => {
+  const world = new World(Infinity, 100);
+  const round = (): Promise<number> => world.msUntil(world.burst(1_500, () => world.lookup("k")));
+  expect([await round(), await round(), await round(), await round()]).toEqual([
+    300, 200, 100, 100,
+  ]);
+  await world.clock.advance(2_000);
+  expect(await round()).toBe(300);
 });
 
 test("a burst over more keyspaces than the window has places is held back too", async () => {
