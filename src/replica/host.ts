@@ -34,6 +34,8 @@ export class ReplicaHost {
   readonly #takesPart: () => boolean;
   /** Gets messages for a replica that this server could have, and does not run. */
   onUnhosted: ((envelope: Envelope) => void) | undefined;
+  /** Learns of every message that arrives. */
+  onHeard: ((from: ServerId) => void) | undefined;
 
   /**
    * While this server takes no part, messages and ticks are dropped: no replica does anything, and
@@ -58,6 +60,7 @@ export class ReplicaHost {
   }
 
   onEnvelope(from: ServerId, envelope: Envelope): void {
+    this.onHeard?.(from);
     if (!this.#takesPart()) return;
     const replica = this.#replicas.get(envelope.group);
     const isFromSender = serverOf(envelope.from) === from;
