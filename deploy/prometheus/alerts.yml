@@ -169,6 +169,34 @@ groups:
         annotations:
           summary: "Server {{ $labels.subject }} is out of service or far behind."
           runbook: docs/runbook.md#cadastreserverimpaired
+      - alert: CadastreDiskHung
+        expr: max by (job, subject) (cadastre_problems{kind="diskHung"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of server {{ $labels.subject }} hangs."
+          runbook: docs/runbook.md#cadastrediskhung
+      - alert: CadastreServerSlow
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"diskSlow|serverStalls"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.subject }} is much slower than its peers ({{ $labels.kind }})."
+          runbook: docs/runbook.md#cadastreserverslow
+      - alert: CadastreLinkImpaired
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"linkCut|linkSlow"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.subject }} has a bad link to a peer ({{ $labels.kind }})."
+          runbook: docs/runbook.md#cadastrelinkimpaired
+      - alert: CadastreClusterSlow
+        expr: max by (job, subject) (cadastre_problems{kind="clusterSlow"})
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "The {{ $labels.subject }} of all servers are slow."
+          runbook: docs/runbook.md#cadastreclusterslow
       - alert: CadastreShardSilent
         expr: max by (job, subject) (cadastre_problems{kind="shardSilent"})
         for: 1m

@@ -11,6 +11,9 @@ export interface HealthCheck {
 /** The server confirms a ReadIndex at least every second; three missed ones are no accident. */
 export const READ_INDEX_AGE_MS_MAX = 3_000;
 
+/** A follower's read takes two round trips, and may wait for a write that does the same. */
+const DELAYS_PER_READ = 4;
+
 /** Whether restarting the process is the cure. That this runs at all shows that the loop turns. */
 export function livenessChecks(facts: HealthFacts): readonly HealthCheck[] {
   return [
@@ -24,13 +27,15 @@ export function readinessChecks(facts: HealthFacts): readonly HealthCheck[] {
   const ofGroups = (problemOf: (group: GroupHealth) => string | undefined): string | undefined =>
     // Of a server that takes no part they would only name what follows from that.
     facts.abstention === undefined ? groupsProblem(facts.groups, problemOf) : undefined;
+  // A cluster that is slow everywhere has no better server to send calls to.
+  const ageMsMax = READ_INDEX_AGE_MS_MAX + DELAYS_PER_READ * (facts.commonDelayMs ?? 0);
   return [
     { name: "no-fatal-error", problem: facts.fatalError },
     { name: "storage", problem: facts.storageError },
     { name: "takes-part", problem: facts.abstention },
     { name: "replayed", problem: ofGroups(replayProblem) },
     { name: "leader", problem: ofGroups(leaderProblem) },
-    { name: "read-index", problem: ofGroups(readIndexProblem) },
+    { name: "read-index", problem: ofGroups((group) => readIndexProblem(group, ageMsMax)) },
     { name: "not-draining", problem: facts.isDraining ? "the server is stopping" : undefined },
   ];
 }
@@ -61,10 +66,13 @@ function leaderProblem({ lacksQuorum, leaderServerId }: GroupHealth): string | u
   return leaderServerId === undefined && lacksQuorum !== true ? "has no leader" : undefined;
 }
 
-function readIndexProblem({ lacksQuorum, readIndexAgeMs }: GroupHealth): string | undefined {
+function readIndexProblem(
+  { lacksQuorum, readIndexAgeMs }: GroupHealth,
+  ageMsMax: number,
+): string | undefined {
   if (lacksQuorum === true) return undefined;
   if (readIndexAgeMs === undefined) return "has not confirmed a read yet";
-  if (readIndexAgeMs <= READ_INDEX_AGE_MS_MAX) return undefined;
+  if (readIndexAgeMs <= ageMsMax) return undefined;
   const seconds = (readIndexAgeMs / 1_000).toFixed(1);
   return `was last current ${seconds} s ago (no quorum, or a disk that hangs?)`;
 }

@@ -4,7 +4,7 @@
 import { BACKUP_SERIES } from "./backup-metrics.ts";
 import type { GroupMetrics, HistogramSnapshot, MetricsSnapshot, PlacementMetrics } from "./port.ts";
 import type { Labels, Sample, Series } from "./series.ts";
-import { VERDICT_SERIES } from "./verdict-metrics.ts";
+import { VERDICT_SERIES, VITALS_SERIES } from "./verdict-metrics.ts";
 
 /** The text of all `cadastre_*` series, each line ended. */
 export function metricsText(snapshot: MetricsSnapshot): string {
@@ -13,6 +13,7 @@ export function metricsText(snapshot: MetricsSnapshot): string {
   const calls = rpcs.map(({ method, times }) => ({ labels: { method }, times }));
   return (
     seriesText([...SERIES, ...OWNERSHIP_SERIES, ...BACKUP_SERIES, ...VERDICT_SERIES], snapshot) +
+    seriesText(VITALS_SERIES, snapshot) +
     histogramText(RPC_TIMES, calls) +
     histogramText(LOG_SYNC, syncs)
   );

@@ -29,6 +29,8 @@ export interface HealthFacts {
   readonly abstention: string | undefined;
   /** A stop was asked for. */
   readonly isDraining: boolean;
+  /** What a sync and a round trip take together, where they are fastest in the cluster. */
+  readonly commonDelayMs?: number;
   /** Empty until the log store has been opened. */
   readonly groups: readonly GroupHealth[];
 }
@@ -58,6 +60,11 @@ export interface MetricsSnapshot {
   readonly renewals: Readonly<Record<string, number>>;
   /** Of synced writes to the log store. */
   readonly logSync: HistogramSnapshot | undefined;
+  readonly vitals?: {
+    readonly pendingSyncMs: number;
+    readonly pausedPercent: number;
+    readonly links: readonly { readonly serverId: number; readonly roundTripMs: number }[];
+  };
   /** Snapshots that this server sends to others. */
   readonly snapshotSends: {
     readonly active: number;

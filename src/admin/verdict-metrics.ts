@@ -47,6 +47,31 @@ export const VERDICT_SERIES: readonly Series[] = [
   },
 ];
 
+/** This server's own measurements, which the verdict compares with those of its peers. */
+export const VITALS_SERIES: readonly Series[] = [
+  {
+    name: "cadastre_log_sync_pending_seconds",
+    type: "gauge",
+    help: "Age of the synced write that is under way, or 0.",
+    samples: ({ vitals }) => (vitals ? [{ labels: {}, value: vitals.pendingSyncMs / 1_000 }] : []),
+  },
+  {
+    name: "cadastre_paused_ratio",
+    type: "gauge",
+    help: "Share of the last 30 s that the event loop spent in repeated pauses of 200 ms or more.",
+    samples: ({ vitals }) => (vitals ? [{ labels: {}, value: vitals.pausedPercent / 100 }] : []),
+  },
+  {
+    name: "cadastre_peer_round_trip_seconds",
+    type: "gauge",
+    help: "Median of the last five answered probes of another server.",
+    samples: ({ vitals }) =>
+      (vitals?.links ?? [])
+        .filter(({ roundTripMs }) => roundTripMs > 0)
+        .map((one) => ({ labels: { peer: String(one.serverId) }, value: one.roundTripMs / 1_000 })),
+  },
+];
+
 type Reader = () => Promise<VerdictMetrics | undefined>;
 
 /** Concurrent scrapes share one call of `read`. */

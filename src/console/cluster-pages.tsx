@@ -15,6 +15,15 @@ import {
 } from "./parts.tsx";
 import type { Cluster, Health, Keyspace, Move } from "./records.tsx";
 
+const SERVER_STATES: ReadonlyMap<string, string> = new Map([
+  ["serverDown", "unreachable"],
+  ["diskHung", "disk hangs"],
+  ["diskSlow", "slow disk"],
+  ["serverStalls", "keeps pausing"],
+  ["linkCut", "cut off from a peer"],
+  ["linkSlow", "slow link"],
+]);
+
 interface Moves {
   readonly moves: readonly Move[];
   readonly hasMore: boolean;
@@ -71,10 +80,13 @@ export function ServersPage({
   cluster: Cluster;
 }): VNode {
   if (status === undefined) return <p class="quiet">Waiting for the server.</p>;
-  const isOut = (id: number): boolean =>
-    health?.problems.some(
-      ({ kind, subject }) => kind === "serverDown" && subject === String(id),
-    ) === true;
+  const stateOf = (id: number, isReachable: boolean): VNode | string => {
+    const found = health?.problems.find(
+      ({ kind, subject }) => SERVER_STATES.has(kind) && subject === String(id),
+    );
+    if (found === undefined && isReachable) return "reachable";
+    return <span class="failure">{SERVER_STATES.get(found?.kind ?? "serverDown")}</span>;
+  };
   return (
     <>
       <section>
@@ -84,7 +96,7 @@ export function ServersPage({
           empty="This server knows no servers."
           rows={status.servers.map(({ serverId, reachable, grpcAddress, httpAddress }) => [
             `s${serverId}${serverId === status.header.serverId ? " (this one)" : ""}`,
-            reachable && !isOut(serverId) ? "reachable" : <span class="failure">unreachable</span>,
+            stateOf(serverId, reachable),
             grpcAddress,
             httpAddress,
           ])}

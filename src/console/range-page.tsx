@@ -16,7 +16,7 @@ import {
   seconds,
   spanText,
 } from "./parts.tsx";
-import type { Cluster, Descriptor } from "./records.tsx";
+import type { Bucket, Cluster, Descriptor } from "./records.tsx";
 
 interface RangeAnswer {
   readonly range: { readonly descriptor: Descriptor; readonly successor?: { nodeId: string } };
@@ -49,6 +49,13 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
   const why = usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId });
   const { descriptor, successor } = answer.range;
   const { keyspace, owner, replicas } = descriptor;
+  const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
+    keyspace,
+    "span.startKey.hex": descriptor.span?.startKey?.hex || undefined,
+    "span.endKey.hex": descriptor.span?.endKey?.hex || undefined,
+    buckets: "1",
+  });
+  const refusesWrites = summary.value?.buckets[0]?.owners.some((one) => one.refusingCount);
   const other = cluster.health?.nodes.find(
     (node) => node.state === "up" && node.nodeId !== owner?.nodeId,
   );
@@ -59,6 +66,11 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
         Range {rangeId}
         <a href={linkTo({ page: "map", keyspace })}>in {keyspace}</a>
       </h2>
+      {refusesWrites === true && (
+        <p class="failure">
+          This range refuses writes, because too few of its in-sync copies work.
+        </p>
+      )}
       <Facts
         of={{
           Keys: <code>{spanText(descriptor.span, isHashed(cluster, keyspace))}</code>,

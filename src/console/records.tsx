@@ -26,7 +26,11 @@ export interface Bucket {
   readonly rangeCount: string;
   readonly sampledCount: number;
   readonly unownedCount: number;
-  readonly owners: readonly { readonly nodeId: string; readonly rangeCount: number }[];
+  readonly owners: readonly {
+    readonly nodeId: string;
+    readonly rangeCount: number;
+    readonly refusingCount?: number;
+  }[];
   readonly firstRangeId: string;
 }
 

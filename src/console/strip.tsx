@@ -35,16 +35,27 @@ interface Props {
   readonly nodeId?: string;
 }
 
-function sharesOf(bucket: Bucket): readonly { nodeId: string | undefined; rangeCount: number }[] {
+interface Share {
+  readonly nodeId: string | undefined;
+  readonly rangeCount: number;
+  readonly refusesWrites?: boolean;
+}
+
+function sharesOf(bucket: Bucket): readonly Share[] {
   const unowned = { nodeId: undefined, rangeCount: bucket.unownedCount };
-  return [...bucket.owners, unowned].filter(({ rangeCount }) => rangeCount > 0);
+  const owned = bucket.owners.flatMap(({ nodeId, rangeCount, refusingCount = 0 }) => [
+    { nodeId, rangeCount: rangeCount - refusingCount },
+    { nodeId, rangeCount: refusingCount, refusesWrites: true },
+  ]);
+  return [...owned, unowned].filter(({ rangeCount }) => rangeCount > 0);
 }
 
 function describe(bucket: Bucket, hashed: boolean): string {
   const isOne = bucket.rangeCount === "1";
-  const owners = sharesOf(bucket).map(({ nodeId = "unowned", rangeCount }) =>
-    isOne ? nodeId : `${nodeId} ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`,
-  );
+  const owners = sharesOf(bucket).map(({ nodeId = "unowned", rangeCount, refusesWrites }) => {
+    const part = isOne ? "" : ` ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`;
+    return `${nodeId}${part}${refusesWrites ? " (refuses writes)" : ""}`;
+  });
   const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
   return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${owners.join(", ")}`);
 }
@@ -66,7 +77,6 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   const buckets = summary.value?.buckets ?? [];
   const hashed = isHashed(cluster, keyspace);
   const current = buckets[pointed ?? -1];
-  const owners = new Set(buckets.flatMap(sharesOf).map((share) => share.nodeId));
   const isSampled = buckets.some((bucket) => bucket.sampledCount < Number(bucket.rangeCount));
   const total = buckets.reduce((sum, bucket) => sum + Number(bucket.rangeCount), 0);
   const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
@@ -93,6 +103,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
               <span
                 class={paintOf(cluster, share.nodeId)}
                 data-troubled={troubleOf(cluster, share.nodeId) !== undefined}
+                data-refusing={share.refusesWrites === true}
                 style={{
                   flexGrow: share.rangeCount,
                   opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,
@@ -112,16 +123,29 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
         <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey?.hex, "", hashed)}</code>
         <code>{boundText(buckets.at(-1)?.span?.endKey?.hex, "+inf", hashed)}</code>
       </div>
-      <p class="legend">
-        {[...owners].map((owner) => (
-          <span>
-            <NodeLink cluster={cluster} nodeId={owner} /> {troubleOf(cluster, owner)}
-          </span>
-        ))}
-      </p>
+      <Legend cluster={cluster} shares={buckets.flatMap(sharesOf)} />
       <p class="quiet">{current === undefined ? caption : describe(current, hashed)}</p>
       <Failure of={summary} />
     </div>
+  );
+}
+
+function Legend({ cluster, shares }: { cluster: Cluster; shares: readonly Share[] }): VNode {
+  const owners = new Set(shares.map((share) => share.nodeId));
+  return (
+    <p class="legend">
+      {[...owners].map((owner) => (
+        <span>
+          <NodeLink cluster={cluster} nodeId={owner} /> {troubleOf(cluster, owner)}
+        </span>
+      ))}
+      {shares.some((share) => share.refusesWrites) && (
+        <span>
+          <i class="swatch" data-refusing="true" aria-hidden="true" />
+          refuses writes: too few in-sync copies work
+        </span>
+      )}
+    </p>
   );
 }
 

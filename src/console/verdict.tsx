@@ -2,6 +2,7 @@
 // Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
 import { printableLine } from "../base/printable.ts";
+import { leadingCause } from "../base/verdict.ts";
 import { usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
 import { count, linkTo } from "./parts.tsx";
@@ -9,6 +10,7 @@ import type { Cluster, Health, ListedProblem } from "./records.tsx";
 
 const METRICS_EVERY_MS = 15_000;
 const UNFOLDED_MAX = 5;
+const SEVERITIES = ["critical", "warning"] as const;
 const MARKS = { healthy: "✓", warning: "!", critical: "✕", notice: "?" };
 const TITLES = {
   healthy: "Healthy",
@@ -21,7 +23,9 @@ const TITLES = {
 export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boolean }): VNode {
   const { health } = cluster;
   const problems = health?.problems ?? [];
-  const level = health?.verdict === "healthy" ? "healthy" : (problems[0]?.severity ?? "notice");
+  const worst = SEVERITIES.find((one) => problems.some(({ severity }) => severity === one));
+  const level = health?.verdict === "healthy" ? "healthy" : (worst ?? "notice");
+  const cause = leadingCause(problems);
   const rows = problems.map((problem) => <ProblemRow problem={problem} />);
   return (
     <section class={`verdict ${level}`}>
@@ -29,6 +33,7 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
         <h2 aria-live="polite">
           <i aria-hidden="true">{MARKS[level]}</i>
           {health === undefined ? "Health unknown" : TITLES[health.verdict]}
+          {cause !== undefined && <small>{printableLine(cause)}</small>}
           {health?.verdict === "noQuorum" && <small>as this server sees it</small>}
         </h2>
         {health !== undefined && !isStale && cluster.unavailableGroups.length === 0 && (

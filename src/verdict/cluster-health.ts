@@ -5,7 +5,9 @@ import type { ServerId, Term } from "../base/brands.ts";
 import { FIRST_VERSION } from "../base/cluster-version.ts";
 import { type Verdict, verdictOf } from "../base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../wire/api.ts";
+import type { ServerVitals } from "../wire/rpcs/status.ts";
 import { type Finding, problemsOf } from "./problems.ts";
+import { slowness } from "./slowness.ts";
 
 /** What one address answered. */
 export interface ServerAnswer {
@@ -14,6 +16,15 @@ export interface ServerAnswer {
   /** A status, or why there is none. */
   readonly status: ClusterStatus | undefined;
   readonly error: string | undefined;
+  /** The caller could not dial the address, and another server has relayed the status. */
+  readonly relay?: Relay;
+  /** There is no status, but another server's list of problems shows that it is in service. */
+  readonly isVouchedFor?: boolean;
+}
+
+export interface Relay {
+  readonly serverId: ServerId;
+  readonly dialError: string;
 }
 
 export interface GroupHealth {
@@ -47,6 +58,10 @@ export interface ServerHealth {
   /** Its release, and the highest cluster version that it supports. Absent: it does not answer. */
   readonly productVersion?: string;
   readonly supportedVersion?: number;
+  /** It has answered the caller, or it answers another server. */
+  readonly isRunning: boolean;
+  readonly relay?: Relay | undefined;
+  readonly vitals?: ServerVitals | undefined;
 }
 
 export interface ClusterHealth {
@@ -73,19 +88,26 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const parts = statuses.filter(({ abstention }) => abstention === undefined);
   const idle = statuses.filter(({ abstention }) => abstention !== undefined);
   for (const { header } of idle) active.delete(header.serverId);
+  const vitals = vitalsOf(parts, active);
+  const { cutIds, findings, hungIds } = slowness([...vitals.values()]);
+  for (const serverId of hungIds) active.delete(serverId);
   const groupIds = [...new Set(parts.flatMap(({ groups }) => groups.map((one) => one.group)))];
   const groups = groupIds
     .toSorted((a, b) => a - b)
-    .map((group) => groupHealth(group, parts, members, active));
+    .map((group) => groupHealth(group, parts, members, { active, cutIds, vitals }));
   const commits = new Map(groups.map(({ group, commitIndex }) => [group, commitIndex]));
-  const servers = serverRows(answers, members, commits);
+  const servers = serverRows(answers, members, commits, vitals);
   // Who was removed, or waits to be added, is a row and no fault; so is an address that nobody has.
   const counted = servers.filter(
     ({ serverId }) => members.size === 0 || (serverId !== undefined && members.has(serverId)),
   );
-  const answering = counted.filter(({ error }) => error === undefined).length;
+  const answering = counted.filter(({ isRunning }) => isRunning).length;
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
-  const problems = problemsOf([...groupFindings(groups), ...counted.flatMap(serverFindings)]);
+  const problems = problemsOf([
+    ...findings,
+    ...groupFindings(groups),
+    ...counted.flatMap(serverFindings),
+  ]);
   return {
     verdict: verdictOf(problems),
     problems,
@@ -96,6 +118,21 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     groups,
     servers,
   };
+}
+
+/** A server's own figures, or else the newest that another server has from it. */
+function vitalsOf(
+  statuses: readonly ClusterStatus[],
+  active: ReadonlyMap<ServerId, ServerStatus>,
+): ReadonlyMap<ServerId, ServerVitals> {
+  const own = statuses.flatMap(({ vitals = [] }) => vitals.slice(0, 1));
+  const heard = statuses.flatMap(({ vitals = [] }) => vitals.slice(1));
+  return new Map(
+    [...heard.toSorted((a, b) => a.uptimeMs - b.uptimeMs), ...own]
+      .filter(({ serverId }) => active.has(serverId))
+      .toSorted((a, b) => a.serverId - b.serverId)
+      .map((one) => [one.serverId, one]),
+  );
 }
 
 /** Whom to ask beside those that were: servers named by an answer, none of which answered. */
@@ -128,18 +165,30 @@ function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
 }
 
 function serverFindings(server: ServerHealth): Finding[] {
-  const { abstention, address, appliedLag = 0, error, serverId } = server;
+  const { abstention, address, appliedLag = 0, isRunning, relay, serverId } = server;
   const subject = String(serverId ?? address);
+  const findings: Finding[] = [];
+  const error = relay?.dialError ?? server.error;
+  if (error !== undefined) {
+    const kind = isRunning ? "serverNotDialled" : "serverDown";
+    findings.push({ kind, subject, ...dialFailure(address, error) });
+  }
+  if (abstention !== undefined) findings.push({ kind: "serverDown", subject, cause: abstention });
+  if (appliedLag > LAG_MAX) {
+    const cause = `it has yet to apply ${appliedLag} entries`;
+    findings.push({ kind: "serverBehind", subject, cause });
+  }
+  return findings;
+}
+
+function dialFailure(address: string, error: string): Pick<Finding, "cause" | "remedy"> {
   // grpc-js passes the error of a handshake on only as text.
-  const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error ?? "") ?? [];
+  const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error) ?? [];
   if (rejected?.includes("certificate") === true) {
     const remedy = "check its certificate and its issuers, and the CA file and the clock here";
-    return [{ kind: "serverDown", subject, cause: `${rejected.trim()} (${address})`, remedy }];
+    return { cause: `${rejected.trim()} (${address})`, remedy };
   }
-  const cause = error === undefined ? abstention : `it does not answer (${address})`;
-  if (cause !== undefined) return [{ kind: "serverDown", subject, cause }];
-  if (appliedLag <= LAG_MAX) return [];
-  return [{ kind: "serverBehind", subject, cause: `it has yet to apply ${appliedLag} entries` }];
+  return { cause: `it does not answer (${address})` };
 }
 
 /** The members by id, as the newest answer names them. */
@@ -150,11 +199,18 @@ export function membersOf(statuses: readonly ClusterStatus[]): Map<ServerId, Ser
   return new Map(members.toSorted(([a], [b]) => a - b));
 }
 
+interface Standing {
+  /** The members that are not known to be inactive, or to have a disk that hangs. */
+  readonly active: ReadonlyMap<ServerId, ServerStatus>;
+  readonly cutIds: ReadonlySet<ServerId>;
+  readonly vitals: ReadonlyMap<ServerId, ServerVitals>;
+}
+
 function groupHealth(
   group: number,
   statuses: readonly ClusterStatus[],
   members: ReadonlyMap<ServerId, ServerStatus>,
-  active: ReadonlyMap<ServerId, ServerStatus>,
+  { active, cutIds, vitals }: Standing,
 ): GroupHealth {
   const views = statuses.flatMap((status) =>
     status.groups.filter((one) => one.group === group).map((view) => ({ status, view })),
@@ -176,8 +232,12 @@ function groupHealth(
   );
   const holders = votersOf(leading?.view ?? latestOf(views.map(({ view }) => view)), members);
   const alive = [...holders].filter(
-    (server) => active.has(server) && (answered.has(server) || reached.has(server)),
+    (server) =>
+      active.has(server) && (answered.has(server) || reached.has(server) || vitals.has(server)),
   );
+  const quorum = Math.floor(holders.size / 2) + 1;
+  // A cut link takes away a spare server. If it takes the quorum too, the group has no leader.
+  const linked = alive.filter((server) => !cutIds.has(server));
   const largest = (of: (view: GroupStatus) => number): number =>
     Math.max(0, ...views.map(({ view }) => of(view)));
   return {
@@ -187,8 +247,8 @@ function groupHealth(
     commitIndex: largest((view) => view.commitIndex),
     appliedIndex: leading?.view.appliedIndex ?? largest((view) => view.appliedIndex),
     replicas: holders.size,
-    aliveReplicas: alive.length,
-    quorum: Math.floor(holders.size / 2) + 1,
+    aliveReplicas: Math.max(linked.length, Math.min(alive.length, quorum)),
+    quorum,
   };
 }
 
@@ -225,10 +285,11 @@ function serverRows(
   answers: readonly ServerAnswer[],
   members: ReadonlyMap<ServerId, ServerStatus>,
   commits: ReadonlyMap<number, number>,
+  vitals: ReadonlyMap<ServerId, ServerVitals>,
 ): ServerHealth[] {
   const rows: ServerHealth[] = [];
   const seen = new Set<ServerId>();
-  for (const { address, elapsedMs, status } of answers) {
+  for (const { address, elapsedMs, relay, status } of answers) {
     if (status === undefined || seen.has(status.header.serverId)) continue;
     const { serverId } = status.header;
     seen.add(serverId);
@@ -246,6 +307,9 @@ function serverRows(
       appliedLag: Math.max(0, ...lags),
       productVersion: status.productVersion,
       supportedVersion: status.supportedVersion ?? FIRST_VERSION,
+      isRunning: true,
+      relay,
+      vitals: vitals.get(serverId),
     });
   }
   const silent = {
@@ -255,12 +319,14 @@ function serverRows(
     uptimeMs: undefined,
     appliedLag: undefined,
   };
-  for (const { address, status, error } of answers) {
+  for (const { address, status, error = "no answer", isVouchedFor } of answers) {
     if (status !== undefined) continue;
     const member = [...members.values()].find(({ grpcAddress }) => grpcAddress === address);
     if (member !== undefined && seen.has(member.serverId)) continue;
     if (member !== undefined) seen.add(member.serverId);
-    rows.push({ serverId: member?.serverId, address, error: error ?? "no answer", ...silent });
+    const heard = member && vitals.get(member.serverId);
+    const isRunning = heard !== undefined || isVouchedFor === true;
+    rows.push({ serverId: member?.serverId, address, error, ...silent, isRunning, vitals: heard });
   }
   return rows.toSorted((a, b) => (a.serverId ?? Infinity) - (b.serverId ?? Infinity));
 }

@@ -37,14 +37,56 @@ export type ProblemKind =
   | "serverDown"
   | "serverBehind"
   | "nodeDown"
-  | "shardUnchecked";
+  | "shardUnchecked"
+  | "diskHung"
+  | "diskSlow"
+  | "serverStalls"
+  | "linkCut"
+  | "linkSlow"
+  | "clusterSlow"
+  | "serverNotDialled";
 
 type Words = (
   finding: Finding,
 ) => readonly [severity: "critical" | "warning" | "notice", summary: string, remedy: string];
 
-/** Problems are listed in this order, so the most severe kinds come first. */
+/** Problems are listed in this order, so that causes come before their effects. */
 const WORDS: Readonly<Record<ProblemKind, Words>> = {
+  diskHung: ({ subject }) => [
+    "warning",
+    `the disk of server ${subject} hangs`,
+    "repair or replace that disk, and stop no other server until then",
+  ],
+  serverDown: ({ subject }) => [
+    "warning",
+    `server ${subject} is out of service`,
+    "start it, or read its log if it runs",
+  ],
+  linkCut: ({ subject }) => [
+    "warning",
+    `server ${subject} is cut off from a peer`,
+    "check the firewalls and routes between the peer ports, in both directions",
+  ],
+  serverStalls: ({ subject }) => [
+    "warning",
+    `server ${subject} keeps pausing`,
+    "check its CPU limit, swapping, and other processes on its machine",
+  ],
+  diskSlow: ({ subject }) => [
+    "warning",
+    `the disk of server ${subject} is slow`,
+    "look for other users of that disk, or replace it",
+  ],
+  linkSlow: ({ subject }) => [
+    "warning",
+    `server ${subject} has a slow link`,
+    "check its network for congestion and packet loss",
+  ],
+  clusterSlow: ({ subject }) => [
+    "notice",
+    `all servers' ${subject} are slow alike`,
+    "no single server is at fault, so look at what they share",
+  ],
   noQuorum: ({ subject }) => [
     "critical",
     `${groupName(subject)} has no quorum`,
@@ -60,17 +102,21 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `shard ${subject} does not answer, so its ranges are not checked`,
     "check that its servers run, and that they reach each other's peer ports",
   ],
-  restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
-  rangesUnowned: ({ count, subject, total }) => [
-    "critical",
-    `keyspace ${subject}: no owner for ${digits(count)} of ${counted(total, "range")}`,
-    `if this lasts, see \`${commandLine("range list", [subject], { unowned: true })}\` ` +
-      "and `explain range`",
+  serverBehind: ({ subject }) => [
+    "warning",
+    `server ${subject} is behind`,
+    "if it does not catch up, check its disk and its network",
   ],
-  writesRefused: ({ count, subject }) => [
-    "critical",
-    `keyspace ${subject}: writes are refused in ${counted(count, "range")}`,
-    "start or add a storage node, or lower --min-in-sync",
+  restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
+  storeFails: ({ subject }) => [
+    "warning",
+    `the store of ${subject} fails`,
+    "free or replace its disk",
+  ],
+  nodeSilent: ({ count, subject }) => [
+    "warning",
+    `node ${subject} is silent${count ? ` and still owns ${counted(count, "range")}` : ""}`,
+    "check that its process runs and reaches the servers",
   ],
   nodeUnreachable: ({ subject }) => [
     "critical",
@@ -83,15 +129,21 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `node ${subject} is not ready for ${count ? `${counted(count, "range")} of ` : ""}${keyspace}`,
     "fix that cause on the node, which is then used again without a restart",
   ],
-  nodeSilent: ({ count, subject }) => [
-    "warning",
-    `node ${subject} is silent${count ? ` and still owns ${counted(count, "range")}` : ""}`,
-    "check that its process runs and reaches the servers",
+  nodeDown: ({ subject }) => [
+    "notice",
+    `node ${subject} is down`,
+    `start it, or run \`${commandLine("node remove", [subject])}\` if it is gone for good`,
   ],
-  storeFails: ({ subject }) => [
-    "warning",
-    `the store of ${subject} fails`,
-    "free or replace its disk",
+  rangesUnowned: ({ count, subject, total }) => [
+    "critical",
+    `keyspace ${subject}: no owner for ${digits(count)} of ${counted(total, "range")}`,
+    `if this lasts, see \`${commandLine("range list", [subject], { unowned: true })}\` ` +
+      "and `explain range`",
+  ],
+  writesRefused: ({ count, subject }) => [
+    "critical",
+    `keyspace ${subject}: writes are refused in ${counted(count, "range")}`,
+    "start or add a storage node, or lower --min-in-sync",
   ],
   copiesMissing: ({ count, subject, total }) => [
     "warning",
@@ -103,25 +155,15 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `keyspace ${subject}: ${counted(count, "move")} stuck`,
     "check the nodes' disks and transfer addresses, and see `cadastre move list`",
   ],
-  serverDown: ({ subject }) => [
-    "warning",
-    `server ${subject} is out of service`,
-    "start it, or read its log if it runs",
-  ],
-  serverBehind: ({ subject }) => [
-    "warning",
-    `server ${subject} is behind`,
-    "if it does not catch up, check its disk and its network",
-  ],
-  nodeDown: ({ subject }) => [
-    "notice",
-    `node ${subject} is down`,
-    `start it, or run \`${commandLine("node remove", [subject])}\` if it is gone for good`,
-  ],
   shardUnchecked: ({ subject }) => [
     "notice",
     `shard ${subject} is not checked`,
     "finish the upgrade, or ask a server that holds the shard",
+  ],
+  serverNotDialled: ({ subject }) => [
+    "notice",
+    `server ${subject} runs, but cannot be dialled from here`,
+    "if clients run here, check their way to that address",
   ],
 };
 
@@ -145,9 +187,16 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
   return inOrder(problems);
 }
 
+/** Further problems of a kind go to the end, so that a list that is cut short has every kind. */
+const LEADING_PER_KIND = 5;
+
 export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
   const rank = ({ kind }: T): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
-  return problems.toSorted((a, b) => rank(a) - rank(b) || compareStrings(a.subject, b.subject));
+  const all = problems.toSorted(
+    (a, b) => rank(a) - rank(b) || compareStrings(a.subject, b.subject),
+  );
+  const leads = ({ kind }: T, at: number): boolean => all[at - LEADING_PER_KIND]?.kind !== kind;
+  return [...all.filter(leads), ...all.filter((one, at) => !leads(one, at))];
 }
 
 /** The reasons of `ExplainRange` whose messages end with a remedy. */

@@ -34,6 +34,21 @@ test("a killed node is silent, and only a notice once its range has a new owner"
   expect(await status(operator)).toEqual(["healthy"]);
 });
 
+test("a dead node leads the list, and the map's summary counts the refused writes", async () => {
+  const movers = await cluster("--data local --replicas 2 --min-in-sync 2");
+  const { operator } = movers;
+  const owners = async () =>
+    (await operator.client.directory.summarizeRanges({ keyspace: "kv" })).buckets[0]?.owners;
+  await operator.wait(15_000);
+  expect(await owners()).toEqual([{ nodeId: "a", rangeCount: 1 }]);
+  await movers.kill("b");
+  await operator.wait(20_000);
+  expect(await operator.must("status")).toMatch(
+    /^degraded: node b is down; .*\nnote: node b is down.*\nkeyspace kv: writes are refused/,
+  );
+  expect(await owners()).toEqual([{ nodeId: "a", rangeCount: 1, refusingCount: 1 }]);
+});
+
 test("a node that has left is at no time a problem", async () => {
   const { operator } = await cluster("--data none");
   await operator.stopNode("a");

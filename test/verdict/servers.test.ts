@@ -144,7 +144,7 @@ test("a limited credential sees only its keyspaces and the nodes that serve them
   await placed.kill("a");
   await placed.pass(15_000);
   expect(await verdictAt(placed.cluster, 1, ["kv"])).toMatchObject({
-    problems: [{ kind: "rangesUnowned" }, { kind: "nodeDown" }],
+    problems: [{ kind: "nodeDown" }, { kind: "rangesUnowned" }],
     nodes: [{ nodeId: "a" }],
   });
   const other = await verdictAt(placed.cluster, 1, ["other"]);

@@ -520,7 +520,11 @@ export const SAMPLES: Samples = {
   cluster: {
     ...backupSamples({ header, name }),
     getStatus: {
-      request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),
+      request: fc.oneof(
+        fc.constant({}),
+        fc.record({ linearizableGroup: group }),
+        fc.record({ ofServerId: uint32<ServerId>(1) }),
+      ),
       answer: fc.record({
         header,
         clusterName: text,

@@ -13,8 +13,8 @@ import { listAllNodes } from "../directory/nodes.ts";
 import { joinPartial } from "../directory/partial.ts";
 import { placementOfRange } from "../directory/placement.ts";
 import { addExamples } from "../help.ts";
-import { askServers } from "../status/ask-servers.ts";
-import { allProblems, askProblems } from "../status/problem-list.ts";
+import { askServers, withRelayed } from "../status/ask-servers.ts";
+import { allProblems, askProblems, withVouched } from "../status/problem-list.ts";
 import { clusterHealth } from "../../verdict/cluster-health.ts";
 import {
   type ContentsView,
@@ -50,19 +50,21 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
   await withConnection(world, context, async (connection, call) => {
     const { timeoutMs } = context.options;
     const nowMs = (): number => world.wallNow().getTime();
-    const answers = await askServers(connection, { timeoutMs, nowMs });
-    const ofServers = clusterHealth(answers);
+    const dialled = await askServers(connection, { timeoutMs, nowMs });
+    const answers = await withRelayed(connection, dialled, { timeoutMs, nowMs });
+    const seen = clusterHealth(answers);
     const [listed, contents] = await Promise.all([
-      askProblems(connection, answers, ofServers, timeoutMs),
-      serves(ofServers.verdict) || hasLiveShard(ofServers)
+      askProblems(connection, dialled, seen, timeoutMs),
+      serves(seen.verdict) || hasLiveShard(seen)
         ? contentsOf(connection.client, call)
         : "the cluster is unavailable",
     ]);
+    const ofServers = clusterHealth(withVouched(answers, seen, listed));
     const problems = allProblems(ofServers, listed, contents);
     const verdict = verdictOf(problems);
     const canLose = verdict === "noQuorum" ? 0 : ofServers.canLose;
     const health = { ...ofServers, problems, verdict, canLose };
-    const cluster: ClusterStatus | undefined = answers.find((one) => one.status)?.status;
+    const cluster: ClusterStatus | undefined = dialled.find((one) => one.status)?.status;
     context.print({
       json: () => statusJson(health, cluster, contents),
       text: () => statusText(health, cluster, contents, context.options.color),

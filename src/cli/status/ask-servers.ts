@@ -1,10 +1,11 @@
 // Asks every server of the cluster for itself, with a limit for each, so that a dead one costs a
 // row and not the answer: first the endpoints, then the servers that their answers name.
+import type { ServerId } from "../../base/brands.ts";
 import type { ServerChannel } from "../../client/channel.ts";
 import { EXIT } from "../../wire/errors.ts";
 import { CliError, isDenial } from "../failure.ts";
 import type { Connection } from "../verb-world.ts";
-import { type ServerAnswer, unaskedAddresses } from "../../verdict/cluster-health.ts";
+import { membersOf, type ServerAnswer, unaskedAddresses } from "../../verdict/cluster-health.ts";
 
 const SERVER_TIMEOUT_MS = 2_000;
 
@@ -21,6 +22,33 @@ export async function askServers(
   }
   const others = await askAll(connection, unaskedAddresses(answers), options);
   return [...answers, ...others.answers];
+}
+
+/** Asks for each member that could not be dialled through a server that reaches it. */
+export function withRelayed(
+  connection: Connection,
+  answers: readonly ServerAnswer[],
+  options: { readonly timeoutMs: number; readonly nowMs: () => number },
+): Promise<ServerAnswer[]> {
+  const statuses = answers.flatMap(({ status }) => status ?? []);
+  const unheard = [...membersOf(statuses).values()].filter(
+    ({ serverId }) => !statuses.some(({ header }) => header.serverId === serverId),
+  );
+  const relayed = async (answer: ServerAnswer): Promise<ServerAnswer> => {
+    const { address, error: dialError } = answer;
+    const id = unheard.find(({ grpcAddress }) => grpcAddress === address)?.serverId;
+    const via = answers.find(
+      ({ status }) =>
+        status?.abstention === undefined &&
+        status?.servers.some(({ reachable, serverId }) => serverId === id && reachable),
+    );
+    if (dialError === undefined || via?.status === undefined) return answer;
+    const told = await ask(connection.channels(via.address), options, [], id);
+    // An older server answers for itself.
+    if (told.status?.header.serverId !== id) return answer;
+    return { ...told, address, relay: { serverId: via.status.header.serverId, dialError } };
+  };
+  return Promise.all(answers.map(relayed));
 }
 
 /** What a verb that needs one answer says without any. */
@@ -48,12 +76,15 @@ async function ask(
   channel: ServerChannel,
   options: { readonly timeoutMs: number; readonly nowMs: () => number },
   denials: string[],
+  ofServerId?: ServerId,
 ): Promise<ServerAnswer> {
   const { address, services } = channel;
   const sentMs = options.nowMs();
   const timeoutMs = Math.min(options.timeoutMs, SERVER_TIMEOUT_MS);
   try {
-    const result = await services.cluster.getStatus({}, { timeoutMs });
+    const result = await services.cluster.getStatus(ofServerId ? { ofServerId } : {}, {
+      timeoutMs,
+    });
     const elapsedMs = Math.round(options.nowMs() - sentMs);
     // A router denies this call to everybody, and gives no cause.
     if (!result.ok && isDenial(result.error)) {

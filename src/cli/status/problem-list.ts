@@ -37,6 +37,22 @@ export async function askProblems(
   }
 }
 
+/** An older server relays no status, but its list says which members are out of service. */
+export function withVouched(
+  answers: readonly ServerAnswer[],
+  { servers }: ClusterHealth,
+  listed: Listed,
+): readonly ServerAnswer[] {
+  if (!listed.ok) return answers;
+  const isOut = (serverId: number): boolean =>
+    listed.value.some(({ kind, subject }) => kind === "serverDown" && subject === String(serverId));
+  const down = servers.filter(({ isRunning }) => !isRunning);
+  return answers.map((answer) => {
+    const serverId = down.find(({ address }) => address === answer.address)?.serverId;
+    return serverId === undefined || isOut(serverId) ? answer : { ...answer, isVouchedFor: true };
+  });
+}
+
 export function allProblems(
   health: ClusterHealth,
   listed: Listed,

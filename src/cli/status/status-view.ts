@@ -3,7 +3,7 @@
 import { styleText } from "node:util";
 import { ROOT_GROUP } from "../../base/brands.ts";
 import { printableLine } from "../../base/printable.ts";
-import type { Verdict } from "../../base/verdict.ts";
+import { leadingCause, type Verdict } from "../../base/verdict.ts";
 import type {
   ClusterStatus,
   ExplainRangeAnswer,
@@ -106,6 +106,7 @@ export function statusJson(
   const waits = isKnown && contents.restore ? waitLines(contents.restore) : [];
   return {
     verdict: health.verdict,
+    cause: leadingCause(health.problems) ?? null,
     problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,
@@ -134,6 +135,9 @@ export function statusJson(
       appliedLag: server.appliedLag === undefined ? null : String(server.appliedLag),
       productVersion: server.productVersion ?? null,
       supportedVersion: server.supportedVersion ?? null,
+      running: server.isRunning,
+      relayedBy: server.relay?.serverId ?? null,
+      syncMs: server.vitals?.syncMs || null,
     })),
     keyspaces: isKnown ? contents.keyspaces.map(keyspaceJson) : null,
     unserved: isKnown
@@ -174,7 +178,9 @@ function headLines(
   const shown = color
     ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
     : word;
-  const verdictLine = `${shown}: ${answering} of ${countText(serverCount, "server")} ${
+  const cause = cluster && leadingCause(health.problems);
+  const lead = cause === undefined ? "" : `${printableLine(cause)}; `;
+  const verdictLine = `${shown}: ${lead}${answering} of ${countText(serverCount, "server")} ${
     answering === 1 ? "answers" : "answer"
   }; ${consequence(health)}`;
   if (cluster === undefined) return [verdictLine];
@@ -262,9 +268,12 @@ function roleText({ leads, abstention }: ServerHealth): string {
   return leads.length === 0 ? "follower" : `leads ${leads.join(", ")}`;
 }
 
-function answerText({ address, answerMs, error, abstention }: ServerHealth): string {
+function answerText(server: ServerHealth): string {
+  const { abstention, address, answerMs, error, isRunning, relay } = server;
   if (abstention !== undefined) return `INACTIVE, ${abstention}`;
-  if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}`;
+  const through = relay === undefined ? "" : `, through server ${relay.serverId}`;
+  if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}${through}`;
+  if (isRunning) return "ok, as other servers report";
   return `ERROR ${error.startsWith(`${address}: `) ? error.slice(address.length + 2) : error}`;
 }
 

@@ -45,5 +45,6 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     groups.backups.marker,
     addressReporter(groups, options.servers),
     readProbe(groups),
+    ...groups.vitals.duties(groups),
   ];
 }

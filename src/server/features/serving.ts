@@ -11,6 +11,7 @@ import type { Rpcs } from "../../wire/methods.ts";
 import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
+import type { Vitals } from "./problems/vitals.ts";
 import type { Routes } from "../calls/records.ts";
 import type { Watches } from "./watch/watches.ts";
 
@@ -22,6 +23,7 @@ export interface Serving extends CallHost {
   readonly routes: Routes;
   readonly watches: Watches;
   readonly facts: ClusterFacts;
+  readonly vitals: Vitals;
   readonly logger: Logger;
 }
 

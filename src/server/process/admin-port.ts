@@ -16,6 +16,7 @@ import type {
 import type { GroupId } from "../../base/brands.ts";
 import type { GroupSnapshots } from "../../replica/snapshots/group-snapshots.ts";
 import type { Clock } from "../../replica/ports.ts";
+import { commonDelayMs, hungDiskText } from "../../verdict/slowness.ts";
 import type { Abstention, ClusterStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
 import { isReplayed } from "../groups/groups.ts";
@@ -52,8 +53,9 @@ export function adminPort(options: AdminPortOptions): AdminPort {
   return {
     health: () => ({
       fatalError: facts.fatalError,
-      // A rejected write ends the process at once (law 29), so there is no lesser state.
-      storageError: undefined,
+      // A rejected write ends the process at once (law 29), so only one that hangs shows here.
+      storageError: hungDiskText(core.vitals.all()),
+      commonDelayMs: commonDelayMs(core.vitals.all()),
       abstention: abstentionText(core.clusterFacts.abstention()),
       isDraining: drain.aborted,
       groups: heldAccesses(groups)
@@ -66,6 +68,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       refusedCalls: options.refusedCalls?.(),
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
+      vitals: core.vitals.own(),
       snapshotSends: options.snapshotSends(),
       clusterVersion: core.groups.rootState.version,
       serverCount: groups.rootState.servers.toValues().filter((one) => !one.isRemoved).length,
@@ -79,7 +82,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
 
 /** Unlike the port, this asks other servers. */
 export async function readVerdict({ directory }: ApiServices): Promise<VerdictMetrics | undefined> {
-  const answer = await directory.getVerdict({}, { timeoutMs: 5_000 });
+  const answer = await directory.getVerdict({}, { timeoutMs: 10_000 });
   return answer.ok ? answer.value : undefined;
 }
 

@@ -15,6 +15,7 @@ import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { RecoveryFence } from "../features/backups/recovery-fence.ts";
 import { PEER_STATUS } from "../features/cluster/status.ts";
+import { Vitals } from "../features/problems/vitals.ts";
 import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
@@ -63,6 +64,7 @@ export interface ServerCoreOptions extends Omit<
 export interface ServerCore extends ServerGroups {
   readonly services: ApiServices;
   readonly clusterFacts: ClusterFacts;
+  readonly vitals: Vitals;
   /** Answers commands that other servers forward here. */
   readonly onForward: (call: ForwardCall) => Promise<ForwardAnswer>;
   /** One tick interval has passed. */
@@ -85,7 +87,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const fence = new RecoveryFence(options.backupPorts?.fenceStore);
   const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
   const own = { ...options, servers, fence, abstention: stopped };
-  const started = startGroups({ ...own, onRootApplied, onDigestMark });
+  const { vitals, ...started } = startMeasured({ ...own, onRootApplied, onDigestMark });
   const { groups, host } = started;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
@@ -105,6 +107,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     dataPasses: new Map(),
     watches: startWatches(groups, options),
     facts: clusterFacts,
+    vitals,
     logger,
     abstention,
     meters: [],
@@ -123,11 +126,13 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     ...started,
     services: pipelines.fromClient,
     clusterFacts,
+    vitals,
     onForward: (call) => {
       if (call.method !== undefined) return dispatch(serving, call);
       return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
     },
     tick: () => {
+      vitals.tick();
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick();
       if (!takesPart()) return;
@@ -140,6 +145,16 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     rpcMetrics: () => serving.meters.flatMap((read) => read() ?? []),
     renewalCounts: () => sumCounts([...renewals.values()]),
   };
+}
+
+/** Starts the groups on a disk and a network that are measured. */
+function startMeasured(options: GroupsOptions): ServerGroups & { readonly vitals: Vitals } {
+  const { config, servers } = options;
+  const others = (): readonly ServerId[] => servers.others;
+  const vitals = new Vitals({ ...options, self: servers.self, others, tickMs: config.raft.tickMs });
+  const started = startGroups({ ...options, store: vitals.store, transport: vitals.transport });
+  started.host.onHeard = (from) => vitals.onHeard(from);
+  return { ...started, vitals };
 }
 
 function backupDuties(

@@ -15,6 +15,8 @@ import { membership, type Membership, serverFields } from "./members.ts";
 export interface GetStatusRequest {
   /** The server catches up with this group before it answers, as for a linearizable read. */
   readonly linearizableGroup?: GroupId | undefined;
+  /** The server relays the call to this one. Releases before 0.4.0 answer for themselves. */
+  readonly ofServerId?: ServerId | undefined;
 }
 
 export interface ClusterStatus {
@@ -31,6 +33,26 @@ export interface ClusterStatus {
   /** As applied here, and the highest supported here (law 37). Absent means 1. */
   readonly clusterVersion?: number | undefined;
   readonly supportedVersion?: number | undefined;
+  /** Of the answering server, and then of the active servers that have answered it lately. */
+  readonly vitals?: readonly ServerVitals[] | undefined;
+}
+
+/** What a server measures. The proto file explains each figure. */
+export interface ServerVitals {
+  readonly serverId: ServerId;
+  readonly uptimeMs: number;
+  readonly syncMs: number;
+  readonly pendingSyncMs: number;
+  readonly pauseMs: number;
+  readonly pausedPercent: number;
+  readonly links: readonly LinkVitals[];
+}
+
+export interface LinkVitals {
+  readonly serverId: ServerId;
+  readonly roundTripMs: number;
+  readonly silentMs: number;
+  readonly losingMs: number;
 }
 
 export interface ServerStatus {
@@ -102,6 +124,23 @@ const abstention: Codec<Abstention> = message({
   details: text({ max: LINE_CHARS_MAX }),
 });
 
+const serverVitals: Codec<ServerVitals> = message({
+  serverId: uint32({ min: 1 }),
+  uptimeMs: uint64(),
+  syncMs: uint64(),
+  pendingSyncMs: uint64(),
+  pauseMs: uint64(),
+  pausedPercent: uint32(),
+  links: list(
+    message({
+      serverId: uint32({ min: 1 }),
+      roundTripMs: uint64(),
+      silentMs: uint64(),
+      losingMs: uint64(),
+    }),
+  ),
+});
+
 export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = unary(
   "cluster",
   "GetStatus",
@@ -111,7 +150,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
     retry: "read",
     group: "chosenByCaller",
     onSplit: "unaffected",
-    request: message({ linearizableGroup: present(uint32()) }),
+    request: message({ linearizableGroup: present(uint32()), ofServerId: optional(uint32()) }),
     answer: message({
       header,
       clusterName: text({ max: ADDRESS_CHARS_MAX }),
@@ -123,6 +162,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       storeUuid: text({ max: NAME_CHARS_MAX }),
       clusterVersion: optional(uint32()),
       supportedVersion: optional(uint32()),
+      vitals: optional(list(serverVitals)),
     }),
   },
 );

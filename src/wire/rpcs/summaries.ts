@@ -4,7 +4,7 @@
  */
 
 import { type Span, WHOLE_SPAN } from "../../base/span.ts";
-import { refined } from "../protobuf/codec.ts";
+import { optional, refined } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
@@ -35,7 +35,12 @@ export interface RangeBucket {
   /** The unowned count and the owners' counts add up to this. */
   readonly sampledCount: number;
   readonly unownedCount: number;
-  readonly owners: readonly { readonly nodeId: string; readonly rangeCount: number }[];
+  readonly owners: readonly {
+    readonly nodeId: string;
+    readonly rangeCount: number;
+    /** Those of them that refuse writes. */
+    readonly refusingCount?: number | undefined;
+  }[];
   readonly firstRangeId: string;
 }
 
@@ -69,7 +74,9 @@ export const summarizeRanges: Rpc<
         rangeCount: uint64(),
         sampledCount: uint32(),
         unownedCount: uint32(),
-        owners: list(message({ nodeId: name, rangeCount: uint32() })),
+        owners: list(
+          message({ nodeId: name, rangeCount: uint32(), refusingCount: optional(uint32()) }),
+        ),
         firstRangeId: name,
       }),
     ),

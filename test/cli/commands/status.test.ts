@@ -62,7 +62,9 @@ test("dead servers are rows with their error, and without a quorum the exit is 7
   withThreeServers(fake);
   const run = await runVerb(fake, ["status"]);
   expect(run.exit).toBe(7);
-  expect(run.out).toContain("no quorum: 1 of 3 servers answers; only local reads work");
+  expect(run.out).toContain(
+    "no quorum: server 2 is out of service (and 1 more); 1 of 3 servers answers; only local reads",
+  );
   expect(run.out).toContain(
     "2       s2:1     -           -      -  -          ERROR s2:1 refuses connections",
   );
@@ -142,5 +144,6 @@ test.each([3, 4])("without a list at version %i, keyspaces show the problems", a
     });
   };
   const { out } = await runVerb(fake, ["status"]);
-  expect(out).toMatch(/^degraded.*\nkeyspace demo: 1 of 4 copies missing/);
+  expect(out).toMatch(/^degraded.*\n(server 1 .*\n)?keyspace demo: 1 of 4 copies missing/);
+  expect(out.includes("did not list the cluster's problems")).toBe(version === 4);
 });

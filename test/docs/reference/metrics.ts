@@ -31,6 +31,7 @@ export function serverMetrics(): string {
     ...new FakePort().metrics(),
     serverCount: 3,
     clusterVersion: 2,
+    vitals: { pendingSyncMs: 0, pausedPercent: 0, links: [{ serverId: 2, roundTripMs: 1 }] },
     verdict: {
       verdict: "healthy",
       problems: [{ kind: "nodeDown", severity: "notice", subject: "a", count: 0 }],

@@ -158,8 +158,8 @@ test("the verdict follows the loss of another server", async () => {
   await cluster.kill(3);
   await page.getByRole("row", { name: /^s3 unreachable/ }).waitFor();
   await page.getByText("no server can be lost").waitFor();
-  await page.getByRole("heading", { name: "Degraded" }).waitFor();
-  await page.getByText("Server 3 is out of service").waitFor();
+  await page.getByRole("heading", { name: /Degraded.*server 3 is out of service/ }).waitFor();
+  await page.getByRole("link", { name: "Server 3 is out of service" }).waitFor();
 });
 
 test("the page asked only its own server, under a policy that it never broke", async () => {

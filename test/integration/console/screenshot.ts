@@ -49,7 +49,7 @@ try {
     await page.locator(".strip a").first().waitFor();
     await save("phone.png");
     there(nodes[0]).child.kill("SIGKILL");
-    await page.getByText("store-1 is down").waitFor();
+    await page.getByRole("link", { name: "store-1 is down" }).waitFor();
     await save("phone-incident.png");
   }
 } finally {

@@ -4,10 +4,11 @@
  */
 
 import { type Revision, ROOT_GROUP, type ServerId, type Term } from "../../../base/brands.ts";
-import { SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, SUPPORTED_VERSION } from "../../../base/cluster-version.ts";
 import { failed, ok } from "../../../base/result.ts";
 import { serverOf } from "../../../replica/host.ts";
 import type * as api from "../../../wire/api.ts";
+import { refusal } from "../../../wire/refusal.ts";
 import { refuseElsewhere } from "../../calls/open-shard.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import {
@@ -38,9 +39,19 @@ export const PEER_STATUS: PeerMethod<api.GetStatusRequest, api.ClusterStatus> = 
 
 export const getStatus: Handler<"getStatus"> = async (
   groups,
-  { linearizableGroup: group },
+  { linearizableGroup: group, ofServerId: server = groups.self },
   { timeoutMs },
 ) => {
+  if (server !== groups.self) {
+    if (!groups.facts.servers().some(({ serverId }) => serverId === server))
+      return failed(refusal("NOT_FOUND", `no server ${server}; see \`cadastre cluster members\``));
+    if (groups.rootState.version < COPIES_VERSION) {
+      const message = `a status is relayed from cluster version ${COPIES_VERSION} on`;
+      return failed(refusal("INVALID", `${message}; ask server ${server} itself`));
+    }
+    const request = group === undefined ? {} : { linearizableGroup: group };
+    return await callPeer(groups, { server, method: PEER_STATUS, request }, { timeoutMs });
+  }
   if (group !== undefined && isElsewhere(groups, group)) {
     // The client needs a recent revision of that group for its request ids.
     const told = await callPeer(
@@ -49,7 +60,7 @@ export const getStatus: Handler<"getStatus"> = async (
       { timeoutMs },
     );
     if (!told.ok) return told;
-    const own = clusterStatus(groups, groups.facts);
+    const own = measuredStatus(groups);
     const all = [
       ...own.groups.filter((one) => one.group !== group),
       ...told.value.groups.filter((one) => one.group === group),
@@ -63,8 +74,12 @@ export const getStatus: Handler<"getStatus"> = async (
     // If the shard has left during the read, the status would lack the group that was asked for.
     if (isElsewhere(groups, access.group)) return failed(refuseElsewhere(groups, access.group));
   }
-  return ok(clusterStatus(groups, groups.facts));
+  return ok(measuredStatus(groups));
 };
+
+export function measuredStatus(groups: Serving): api.ClusterStatus {
+  return { ...clusterStatus(groups, groups.facts), vitals: groups.vitals.all() };
+}
 
 export const listWatches: Handler<"listWatches"> = (groups) => {
   return groups.watches.open.list(groups);

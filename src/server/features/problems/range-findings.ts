@@ -9,6 +9,9 @@ import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.
 import { copiesView } from "../../../balancer/copies/view.ts";
 import type { ClusterView } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
+import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
+import type { Keyspace } from "../../../machine/shard/state.ts";
+import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
 import { causeOf, type Finding } from "../../../verdict/problems.ts";
@@ -70,6 +73,17 @@ function* refusedWrites(copies: CopiesView, keyspace: CopiedKeyspace): Generator
   const more = examined > EXAMINED_MAX ? ", and further ranges were not counted" : "";
   const cause = `fewer than ${minInSync} in-sync copies work, as in range ${blockedIds[0]}${more}`;
   yield { kind: "writesRefused", ...about(name), count: blockedIds.length, cause };
+}
+
+/** Tells whether a range of the keyspace refuses writes, by the same rule as the finding. */
+export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: RangeSlot) => boolean {
+  const minInSync = minInSyncOf(source.shard, keyspace.terms.keyspaceId);
+  if (minInSync === 1) return () => false;
+  const copies = copiesView(source);
+  const view = copies.keyspaces.find((one) => one.view.name === keyspace.terms.name)?.view;
+  return (slot) =>
+    view !== undefined &&
+    workingIds(copies, view, copies.rangeOf(keyspace, slot)).length < minInSync;
 }
 
 /** A move is stuck if it makes no progress, or if the planner's attempts at it keep failing. */

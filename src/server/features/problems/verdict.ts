@@ -14,13 +14,14 @@ import {
   type ServerAnswer,
 } from "../../../verdict/cluster-health.ts";
 import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts";
+import { commonDelayMs } from "../../../verdict/slowness.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
 import { queryShard } from "../../calls/shard-queries.ts";
 import { countdown } from "../../peers/countdown.ts";
 import { callPeer } from "../../peers/failover.ts";
-import { clusterStatus, PEER_STATUS } from "../cluster/status.ts";
+import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import type { Handler, Serving } from "../serving.ts";
@@ -29,10 +30,13 @@ import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
 /** The servers get this long to answer, and then the shards do. */
 const STEP_MS = 1_500;
+/** The way to a shard's leader and its two reads take longer where all servers are slow. */
+const DELAYS_PER_STEP = 4;
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
-  const step = { timeoutMs: Math.min(STEP_MS, context.timeoutMs / 3) };
+  const stepMs = STEP_MS + DELAYS_PER_STEP * commonDelayMs(groups.vitals.all());
+  const step = { timeoutMs: Math.min(stepMs, context.timeoutMs / 3) };
   const health = clusterHealth(await askServers(groups, step));
   const shardGroups = groups.rootState.cluster?.shardGroups ?? [];
   const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, step)));
@@ -48,7 +52,9 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
     const cause = "it has no session, and did not announce that it was leaving";
     if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
   }
-  const problems = inOrder([...health.problems, ...problemsOf(findings)]).filter((problem) =>
+  // The findings about its links already say why this server cannot ask one that runs.
+  const ofServers = health.problems.filter(({ kind }) => kind !== "serverNotDialled");
+  const problems = inOrder([...ofServers, ...problemsOf(findings)]).filter((problem) =>
     maySee(context, concerned(root, problem)),
   );
   return ok({
@@ -66,7 +72,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
 
 /** Older servers are not asked (law 37), so during an upgrade a connection counts as an answer. */
 function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]> {
-  const own = clusterStatus(groups, groups.facts);
+  const own = measuredStatus(groups);
   const ask = async ({
     grpcAddress,
     reachable,

@@ -1,0 +1,24 @@
+// The order of the list of problems, and the cause that a headline takes from it.
+import { expect, test } from "vitest";
+import { leadingCause } from "../../src/base/verdict.ts";
+import { type ProblemKind, problemsOf } from "../../src/verdict/problems.ts";
+
+function listOf(...kinds: ProblemKind[]) {
+  return problemsOf(kinds.map((kind, at) => ({ kind, subject: String(at), cause: "" })));
+}
+
+test.each<[ProblemKind[], string | undefined]>([
+  [["nodeDown", "clusterSlow"], undefined],
+  [["noLeader", "diskHung"], "the disk of server 1 hangs"],
+  [["noQuorum", "serverDown", "serverDown"], "server 1 is out of service (and 1 more)"],
+  [["writesRefused", "copiesMissing", "nodeDown"], "node 2 is down"],
+  [["rangesUnowned", "nodeDown", "storeFails"], "the store of 2 fails"],
+])("the headline for %j is %s", (kinds, cause) => {
+  expect(leadingCause(listOf(...kinds))).toBe(cause);
+});
+
+test("many dead nodes do not push their effects out of a list that is cut short", () => {
+  const problems = listOf(...Array<ProblemKind>(2_000).fill("nodeDown"), "rangesUnowned");
+  expect(problems.findIndex(({ kind }) => kind === "rangesUnowned")).toBe(5);
+  expect(problems).toHaveLength(2_001);
+});
