@@ -16,6 +16,7 @@ import type { Envelope } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
 import type { BackupPorts } from "../../src/server/features/backups/duties.ts";
+import { PROBE } from "../../src/server/features/problems/vitals.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
 import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
@@ -294,7 +295,8 @@ export class VirtualCluster {
       },
       onForward: (from, call) => {
         if (this.isFrozen(id)) return new Promise(() => {});
-        this.forwards.push({ from, to: id, group: call.group });
+        if (call.method?.endsWith(PROBE.name) !== true)
+          this.forwards.push({ from, to: id, group: call.group });
         const refused = { kind: "failed", outcome: "notApplied", reason: "notLeader" } as const;
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },
