@@ -10,7 +10,7 @@ import type { Finding } from "./problems.ts";
 /** A sync, a round trip or a pause below this is never a problem. */
 export const SLOW_MS = 200;
 /** A disk or a link that has completed nothing for this long counts as lost. */
-const HUNG_MS = 5_000;
+export const HUNG_MS = 5_000;
 const MUCH_SLOWER = 4;
 const PAUSED_PERCENT_MIN = 20;
 

@@ -38,7 +38,8 @@ test("a dead node leads the list, and the map's summary counts the refused write
   const movers = await cluster("--data local --replicas 2 --min-in-sync 2");
   const { operator } = movers;
   const owners = async () =>
-    (await operator.client.directory.summarizeRanges({ keyspace: "kv" })).buckets[0]?.owners;
+    (await operator.ask(({ directory }) => directory.summarizeRanges({ keyspace: "kv" })))
+      .buckets[0]?.owners;
   await operator.wait(15_000);
   expect(await owners()).toEqual([{ nodeId: "a", rangeCount: 1 }]);
   await movers.kill("b");

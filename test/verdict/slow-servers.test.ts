@@ -106,7 +106,7 @@ test.each(["leader", "follower"] as const)("the hung disk of an idle %s is named
     `degraded: the disk of server ${id} hangs; 3 of 3 servers answer; it cannot lose another`,
   );
   cluster.setSyncMs(id, 1);
-  await cluster.clock.advance(60_000);
+  await cluster.clock.advance(65_000);
   expect(await cluster.verdictAt(id)).toMatchObject({ listed: [], canLose: 1 });
   expect(cluster.readyIds).toEqual(cluster.ids);
 });
@@ -129,6 +129,16 @@ test.each([
   for (const id of cluster.ids) cluster.setSyncMs(id, times[id - 1] ?? 0);
   await cluster.clock.advance(25_000);
   expect(await cluster.verdictAt(ONE)).toMatchObject({ listed, canLose: 1 });
+});
+
+test.each([6_000, 9_000, 25_000])("syncs of %i ms are named without a gap", async (ms) => {
+  const cluster = await Gray.start();
+  cluster.setSyncMs(THREE, ms);
+  await cluster.clock.advance(9_000);
+  for (let second = 0; second < 30; second++) {
+    await cluster.clock.advance(1_000);
+    expect((await cluster.verdictAt(ONE)).listed).toEqual(["diskHung 3"]);
+  }
 });
 
 test("a cluster that is slow alike stays healthy and ready", async () => {

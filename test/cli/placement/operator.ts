@@ -94,6 +94,18 @@ export class Operator {
     return owners.toSorted((a, b) => a.localeCompare(b));
   }
 
+  /** Makes a call for which there is no command. */
+  async ask<Answer>(call: (client: Client) => Promise<Answer>): Promise<Answer> {
+    const clock = this.#clock;
+    const channels = (): ServerChannel => this.#server.channel();
+    const prng = Prng.fromSeed(++this.#seed);
+    const answer = call(
+      new Client({ endpoints: [MEMORY_ENDPOINT], channels, clock, timers: clock, prng }),
+    );
+    await this.wait(100);
+    return await answer;
+  }
+
   async firstRangeId(keyspace: string): Promise<string> {
     const [first] = await this.ranges(keyspace);
     if (first === undefined) throw new Error(`${keyspace} has no range`);

@@ -8,7 +8,7 @@ import { ROOT_GROUP, type ServerId } from "../../../base/brands.ts";
 import { brandedUint, list, optional, struct, uint } from "../../../base/codec.ts";
 import { ok } from "../../../base/result.ts";
 import type { Clock, LogStore, Transport } from "../../../replica/ports.ts";
-import { medianOf, SLOW_MS } from "../../../verdict/slowness.ts";
+import { HUNG_MS, medianOf, SLOW_MS } from "../../../verdict/slowness.ts";
 import type { LinkVitals, ServerVitals } from "../../../wire/rpcs/status.ts";
 import { type Duty, everyServer } from "../../groups/duty-runner.ts";
 import { callPeer, type PeerPorts } from "../../peers/failover.ts";
@@ -265,8 +265,11 @@ const NO_HOLDERS: PeerPorts["holders"] = {
   onAnswer: () => {},
 };
 
+/** Long samples come rarely, so they count twice. One that has hung decides the median alone. */
 function addSample(samples: number[], ms: number): void {
-  if (samples.push(ms) > SAMPLES) samples.shift();
+  const weight = ms >= HUNG_MS ? Math.ceil(SAMPLES / 2) : ms >= SAMPLE_EVERY_MS ? 2 : 1;
+  samples.push(...Array.from({ length: weight }, () => ms));
+  samples.splice(0, samples.length - SAMPLES);
 }
 
 /** 0 until there are enough samples to outvote one accident, and at least 1 from then on. */
