@@ -7,7 +7,7 @@ import { type Verdict, verdictOf } from "../base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../wire/api.ts";
 import type { ServerVitals } from "../wire/rpcs/status.ts";
 import { type Finding, problemsOf } from "./problems.ts";
-import { slowness } from "./slowness.ts";
+import { QUIET_MS, slowness } from "./slowness.ts";
 
 /** What one address answered. */
 export interface ServerAnswer {
@@ -18,7 +18,7 @@ export interface ServerAnswer {
   readonly error: string | undefined;
   /** The caller could not dial the address, and another server has relayed the status. */
   readonly relay?: Relay;
-  /** There is no status, but another server's list of problems shows that it is in service. */
+  /** Whether another server's list of problems has it in service. It counts without a status. */
   readonly isVouchedFor?: boolean;
 }
 
@@ -227,7 +227,7 @@ function groupHealth(
   );
   const reached = new Set(
     (leading === undefined ? followers : [leading])
-      .flatMap(({ status }) => status.servers.filter((one) => one.reachable))
+      .flatMap(({ status }) => reachedBy(status))
       .map((one) => one.serverId),
   );
   const holders = votersOf(leading?.view ?? latestOf(views.map(({ view }) => view)), members);
@@ -250,6 +250,14 @@ function groupHealth(
     aliveReplicas: Math.max(linked.length, Math.min(alive.length, quorum)),
     quorum,
   };
+}
+
+/** A frozen server keeps its connections, so it must also answer the probes, if there are any. */
+function reachedBy({ servers, vitals }: ClusterStatus): ServerStatus[] {
+  const quiet = vitals?.[0]?.links.filter(({ silentMs }) => silentMs >= QUIET_MS) ?? [];
+  return servers.filter(
+    ({ reachable, serverId }) => reachable && !quiet.some((one) => one.serverId === serverId),
+  );
 }
 
 /** While voters change, those of before count as well; of a group that nobody knows, all do. */
@@ -325,7 +333,7 @@ function serverRows(
     if (member !== undefined && seen.has(member.serverId)) continue;
     if (member !== undefined) seen.add(member.serverId);
     const heard = member && vitals.get(member.serverId);
-    const isRunning = heard !== undefined || isVouchedFor === true;
+    const isRunning = isVouchedFor ?? heard !== undefined;
     rows.push({ serverId: member?.serverId, address, error, ...silent, isRunning, vitals: heard });
   }
   return rows.toSorted((a, b) => (a.serverId ?? Infinity) - (b.serverId ?? Infinity));

@@ -11,6 +11,8 @@ import type { Finding } from "./problems.ts";
 export const SLOW_MS = 200;
 /** A disk or a link that has completed nothing for this long counts as lost. */
 export const HUNG_MS = 5_000;
+/** A server that answers at all answers one of the probes in this time, unless it pauses. */
+export const QUIET_MS = 1_500;
 const MUCH_SLOWER = 4;
 const PAUSED_PERCENT_MIN = 20;
 

@@ -43,7 +43,7 @@ class Gray extends VirtualCluster {
           forwarder: {
             forward: async (to, call) => {
               const ms = faults.tripMs(id, to);
-              if (ms > 0) await sleep(options.timers, Math.min(ms, call.timeoutMs));
+              if (ms > 0) await passing(options.timers, Math.min(ms, call.timeoutMs));
               if (ms < call.timeoutMs) return options.forwarder.forward(to, call);
               return { kind: "failed", outcome: "unknown", reason: "deadlineExceeded" };
             },
@@ -85,7 +85,7 @@ class Gray extends VirtualCluster {
   }
 }
 
-function sleep(timers: Timers, ms: number): Promise<void> {
+function passing(timers: Timers, ms: number): Promise<void> {
   return new Promise((resolve) => void timers.after(ms, resolve));
 }
 
@@ -195,6 +195,17 @@ test("a server that gets no Raft messages is named, although it answers calls", 
   cluster.undeafen(THREE);
   await cluster.clock.advance(15_000);
   expect(await cluster.verdictAt(ONE)).toMatchObject({ listed: [], canLose: 1 });
+});
+
+test("a frozen server is out of service, although it keeps its connections", async () => {
+  const cluster = await Gray.start();
+  const { follower, leader } = await followerAndLeader(cluster);
+  cluster.freeze(follower);
+  await cluster.clock.advance(3_000);
+  expect(await cluster.verdictAt(leader)).toMatchObject({
+    listed: [`serverDown ${follower}`],
+    canLose: 0,
+  });
 });
 
 test("a dead server is only dead, and its restart blames no link", async () => {

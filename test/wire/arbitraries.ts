@@ -520,11 +520,7 @@ export const SAMPLES: Samples = {
   cluster: {
     ...backupSamples({ header, name }),
     getStatus: {
-      request: fc.oneof(
-        fc.constant({}),
-        fc.record({ linearizableGroup: group }),
-        fc.record({ ofServerId: uint32<ServerId>(1) }),
-      ),
+      request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),
       answer: fc.record({
         header,
         clusterName: text,

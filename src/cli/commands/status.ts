@@ -51,9 +51,9 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
     const { timeoutMs } = context.options;
     const nowMs = (): number => world.wallNow().getTime();
     const dialled = await askServers(connection, { timeoutMs, nowMs });
-    const answers = await withRelayed(connection, dialled, { timeoutMs, nowMs });
-    const seen = clusterHealth(answers);
-    const [listed, contents] = await Promise.all([
+    const seen = clusterHealth(dialled);
+    const [answers, listed, contents] = await Promise.all([
+      withRelayed(connection, dialled, { timeoutMs, nowMs }),
       askProblems(connection, dialled, seen, timeoutMs),
       serves(seen.verdict) || hasLiveShard(seen)
         ? contentsOf(connection.client, call)

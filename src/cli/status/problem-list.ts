@@ -37,7 +37,7 @@ export async function askProblems(
   }
 }
 
-/** An older server relays no status, but its list says which members are out of service. */
+/** Where no status was relayed, as by an older server, the list says who is out of service. */
 export function withVouched(
   answers: readonly ServerAnswer[],
   { servers }: ClusterHealth,
@@ -46,10 +46,9 @@ export function withVouched(
   if (!listed.ok) return answers;
   const isOut = (serverId: number): boolean =>
     listed.value.some(({ kind, subject }) => kind === "serverDown" && subject === String(serverId));
-  const down = servers.filter(({ isRunning }) => !isRunning);
   return answers.map((answer) => {
-    const serverId = down.find(({ address }) => address === answer.address)?.serverId;
-    return serverId === undefined || isOut(serverId) ? answer : { ...answer, isVouchedFor: true };
+    const serverId = servers.find(({ address }) => address === answer.address)?.serverId;
+    return serverId === undefined ? answer : { ...answer, isVouchedFor: !isOut(serverId) };
   });
 }
 

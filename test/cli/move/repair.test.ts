@@ -50,8 +50,8 @@ test.each([true, false])(
     expect(await movers.operator.json("status")).toMatchObject({
       missingCopies: [{ missingCount: "1" }],
       problems: [
-        { kind: "copiesMissing", cause: expect.stringContaining("the repair waits") as string },
         { kind: "nodeDown", subject: "b" },
+        { kind: "copiesMissing", cause: expect.stringContaining("the repair waits") as string },
       ],
     });
     expect(await layoutAfter(movers, 10_000)).toBe("a:ac");

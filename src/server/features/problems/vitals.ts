@@ -8,7 +8,7 @@ import { ROOT_GROUP, type ServerId } from "../../../base/brands.ts";
 import { brandedUint, list, optional, struct, uint } from "../../../base/codec.ts";
 import { ok } from "../../../base/result.ts";
 import type { Clock, LogStore, Transport } from "../../../replica/ports.ts";
-import { HUNG_MS, medianOf, SLOW_MS } from "../../../verdict/slowness.ts";
+import { HUNG_MS, medianOf, QUIET_MS, SLOW_MS } from "../../../verdict/slowness.ts";
 import type { LinkVitals, ServerVitals } from "../../../wire/rpcs/status.ts";
 import { type Duty, everyServer } from "../../groups/duty-runner.ts";
 import { callPeer, type PeerPorts } from "../../peers/failover.ts";
@@ -19,7 +19,6 @@ const SAMPLES = 5;
 const SAMPLE_EVERY_MS = 1_000;
 /** A disk that has had nothing to do for this long gets an empty write. */
 const IDLE_MS = 3_000;
-/** A peer's figures are dropped once it has not answered for this long. */
 const PROBE_TIMEOUT_MS = 5_000;
 const PAUSE_WINDOW_MS = 30_000;
 /** Fewer pauses than this in the window are accidents. */
@@ -170,9 +169,11 @@ export class Vitals {
   all(): ServerVitals[] {
     const { isReachable, others } = this.#options;
     const heard = others().flatMap((peer) => {
-      const { last } = this.#linkTo(peer);
-      const isFresh = last !== undefined && this.#awakeMs() - last.atMs < PROBE_TIMEOUT_MS;
-      return isFresh && isReachable(peer) ? (last.vitals ?? []) : [];
+      const { last, roundTrips, silentSinceMs = Infinity } = this.#linkTo(peer);
+      if (last?.vitals === undefined || !isReachable(peer)) return [];
+      const isKnownSlow = last.vitals.pauseMs > 0 || figureOf(roundTrips) >= SLOW_MS;
+      const patienceMs = isKnownSlow ? PROBE_TIMEOUT_MS : QUIET_MS;
+      return this.#awakeMs() - silentSinceMs < patienceMs ? last.vitals : [];
     });
     return [this.own(), ...heard];
   }
