@@ -16,10 +16,10 @@ import type { Envelope } from "../../src/raft/messages.ts";
 import type { Entry } from "../../src/raft/types.ts";
 import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
 import type { BackupPorts } from "../../src/server/features/backups/duties.ts";
+import { PROBE } from "../../src/server/features/problems/vitals.ts";
 import type { ServerConfig } from "../../src/server/config/schema.ts";
 import type { HistoryBounds } from "../../src/fanout/history.ts";
 import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
-import { PACE_METHOD } from "../../src/server/peers/pace/peer-reports.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { MemoryNetwork } from "../../src/testing/memory-transport.ts";
@@ -295,8 +295,8 @@ export class VirtualCluster {
       },
       onForward: (from, call) => {
         if (this.isFrozen(id)) return new Promise(() => {});
-        const isRoutine = call.method?.endsWith(`/${PACE_METHOD}`) === true;
-        if (!isRoutine) this.forwards.push({ from, to: id, group: call.group });
+        if (call.method?.endsWith(PROBE.name) !== true)
+          this.forwards.push({ from, to: id, group: call.group });
         const refused = { kind: "failed", outcome: "notApplied", reason: "notLeader" } as const;
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },

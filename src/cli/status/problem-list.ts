@@ -37,6 +37,21 @@ export async function askProblems(
   }
 }
 
+/** Where no status was relayed, as by an older server, the list says who is out of service. */
+export function withVouched(
+  answers: readonly ServerAnswer[],
+  { servers }: ClusterHealth,
+  listed: Listed,
+): readonly ServerAnswer[] {
+  if (!listed.ok) return answers;
+  const isOut = (serverId: number): boolean =>
+    listed.value.some(({ kind, subject }) => kind === "serverDown" && subject === String(serverId));
+  return answers.map((answer) => {
+    const serverId = servers.find(({ address }) => address === answer.address)?.serverId;
+    return serverId === undefined ? answer : { ...answer, isVouchedFor: !isOut(serverId) };
+  });
+}
+
 export function allProblems(
   health: ClusterHealth,
   listed: Listed,

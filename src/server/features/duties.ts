@@ -47,5 +47,6 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     groups.backups.marker,
     addressReporter(groups, options.servers),
     readProbe(groups),
+    ...groups.vitals.duties(),
   ];
 }

@@ -12,6 +12,7 @@ import type { CallHost } from "../calls/call-host.ts";
 import type { BackupDuties } from "./backups/duties.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
+import type { Vitals } from "./problems/vitals.ts";
 import type { Routes } from "../calls/records.ts";
 import type { Watches } from "./watch/watches.ts";
 
@@ -24,6 +25,7 @@ export interface Serving extends CallHost {
   readonly watches: Watches;
   readonly facts: ClusterFacts;
   readonly pace: PaceGauge;
+  readonly vitals: Vitals;
   readonly logger: Logger;
 }
 

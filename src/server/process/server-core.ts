@@ -7,8 +7,6 @@ import type { PlacementMetrics, RpcMetrics, SafetyMetrics } from "../../admin/po
 import { BackupError } from "../../backup/errors.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
 import type { ClusterRecord } from "../../machine/root/types.ts";
-import { votersOf } from "../../raft/configuration.ts";
-import { serversOf } from "../../replica/host.ts";
 import { SETTLE_ELECTIONS } from "../../replica/leader-spread.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
 import type { Abstention, ServerStatus } from "../../wire/api.ts";
@@ -17,6 +15,7 @@ import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { RecoveryFence } from "../features/backups/recovery-fence.ts";
 import { PEER_STATUS } from "../features/cluster/status.ts";
+import type { Vitals } from "../features/problems/vitals.ts";
 import { startWatches } from "../features/watch/watches.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { CONFIG_DEFAULTS, type ServerConfig } from "../config/schema.ts";
@@ -25,11 +24,11 @@ import { shardGroups } from "./data-store.ts";
 import { dutiesOf } from "../features/duties.ts";
 import { DutyRunner } from "../groups/duty-runner.ts";
 import { forwardedHandler } from "../features/leases/forwarded.ts";
-import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
+import type { GroupsOptions, ServerGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
 import { slowLeaderDuty } from "../features/cluster/slow-leader.ts";
-import type { Load } from "../peers/pace/own-time.ts";
-import { PaceGauge } from "../peers/pace/pace-gauge.ts";
+import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
+import { startMeasured } from "./measured-groups.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
@@ -69,6 +68,7 @@ export interface ServerCore extends ServerGroups {
   readonly services: ApiServices;
   readonly clusterFacts: ClusterFacts;
   readonly pace: PaceGauge;
+  readonly vitals: Vitals;
   /** Answers commands that other servers forward here. */
   readonly onForward: (call: ForwardCall) => Promise<ForwardAnswer>;
   /** One tick interval has passed. */
@@ -91,9 +91,8 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const fence = new RecoveryFence(options.backupPorts?.fenceStore);
   const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
   const own = { ...options, servers, fence, abstention: stopped };
-  const pace = paceGauge(own, () => groups);
-  const store = pace.timed(options.store);
-  const started = startGroups({ ...own, store, pace, onRootApplied, onDigestMark });
+  const measured = startMeasured({ ...own, onRootApplied, onDigestMark });
+  const { pace, started, vitals } = measured;
   const { groups, host } = started;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
@@ -114,6 +113,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     watches: startWatches(groups, options),
     facts: clusterFacts,
     pace,
+    vitals,
     logger,
     abstention,
     meters: [],
@@ -134,13 +134,14 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     services: pipelines.fromClient,
     clusterFacts,
     pace,
+    vitals,
     onForward: (call) => {
       if (call.method !== undefined) return dispatch(serving, call);
       return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
     },
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
-      host.tick(pace.tick(loadOf(groups), takesPart()));
+      host.tick(measured.tick(takesPart()));
       if (!takesPart()) return;
       started.lifecycle.reconcile();
       runner.tick();
@@ -151,31 +152,6 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     rpcMetrics: () => serving.meters.flatMap((read) => read() ?? []),
     renewalCounts: () => sumCounts([...renewals.values()]),
   };
-}
-
-function paceGauge(
-  options: ServerCoreOptions & { readonly servers: ClusterServers },
-  groups: () => ClusterGroups,
-): PaceGauge {
-  const { config, servers } = options;
-  const voters = (): readonly ServerId[] => {
-    const { configuration } = groups().root.replica.core.configuration;
-    return serversOf(votersOf(configuration)).filter((server) => server !== servers.self);
-  };
-  const { tickMs } = config.raft;
-  return new PaceGauge({ ...options, tickMs, voters, others: () => servers.others });
-}
-
-/** Entries count too, since peers bring requests. Large entries and reads count as several. */
-function loadOf(groups: ClusterGroups): Load {
-  const accesses = accessesOf(groups);
-  const requests = accesses.reduce((sum, { counts: { proposals, reads }, replica }) => {
-    const asked = proposals.applied + proposals.notApplied + proposals.unknown;
-    const read = reads.linearizable + reads.atLeast + reads.local;
-    const logged = replica.core.lastIndex + replica.core.logBytes / 1_024;
-    return sum + asked + read + replica.pendingProposals + logged;
-  }, groups.readSlices.totalCost / 16);
-  return { requests, groups: accesses.length };
 }
 
 function backupDuties(

@@ -16,6 +16,8 @@ import { membership, type Membership, serverFields } from "./members.ts";
 export interface GetStatusRequest {
   /** The server catches up with this group before it answers, as for a linearizable read. */
   readonly linearizableGroup?: GroupId | undefined;
+  /** The server relays the call to this one. Releases before 0.4.0 answer for themselves. */
+  readonly ofServerId?: ServerId | undefined;
 }
 
 export interface ClusterStatus {
@@ -34,6 +36,26 @@ export interface ClusterStatus {
   readonly supportedVersion?: number | undefined;
   /** The servers that have `maxClusterVersion`, as far as this one knows. */
   readonly versionHolds?: readonly VersionHold[] | undefined;
+  /** Of the answering server, and then of the active servers that have answered it lately. */
+  readonly vitals?: readonly ServerVitals[] | undefined;
+}
+
+/** What a server measures. The proto file explains each figure. */
+export interface ServerVitals {
+  readonly serverId: ServerId;
+  readonly uptimeMs: number;
+  readonly syncMs: number;
+  readonly pendingSyncMs: number;
+  readonly pauseMs: number;
+  readonly pausedPercent: number;
+  readonly links: readonly LinkVitals[];
+}
+
+export interface LinkVitals {
+  readonly serverId: ServerId;
+  readonly roundTripMs: number;
+  readonly silentMs: number;
+  readonly losingMs: number;
 }
 
 export interface ServerStatus {
@@ -105,6 +127,23 @@ const abstention: Codec<Abstention> = message({
   details: text({ max: LINE_CHARS_MAX }),
 });
 
+const serverVitals: Codec<ServerVitals> = message({
+  serverId: uint32({ min: 1 }),
+  uptimeMs: uint64(),
+  syncMs: uint64(),
+  pendingSyncMs: uint64(),
+  pauseMs: uint64(),
+  pausedPercent: uint32(),
+  links: list(
+    message({
+      serverId: uint32({ min: 1 }),
+      roundTripMs: uint64(),
+      silentMs: uint64(),
+      losingMs: uint64(),
+    }),
+  ),
+});
+
 export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = unary(
   "cluster",
   "GetStatus",
@@ -114,7 +153,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
     retry: "read",
     group: "chosenByCaller",
     onSplit: "unaffected",
-    request: message({ linearizableGroup: present(uint32()) }),
+    request: message({ linearizableGroup: present(uint32()), ofServerId: optional(uint32()) }),
     answer: message({
       header,
       clusterName: text({ max: ADDRESS_CHARS_MAX }),
@@ -127,6 +166,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       clusterVersion: optional(uint32()),
       supportedVersion: optional(uint32()),
       versionHolds: optional(list(message({ serverId: uint32(), maxClusterVersion: uint32() }))),
+      vitals: optional(list(serverVitals)),
     }),
   },
 );

@@ -4,6 +4,7 @@
  */
 
 import type { SeatEvent } from "../../../src/fence/seat-events.ts";
+import type { Problem } from "../../../src/wire/api.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import { must } from "../must.ts";
 import { type Act, ACTS, type Probe, type Sample } from "./probe.ts";
@@ -21,6 +22,15 @@ const HAND_OVER_CALLS = 8;
 const UNSERVED_SHARE = 0.25;
 /** One slow member is given its role back this often at most, each time at two elections. */
 const TRIALS_MAX = 2;
+
+const BLAMES: ReadonlySet<string> = new Set([
+  "diskHung",
+  "diskSlow",
+  "linkCut",
+  "linkSlow",
+  "serverStalls",
+  "serverDown",
+]);
 
 export interface Observed {
   readonly scenario: Scenario;
@@ -98,6 +108,24 @@ function judgeService({ unserved, beganMs }: Observed): void {
   const share = late.filter((look) => look.share > 0).length / late.length;
   const what = `some key has no owner ${Math.round(100 * share)} % of the time`;
   must(share <= UNSERVED_SHARE, 48, what);
+}
+
+/** Property 49: the verdict blames no sound server, and begins with one that is plainly unwell. */
+export function judgeVerdict(
+  problems: readonly Problem[],
+  { at, killsLeader, name, namedFrom = Infinity }: Scenario,
+  { serverId, severity }: { readonly serverId: number; readonly severity: number },
+): void {
+  const listed = problems.map(({ kind, subject }) => `${kind} ${subject}`).join(", ");
+  const blamed = problems.filter(({ kind }) => BLAMES.has(kind)).map(({ subject }) => subject);
+  const isAtServer = at === "leader" || at === "follower" || killsLeader === true;
+  // A single bad link names both of its ends.
+  const isFair = name.endsWith("-cut") || blamed.every((id) => isAtServer && id === `${serverId}`);
+  must(isFair, 49, `the verdict blames a sound server: ${listed}`);
+  if (severity < namedFrom) return;
+  const [first] = problems;
+  const isNamed = BLAMES.has(first?.kind ?? "") && first?.subject === `${serverId}`;
+  must(isNamed, 49, `the verdict does not begin with server ${serverId}: ${listed || "healthy"}`);
 }
 
 /** Property 49: leaders stay where no server is at fault, and come to rest where one is. */

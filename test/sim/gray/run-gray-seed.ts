@@ -8,6 +8,7 @@
 
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import type { Problem } from "../../../src/wire/api.ts";
 import { keyspaceNamed } from "../actors/administrator.ts";
 import { AUTO, SPLIT_KEYS } from "../actors/keyspaces.ts";
 import type { DataRun } from "../data/run-data-seed.ts";
@@ -15,7 +16,7 @@ import { must } from "../must.ts";
 import { SeedFailure } from "../seed-failure.ts";
 import type { SimServer } from "../sim-server.ts";
 import { World } from "../world.ts";
-import { judgeRun, LeaseJudge, NOTICE_MS } from "./judge.ts";
+import { judgeRun, judgeVerdict, LeaseJudge, NOTICE_MS } from "./judge.ts";
 import { MANUAL, Probe } from "./probe.ts";
 import { type Scenario, SCENARIOS } from "./scenarios.ts";
 import { defaultShape, LEASE_MS } from "./shape.ts";
@@ -133,14 +134,15 @@ class GraySimulation {
     const probe = new Probe(world);
     probe.start(processes.slice(0, 2));
     await this.#pass(WARM_UP_MS + prng.nextFraction() * LEASE_MS);
-    const server = this.#target();
+    let server = this.#target();
     const [beganMs, before] = [clock.nowMs(), trace.coverage.elections];
     trace.say(`fault ${scenario.name} at ${severity}: server ${server.id}, node ${node.name}`);
     scenario.inject({ world, prng, severity, server, node, probes: probe.parties });
     this.#plant?.(world);
     if (scenario.killsLeader === true) {
       clock.after(prng.nextFraction() * LEASE_MS, () => {
-        world.servers.kill(world.shardLeader() ?? server);
+        server = world.shardLeader() ?? server;
+        world.servers.kill(server);
       });
     }
     await this.#pass(NOTICE_MS);
@@ -151,6 +153,20 @@ class GraySimulation {
     const { samples, unserved } = probe;
     const times = { beganMs, endedMs: clock.nowMs() };
     judgeRun({ scenario, severity, groups: GROUPS, samples, unserved, elections, ...times });
+    judgeVerdict(await this.#problems(server), scenario, { serverId: server.id, severity });
+  }
+
+  /** As another server sees them. One that is cut off would blame the rest. */
+  async #problems(faulty: SimServer): Promise<readonly Problem[]> {
+    const { onBug, servers } = this.#world;
+    const directory = servers.all.find((one) => one !== faulty)?.process?.services.directory;
+    let problems: readonly Problem[] | undefined;
+    directory?.getVerdict({}, { timeoutMs: LEASE_MS }).then((answer) => {
+      if (answer.ok) ({ problems } = answer.value);
+    }, onBug);
+    await this.#pass(LEASE_MS, () => problems !== undefined);
+    must(problems !== undefined, 49, "a sound server gives no verdict");
+    return problems;
   }
 
   #target(): SimServer {

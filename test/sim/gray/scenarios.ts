@@ -49,6 +49,8 @@ export interface Scenario {
   readonly scale: readonly [least: number, most: number];
   /** At a node: up to this severity, it must keep its leases too. */
   readonly bearable?: number;
+  /** At a server: from this severity on, the verdict must name it first. */
+  readonly namedFrom?: number;
   /** At "all": how long one call may take, as a multiple of the severity in ms. */
   readonly callsTake?: number;
   /** The leader is killed once everything is slow. */
@@ -64,16 +66,19 @@ const SERVER_FAULTS: readonly Fault[] = [
   {
     name: "disk",
     scale: [20, 30_000],
+    namedFrom: 250,
     inject: ({ server, severity }) => slowDisk(server, severity),
   },
   {
     name: "links",
     scale: [20, 8_000],
+    namedFrom: 250,
     inject: ({ world, server, severity }) => slowServerLinks(world, server, () => severity / 2),
   },
   {
     name: "peer-links",
     scale: [20, 8_000],
+    namedFrom: 250,
     inject: ({ world, server: { id }, severity }) =>
       slowPeers(
         world,
@@ -106,6 +111,7 @@ const SERVER_FAULTS: readonly Fault[] = [
   {
     name: "steps",
     scale: [20, 15_000],
+    namedFrom: 300,
     inject: ({ world, server, severity }) => blockInSteps(world, server.clock, severity),
   },
 ];

@@ -9,11 +9,10 @@
 
 import type { ServerId } from "../../../base/brands.ts";
 import { FAST_PACE, type Pace } from "../../../raft/types.ts";
-import type { Logger, LogStore } from "../../../replica/ports.ts";
-import type { PeerPorts } from "../failover.ts";
+import type { Clock, Logger, LogStore } from "../../../replica/ports.ts";
 import { DiskDelays, LinkDelays, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
 import { type Load, OwnTime } from "./own-time.ts";
-import { type PaceReport, type PeerAnswer, PeerReports } from "./peer-reports.ts";
+import { type PaceReport, type PeerAnswer, PeerReports, type Probe } from "./peer-reports.ts";
 import { Probation } from "./probation.ts";
 
 /** Of two like disks one can seem twice as slow, when its write waits for the one before. */
@@ -49,7 +48,9 @@ interface Suspicion {
   readonly ofPeer: (report: PaceReport, askedMs: number) => number | undefined;
 }
 
-export interface PaceGaugeOptions extends Omit<PeerPorts, "holders"> {
+export interface PaceGaugeOptions {
+  readonly clock: Clock;
+  readonly probe: Probe;
   readonly tickMs: number;
   /** The other servers that vote. */
   readonly voters: () => readonly ServerId[];
@@ -74,7 +75,7 @@ export class PaceGauge {
   constructor(options: PaceGaugeOptions) {
     this.#options = options;
     this.#time = new OwnTime(options.clock, options.tickMs);
-    this.#peers = new PeerReports(options, () => this.#time.nowMs());
+    this.#peers = new PeerReports(options.probe, () => this.#time.nowMs());
   }
 
   /** Why this server is much slower than its peers; undefined: it is not. */
@@ -85,6 +86,11 @@ export class PaceGauge {
   /** What a wait for a group's answer needs beyond its usual time. 0 in a fast cluster. */
   get slackMs(): number {
     return (3 * this.#pace.roundTripTicks + 2 * this.#pace.syncTicks) * this.#options.tickMs;
+  }
+
+  /** The time for which this process has run, without its pauses. */
+  ownMs(): number {
+    return this.#time.nowMs();
   }
 
   /** Whether that peer is slow or was lately, as far as it has said. */

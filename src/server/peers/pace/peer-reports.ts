@@ -1,13 +1,10 @@
 /**
- * The question by which servers learn each other's delays, and the latest answers. Asking it also
+ * What servers tell each other of their delays, and the latest answers. The probe that asks also
  * measures the round trip, even to a server of a release that does not know the question.
  */
 
 import type { ServerId } from "../../../base/brands.ts";
-import { bool, optional, struct, uint } from "../../../base/codec.ts";
-import { ok } from "../../../base/result.ts";
-import { callPeer, type PeerPorts } from "../failover.ts";
-import { binaryCodecs, peerMethod, PLAIN_QUESTION } from "../methods.ts";
+import { bool, type Codec, optional, struct, uint } from "../../../base/codec.ts";
 
 export interface PaceReport {
   readonly syncMs: number;
@@ -19,40 +16,19 @@ export interface PaceReport {
   readonly wantsNoGroups: boolean;
 }
 
-export const PACE_METHOD = "Pace";
-
-const PACE = peerMethod<object, { readonly report: PaceReport | undefined }>({
-  name: PACE_METHOD,
-  ...PLAIN_QUESTION,
-  codecs: binaryCodecs(
-    struct({}),
-    struct({
-      report: optional(
-        struct<PaceReport>({
-          syncMs: uint,
-          syncAgeMs: optional(uint),
-          roundTripMs: uint,
-          pausedMs: uint,
-          wantsNoGroups: bool,
-        }),
-      ),
-    }),
-  ),
-  ifUnknown: { report: undefined },
-  serve: ({ pace }: { pace: { report(): PaceReport } }) => ok({ report: pace.report() }),
+export const PACE_REPORT: Codec<PaceReport> = struct<PaceReport>({
+  syncMs: uint,
+  syncAgeMs: optional(uint),
+  roundTripMs: uint,
+  pausedMs: uint,
+  wantsNoGroups: bool,
 });
 
-const CALL = { timeoutMs: 4_000 };
+/** Resolves with undefined if the peer does not answer. */
+export type Probe = (server: ServerId) => Promise<Pick<PeerAnswer, "report"> | undefined>;
+
 /** A peer that has not answered for so long is taken to be away. */
 const ANSWER_LIFE_MS = 2_500;
-
-/** The question names its server, and its silence says nothing about where shards are. */
-const NO_HOLDERS: PeerPorts["holders"] = {
-  candidates: () => [],
-  isSilent: () => false,
-  onSilent: () => {},
-  onAnswer: () => {},
-};
 
 export interface PeerAnswer {
   readonly server: ServerId;
@@ -63,12 +39,12 @@ export interface PeerAnswer {
 }
 
 export class PeerReports {
-  readonly #ports: PeerPorts;
+  readonly #probe: Probe;
   readonly #nowMs: () => number;
   readonly #answers = new Map<ServerId, PeerAnswer>();
 
-  constructor({ forwarder, clock, timers }: Omit<PeerPorts, "holders">, nowMs: () => number) {
-    this.#ports = { forwarder, clock, timers, holders: NO_HOLDERS };
+  constructor(probe: Probe, nowMs: () => number) {
+    this.#probe = probe;
     this.#nowMs = nowMs;
   }
 
@@ -83,10 +59,11 @@ export class PeerReports {
   /** Resolves with whether the peer has answered. */
   async ask(server: ServerId): Promise<boolean> {
     const askedMs = this.#nowMs();
-    const answer = await callPeer(this.#ports, { server, method: PACE, request: {} }, CALL);
-    if (askedMs < (this.#answers.get(server)?.askedMs ?? -Infinity)) return answer.ok;
-    if (!answer.ok) this.#answers.delete(server);
-    else this.#answers.set(server, { server, askedMs, answeredMs: this.#nowMs(), ...answer.value });
-    return answer.ok;
+    const answer = await this.#probe(server);
+    if (askedMs < (this.#answers.get(server)?.askedMs ?? -Infinity)) return answer !== undefined;
+    const answeredMs = this.#nowMs();
+    if (answer === undefined) this.#answers.delete(server);
+    else this.#answers.set(server, { server, askedMs, answeredMs, report: answer.report });
+    return answer !== undefined;
   }
 }
