@@ -15,8 +15,7 @@ import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/gr
 import type { Load } from "../peers/pace/own-time.ts";
 import { PaceGauge } from "../peers/pace/pace-gauge.ts";
 
-export interface MeasuredGroups {
-  readonly started: ServerGroups;
+export interface MeasuredGroups extends ServerGroups {
   readonly pace: PaceGauge;
   readonly vitals: Vitals;
   /** One tick interval has passed. Returns the pace for the groups' own tick. */
@@ -42,7 +41,7 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
     vitals.tick();
     return pace.tick(loadOf(started.groups), takesPart);
   };
-  return { started, pace, vitals, tick };
+  return { ...started, pace, vitals, tick };
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

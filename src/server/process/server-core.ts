@@ -92,8 +92,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
   const own = { ...options, servers, fence, abstention: stopped };
   const measured = startMeasured({ ...own, onRootApplied, onDigestMark });
-  const { pace, started, vitals } = measured;
-  const { groups, host } = started;
+  const { groups, host, pace, vitals } = measured;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
   const backups = backupDuties(own, groups, placement.views);
@@ -125,16 +124,14 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   runner.add(
     ...dutiesOf(serving, { ...options, servers, cluster: clusterRecord(config, servers) }),
     ...placement.duties,
-    ...leaderSpreader(started, options, servers, pace).duties,
+    ...leaderSpreader(measured, options, servers, pace).duties,
     slowLeaderDuty(groups, pace),
   );
   const onCommand = forwardedHandler(groups, renewals);
   return {
-    ...started,
+    ...measured,
     services: pipelines.fromClient,
     clusterFacts,
-    pace,
-    vitals,
     onForward: (call) => {
       if (call.method !== undefined) return dispatch(serving, call);
       return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
@@ -143,7 +140,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick(measured.tick(takesPart()));
       if (!takesPart()) return;
-      started.lifecycle.reconcile();
+      measured.lifecycle.reconcile();
       runner.tick();
     },
     watches: () => serving.watches.open.count,
