@@ -44,6 +44,7 @@ const LONG_UNIT = tests(
   "chaos/host/instruments",
   "fence/stores/node-data",
   // Of great sizes or of many random histories.
+  "api/lapsing",
   "backup/{copies,placed-recover,split-recover}",
   "cli/commands/grant",
   "cli/move/large-repair",

@@ -49,6 +49,8 @@ export type SeatEvent = { readonly atMs: MonotonicMs } & (
       readonly revision: Revision;
       /** How many ranges were extended. */
       readonly rangeCount: number;
+      /** From its first transmission to its answer. */
+      readonly tookMs?: number;
       /** Time until the first lease expires; undefined: the node owns no range. */
       readonly remainingMs: number | undefined;
     }

@@ -278,6 +278,7 @@ export class GroupSession {
       revision: answer.header.revision,
       rangeCount: leases.reduce((sum, { rangeIds }) => sum + rangeIds.size, 0),
       remainingMs: this.remainingMs(),
+      tookMs: Math.round(this.#answerMs),
     });
   }
 

@@ -8,7 +8,7 @@ import type { Problem } from "../../../src/wire/api.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import { must } from "../must.ts";
 import { type Act, ACTS, type Probe, type Sample } from "./probe.ts";
-import type { Scenario } from "./scenarios.ts";
+import { isTooMuch, type Scenario } from "./scenarios.ts";
 import { LEASE_MS } from "./shape.ts";
 
 /** The time that the cluster has to notice a fault. */
@@ -18,8 +18,8 @@ const QUICK_SHARE = 0.9;
 const QUICK_MS = 400;
 /** A hand-over is this many calls in a row, with the probe's own. */
 const HAND_OVER_CALLS = 8;
-/** A node's trial with one range costs a lease, and the first two come within the run. */
-const UNSERVED_SHARE = 0.25;
+/** Balancing may still move a range. */
+const UNSERVED_SHARE = 0.05;
 /** One slow member is given its role back this often at most, each time at two elections. */
 const TRIALS_MAX = 2;
 
@@ -102,8 +102,12 @@ function judgeGaps({ samples, beganMs, endedMs }: Observed): void {
   }
 }
 
-/** Property 48: a node that cannot keep its leases loses its ranges to others, like a dead one. */
-function judgeService({ unserved, beganMs }: Observed): void {
+/**
+ * Property 48: every key is served. A node that cannot keep its leases is left to
+ * test/api/lapsing.test.ts, because these nodes are bare seats, which report no readiness.
+ */
+function judgeService({ unserved, beganMs, scenario, severity }: Observed): void {
+  if (isTooMuch(scenario, severity)) return;
   const late = unserved.filter(({ atMs }) => atMs >= beganMs + NOTICE_MS);
   const share = late.filter((look) => look.share > 0).length / late.length;
   const what = `some key has no owner ${Math.round(100 * share)} % of the time`;

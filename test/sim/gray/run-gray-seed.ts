@@ -18,7 +18,7 @@ import type { SimServer } from "../sim-server.ts";
 import { World } from "../world.ts";
 import { judgeRun, judgeVerdict, LeaseJudge, NOTICE_MS } from "./judge.ts";
 import { MANUAL, Probe } from "./probe.ts";
-import { type Scenario, SCENARIOS } from "./scenarios.ts";
+import { isTooMuch, type Scenario, SCENARIOS } from "./scenarios.ts";
 import { defaultShape, LEASE_MS } from "./shape.ts";
 
 const SET_UP_WITHIN_MS = 30_000;
@@ -129,8 +129,7 @@ class GraySimulation {
     const [scenario, severity, prng] = [this.#scenario, this.#severity, this.#prng];
     const node = processes.at(-1);
     must(node !== undefined, 0, "there is no node");
-    const isExcused = scenario.at === "node" && severity > (scenario.bearable ?? 0);
-    this.#leases.sound = processes.filter((one) => one !== node || !isExcused);
+    this.#leases.sound = processes.filter((one) => one !== node || !isTooMuch(scenario, severity));
     const probe = new Probe(world);
     probe.start(processes.slice(0, 2));
     await this.#pass(WARM_UP_MS + prng.nextFraction() * LEASE_MS);

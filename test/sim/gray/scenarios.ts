@@ -200,6 +200,11 @@ export const SCENARIOS: readonly Scenario[] = [
   ...placed("all", SHARED_FAULTS),
 ];
 
+/** Whether the fault is at a node, and more than that node has to bear. */
+export function isTooMuch({ at, bearable = 0 }: Scenario, severity: number): boolean {
+  return at === "node" && severity > bearable;
+}
+
 function placed(at: Scenario["at"], faults: readonly Fault[]): Scenario[] {
   return faults.map((fault) => ({ ...fault, at, name: `${at}-${fault.name}` }));
 }

@@ -16,6 +16,7 @@ import type { JoinOptions } from "../join-options.ts";
 import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
 import { Health, type HealthParts } from "./health.ts";
 import { Pause } from "./pause.ts";
+import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
 import { WaitingRoom, type WaitingRoomParts } from "./waiting-room.ts";
 
@@ -37,11 +38,13 @@ export class RangeLife implements RangeUsers {
   readonly waiting: WaitingRoom;
   readonly health: Health | undefined;
   readonly #parts: Parts;
+  readonly #lapses: Lapses;
   #reports: readonly ReadinessReports[] = [];
 
   constructor(parts: Parts) {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
+    this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
     this.ranges = new OwnedRanges({
       ...parts,
       probe: (held) => this.health?.probe(held),
@@ -66,12 +69,13 @@ export class RangeLife implements RangeUsers {
   }
 
   onEvent(event: SeatEvent): void {
+    this.#lapses.onEvent(event);
     this.ranges.onEvent(event);
     this.waiting.wake();
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {
-    const reports = new ReadinessReports(context, keeper, this.ranges);
+    const reports = new ReadinessReports(context, keeper, this.ranges, this.#lapses);
     this.#reports = [...this.#reports, reports];
     await reports.run();
     this.#reports = this.#reports.filter((one) => one !== reports);

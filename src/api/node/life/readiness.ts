@@ -12,8 +12,11 @@ import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../wire/api.ts";
 import type { OwnedRanges } from "../owned-ranges.ts";
 import type { Departure } from "./departures.ts";
+import { type Lapses, LAPSING } from "./lapses.ts";
 
 const DEADLINE_MS = 2_000;
+/** A node that is lapsing may need this long for a round trip. */
+const LAPSING_LIMITS = { deadlineMs: 12_000, attemptMs: 12_000 };
 const RETRY_MS = 250;
 /** The longest delay after failures, which is how often a cluster that is too old is tried. */
 const RETRY_MS_MAX = 4_000;
@@ -39,12 +42,14 @@ export class ReadinessReports {
   readonly keeper: LeaseKeeper;
   readonly #with: GroupContext;
   readonly #ranges: OwnedRanges;
+  readonly #lapses: Lapses;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
   readonly #asks = new Map<number, Departure | undefined>();
   #sequence = 0;
 
-  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: OwnedRanges) {
+  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: OwnedRanges, lapses: Lapses) {
+    this.#lapses = lapses;
     this.#with = context;
     this.keeper = keeper;
     this.#ranges = ranges;
@@ -82,12 +87,18 @@ export class ReadinessReports {
       .slice(0, LIST_MAX)
       .map(([askId, departure]) => ({ askId, state: departure?.state ?? "ready" }));
     const report = { owner, group, sequence: ++this.#sequence, handOvers, ...this.#count() };
+    const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
+    const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS };
     try {
-      return await client.ownership.reportReadiness(report, { deadlineMs: DEADLINE_MS, signal });
+      return await client.ownership.reportReadiness(report, { ...limits, signal });
     } catch (error) {
       asCoordinationError(error);
       return undefined;
     }
+  }
+
+  #isLapsing(keyspace: string): boolean {
+    return this.#lapses.isLapsing(this.#with.group, keyspace);
   }
 
   #follow(asks: ReportReadinessAnswer["asks"]): void {
@@ -121,18 +132,25 @@ export class ReadinessReports {
   /** Costs as much as there are ranges that are not ready. */
   #count(): Report {
     const byKeyspace = new Map<string, Counts>();
+    const unready: Report["unready"][number][] = [];
     for (const { keyspace, rangeIds } of this.keeper.leases) {
       const counts = byKeyspace.get(keyspace) ?? { keyspace, ready: 0, preparing: 0, unready: 0 };
-      counts.ready += rangeIds.size;
-      if (counts.ready > 0) byKeyspace.set(keyspace, counts);
+      const isLapsing = this.#isLapsing(keyspace);
+      counts[isLapsing ? "unready" : "ready"] += rangeIds.size;
+      if (rangeIds.size > 0) byKeyspace.set(keyspace, counts);
+      for (const rangeId of isLapsing ? rangeIds : []) {
+        const epoch = this.keeper.hold(rangeId)?.epoch;
+        if (epoch === undefined || unready.length === UNREADY_MAX) break;
+        unready.push({ rangeId, epoch, why: LAPSING, isSlow: false });
+      }
     }
     const nowMs = this.#with.clock.nowMs();
-    const unready: Report["unready"][number][] = [];
     let isLooping = false;
     for (const [rangeId, sinceMs] of this.#ranges.unsettled) {
       const hold = this.keeper.hold(rangeId);
       const counts = hold && byKeyspace.get(hold.record.descriptor.keyspace);
       if (hold === undefined || counts === undefined) continue;
+      if (this.#isLapsing(counts.keyspace)) continue;
       const held = this.#ranges.get(rangeId);
       const failure = held?.sickness ?? held?.setback?.why;
       const isRunning = (held?.sickness ?? held?.setback) === undefined;
