@@ -14,6 +14,8 @@ import { type Fork, UNWRITTEN } from "./version.ts";
 export interface DeletionParts extends MoverContext {
   /** Whether the node was granted any key of the range under an epoch above this revision. */
   readonly isGrantedAfter: (range: KeyRange, revision: number) => boolean;
+  /** Stops receiving the copies that began before this revision, even if nothing has arrived. */
+  readonly endCopies: (range: HeldRange, revision: number) => void;
   /** Stops serving, sending and receiving the range. */
   readonly retire: (range: HeldRange, revision: number) => void;
 }
@@ -79,6 +81,7 @@ async function dropRange(
 ): Promise<void> {
   const { holdings, isBusy, isGrantedAfter, retire, store, tail } = parts;
   const { deletionId, isPurge = false, keyspace, retiredEpoch } = deletion;
+  parts.endCopies(whole, deletionId);
   // A keyspace that has taken the name of a purged one has another namespace, so all of it can go.
   const mayBeInUse = !isPurge || tail === undefined;
   const known = mayBeInUse ? holdings.within(whole) : [];

@@ -108,6 +108,7 @@ export class Mover implements RangeCopies {
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
         seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
+      endCopies: (range, revision) => this.#receiver.endBefore(range, revision),
       retire: (range, revision) => {
         this.#receiver.end(range, range.namespace);
         this.#endBefore(range, revision + 1, range.namespace);

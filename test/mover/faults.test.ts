@@ -2,7 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Rejection } from "../../src/index.ts";
+import { type Frame, fromFrame, REPLY } from "../../src/mover/messages.ts";
 import { latch } from "../api/world.ts";
+import { there } from "../there.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const TWO = { replicas: 2 };
@@ -126,3 +128,20 @@ test.each([1, 2, 3, 4, 5, 6])(
     expect(world.contents("c")).toEqual(expected);
   },
 );
+
+test("data that arrives after its move was aborted and cleaned up is refused", async () => {
+  const world = await MoverWorld.start("ab");
+  await world.fill(3);
+  const late: (() => Promise<Frame>)[] = [];
+  world.fault = ({ deliver, request }) => {
+    if (request.kind !== "batch") return undefined;
+    late.push(deliver);
+    return new Promise(() => {});
+  };
+  const { moveId } = await world.startMove("b");
+  await world.until(() => late.length > 0);
+  await world.cadastre.client.moves.abortMove({ moveId });
+  await world.pass(5_000);
+  expect(fromFrame(REPLY, await there(late[0])())).toMatchObject({ kind: "refused" });
+  expect(world.contents("b")).toEqual({});
+});

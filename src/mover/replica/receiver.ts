@@ -5,7 +5,7 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
-import { type Span, spanContains, spanCovers, spansEqual } from "../../base/span.ts";
+import { type Span, spanContains, spanCovers, spansEqual, spansOverlap } from "../../base/span.ts";
 import type { Descriptor } from "../../wire/api.ts";
 import {
   asBypassed,
@@ -69,6 +69,8 @@ export class Receiver {
   readonly #onSuperseded: (range: HeldRange, epoch: number) => void;
   readonly #sessions = new Map<string, Inbound>();
   readonly #byKey = new SpanIndex<Inbound>();
+  /** Those that are being checked with the directory, and that no deletion has overtaken. */
+  readonly #opening = new Set<Open>();
   #sessionCount = 0;
   #readAtMs = -Infinity;
 
@@ -146,6 +148,14 @@ export class Receiver {
     }
   }
 
+  /** The owner may not know yet that the cluster has given these copies up. */
+  endBefore({ keyspace, namespace, span }: HeldRange, revision: number): void {
+    const isOver = (open: Open): boolean => open.copyId < revision && spansOverlap(open.span, span);
+    for (const open of this.#opening) if (isOver(open)) this.#opening.delete(open);
+    for (const session of this.#byKey.overlapping(keyspace, span))
+      if (isOver(session.open)) this.end(session, namespace);
+  }
+
   /** A session also ends when this node stores a later epoch, as it does before it takes over. */
   isLive({ id, keyspace, open, span }: Inbound): boolean {
     const { epochs, stopped } = this.#with;
@@ -154,7 +164,12 @@ export class Receiver {
   }
 
   /** A node with a full disk still tells its data position, which a restarted owner may need. */
-  async open(open: Open): Promise<Reply> {
+  open(open: Open): Promise<Reply> {
+    this.#opening.add(open);
+    return this.#open(open).finally(() => this.#opening.delete(open));
+  }
+
+  async #open(open: Open): Promise<Reply> {
     const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
     const group = open.group as GroupId | undefined;
     const { range: record } = await client.moves.getCopy(
@@ -178,6 +193,7 @@ export class Receiver {
     const range = { keyspace, span, namespace };
     this.#onSuperseded(range, epoch);
     return holdings.locked(range, async () => {
+      if (!this.#opening.has(open)) throw new Error("the copy was deleted meanwhile");
       if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
       const isFinal = await this.#finishOwnWrites(range);
       if (epochs.highWater(keyspace, span) <= epoch) await giveUpIfDamaged(this.#with, range);
