@@ -121,7 +121,9 @@ export class DirectSender<Sent extends Sendable = SentRenewal> {
       if (answer.ok) return this.#onAnswer(renewal, answer.value as RenewAnswer);
       const rest = { outcome: "unknown", attempts: [], requestId: undefined } as const;
       const failure = new CoordinationError({ refusal: answer.error, ...rest });
-      this.#lateRefusal = this.#onFailure(renewal, failure);
+      const failed = this.#onFailure(renewal, failure);
+      // These concern only the old renewal, and must not hide that the directory is away now.
+      if (!isOvertaken(failed) && failure.reason !== "VIEW_TOO_OLD") this.#lateRefusal = failed;
     };
     try {
       const answer = await client.ownership.renew(
@@ -135,10 +137,11 @@ export class DirectSender<Sent extends Sendable = SentRenewal> {
       return undefined;
     } catch (error) {
       const failure = asCoordinationError(error);
-      if (listening.signal.aborted && !stopped.aborted) return undefined;
-      const failed = this.#onFailure(renewal, failure);
       const late = this.#lateRefusal;
       this.#lateRefusal = undefined;
+      if (listening.signal.aborted && !stopped.aborted) return late;
+      const failed = this.#onFailure(renewal, failure);
+      if (isOvertaken(failed) && this.#line.hasSent(pair.sequence + 1)) return late;
       return (isFinal(failure.refusal) ? undefined : late) ?? failed;
     }
   }
@@ -176,4 +179,9 @@ export class DirectSender<Sent extends Sendable = SentRenewal> {
     const isLate = reason === "LATE_COPY";
     return isLate && !this.#line.hasSent(Number(refusal.metadata["last_sequence"]));
   }
+}
+
+/** The group has applied a later renewal of this process first. */
+function isOvertaken({ failure, isCopied }: FailedRenewal<unknown>): boolean {
+  return failure.reason === "LATE_COPY" && !isCopied;
 }
