@@ -237,7 +237,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The store of {{ $labels.subject }} fails."
+          summary: "The store of {{ $labels.subject }} fails, or the node is slow."
           runbook: docs/runbook.md#cadastrestorefails
       - alert: CadastreCopiesMissing
         expr: max by (job, subject) (cadastre_problems{kind="copiesMissing"})

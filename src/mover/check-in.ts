@@ -123,6 +123,8 @@ export class CheckIns {
     const request = { owner, group, address, deleted, ...health, emptyRangeIds: empty };
     const answer = await client.moves.checkIn(request, { signal });
     if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
+    if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);
+    else links.slowness.olderShards.add(group);
     if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
     this.#last = answer;
     this.#probes = answer.probes ?? [];

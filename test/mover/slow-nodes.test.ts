@@ -1,6 +1,6 @@
 // A node that is much slower than its peers (law 43), and the cases in which it is still needed.
 // The simulation's profile `--slow-nodes` judges the latency under each kind of fault.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { REPLY, REQUEST, toFrame, UNKNOWN_REQUEST } from "../../src/mover/messages.ts";
 import type { Change } from "../../src/mover/range-mover.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
@@ -115,4 +115,35 @@ test("a node that goes back to 0.3.0 is sent plain heartbeats, and keeps its cop
   await world.pass(5_000);
   expect(refusedCount).toBe(1);
   expect(await world.append("k", "1")).toBe("1");
+});
+
+test("a replica in a distant region keeps its copy", async () => {
+  const world = await start("abc", 2);
+  for (const id of "abc") {
+    await world.kill(id);
+    await world.start(id, { copyTimeoutMs: 2_000 });
+  }
+  await world.pass(10_000);
+  world.fault = ({ deliver, from, to }) =>
+    from === "c" || to === "c" ? world.pass(320).then(() => deliver()) : undefined;
+  const load = world.load(["k"], 500);
+  await world.pass(2 * NOTICED_MS);
+  await load.stop();
+  expect(await world.members()).toBe("abc");
+  expect(await problems(world)).toEqual([]);
+});
+
+test("a node tells servers of 0.3.0 nothing of its slowness", async () => {
+  const world = await start("abc", 2);
+  const { moves } = world.cadastre.client;
+  const checkIn = moves.checkIn.bind(moves);
+  vi.spyOn(moves, "checkIn").mockImplementation(async (...args) => {
+    return { ...(await checkIn(...args)), knowsSlowNodes: undefined };
+  });
+  slowDown(world, "c");
+  await world.pass(NOTICED_MS);
+  await world.append("k", "1");
+  await world.pass(500);
+  expect(await world.members()).toBe("abc");
+  expect(await problems(world)).toEqual([]);
 });

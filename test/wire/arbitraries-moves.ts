@@ -146,7 +146,12 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
   const kind = fc.constantFrom("dataDiffers", "dataUnchecked", "keptCopy");
   const finding = fc.record({ kind, nodeId: name, keyspace: name, span, rangeId: name, epoch });
   const status = { protocol, storeError: orNone(line), unreachable: nodeIds, reached: nodeIds };
-  const news = { keyspacesRevision: orNone(id), probes: orNone(some(mover)), checksData: flag };
+  const news = {
+    keyspacesRevision: orNone(id),
+    probes: orNone(some(mover)),
+    checksData: flag,
+    knowsSlowNodes: flag,
+  };
   const where = { span, namespace: orNone(line), isPurge: flag, keeper: orNone(mover) };
   const deletions = some(fc.record({ ...order, keyspace: name, ...where, retiredEpoch: epoch }));
   const holdings = some(fc.record({ keyspace: name, span, epoch }));

@@ -39,8 +39,10 @@ export class Delays {
   readonly store: Samples = new Samples(SAMPLE_COUNT);
   /** How long an event has waited for the event loop, on average. */
   readonly pause: Samples = new Samples(SAMPLE_COUNT);
-  /** Of a store or an event loop. A round trip may take twice as long. */
+  /** Of a store or an event loop. */
   readonly harmlessMs: number;
+  /** A round trip between two regions may take this long, and distance is no fault. */
+  readonly distantMs: number;
   /** By node id. */
   readonly peers: Map<string, Heard> = new Map();
   /** What this node tells its peers. */
@@ -63,6 +65,7 @@ export class Delays {
     this.#copyTimeoutMs = copyTimeoutMs;
     this.#probing = probing;
     this.harmlessMs = Math.max(HARMLESS_MS, copyTimeoutMs / 20);
+    this.distantMs = 3.5 * this.harmlessMs;
   }
 
   /** A clock that stands still while a tick is overdue. */

@@ -28,7 +28,7 @@ export class RoundTrips {
 
   /** The link deserves a closer look. */
   get isDoubtful(): boolean {
-    return this.samples.hasAbove(2 * this.#delays.harmlessMs);
+    return this.samples.hasAbove(this.#delays.distantMs);
   }
 
   onLost(): void {

@@ -5,7 +5,7 @@
 
 import { SLOW_NODE } from "../../base/cluster-version.ts";
 import type { Times } from "../messages.ts";
-import type { Delays } from "./delays.ts";
+import type { Delays, Heard } from "./delays.ts";
 import type { RoundTrips } from "./round-trips.ts";
 import { Suspicion } from "./suspicion.ts";
 
@@ -13,6 +13,9 @@ import { Suspicion } from "./suspicion.ts";
 const FACTOR = 4;
 /** A single pause of the process must not count as a long time of evidence. */
 const PERIOD_MS_MAX = 3_000;
+
+/** For so long after a peer gave up its ranges for its event loop, they may block this one. */
+const LOAD_MEMORY_MS = 1_800_000;
 
 const WORDS = {
   storeMs: "a write to its store takes",
@@ -27,9 +30,13 @@ export interface TimedLink {
 }
 
 export class Slowness {
+  /** Those that answer with a release that would never use a slow node, even as the last resort. */
+  readonly olderShards: Set<number> = new Set();
   readonly #delays: Delays;
   readonly #warn: (error: Error) => void;
   readonly #suspicion = new Suspicion();
+  /** When a peer was last out of service with a blocked event loop. */
+  #peerPausedAtMs = -Infinity;
 
   constructor(delays: Delays, warn: (error: Error) => void) {
     this.#delays = delays;
@@ -48,6 +55,9 @@ export class Slowness {
     delays.sample(periodMs);
     const forMs = Math.min(periodMs, PERIOD_MS_MAX);
     const links = all.filter(({ trips }) => trips.isFresh);
+    const isPaused = ({ times }: Heard): boolean =>
+      times.isUnfit && times.pauseMs >= delays.harmlessMs;
+    if ([...peers.values()].some(isPaused)) this.#peerPausedAtMs = delays.runningMs;
     // One link cannot show which of its ends is slow.
     const fastest = (of: "lowMs" | "highMs"): number | undefined =>
       links.length < 2 ? undefined : Math.min(...links.map(({ trips }) => trips.samples[of]()));
@@ -57,7 +67,8 @@ export class Slowness {
       this.#finding("linkMs", fastest("lowMs") ?? 0);
     // A slow node is better than none.
     const isLast = peers.size > 0 && [...peers.values()].every(({ times }) => times.isUnfit);
-    const hasChanged = isLast ? this.#suspicion.lift() : this.#suspicion.note(finding, forMs);
+    const isNeeded = isLast || this.olderShards.size > 0;
+    const hasChanged = isNeeded ? this.#suspicion.lift() : this.#suspicion.note(finding, forMs);
     const linkMs = fastest("highMs");
     const latest = links.map(
       ({ nodeId, trips }) => trips.samples.lastMs + (peers.get(nodeId)?.times.storeMs ?? 0),
@@ -85,7 +96,8 @@ export class Slowness {
       .filter((times) => times[kind] !== undefined)
       .toSorted((a, b) => Number(a.isUnfit) - Number(b.isUnfit) || totalMs(a) - totalMs(b));
     // A range that overloads its owner must not take one node after another out of service.
-    if (kind === "pauseMs" && peers.some(({ isUnfit }) => isUnfit)) return undefined;
+    const mayBeLoad = this.#delays.runningMs - this.#peerPausedAtMs < LOAD_MEMORY_MS;
+    if (kind === "pauseMs" && (mayBeLoad || peers.some(({ isUnfit }) => isUnfit))) return undefined;
     const usual = peers[Math.floor(peers.length / 2)];
     if (usual === undefined || usual.isUnfit || ownMs < FACTOR * totalMs(usual)) return undefined;
     const times = `${Math.round(ownMs)} ms, against ${usual[kind]} ms on its peers`;
@@ -118,7 +130,9 @@ export class Slowness {
 
   /** A delay that hovers around the limit should not end the verdict again and again. */
   #limitMs(kind: Kind, { why }: Suspicion): number {
-    return (this.#delays.harmlessMs * (kind === "linkMs" ? 2 : 1)) / (why === undefined ? 1 : 2);
+    const { distantMs, harmlessMs } = this.#delays;
+    if (kind === "linkMs") return distantMs + (why === undefined ? harmlessMs / 2 : 0);
+    return harmlessMs / (why === undefined ? 1 : 2);
   }
 }
 

@@ -121,6 +121,8 @@ export interface CheckInAnswer {
   readonly probes?: readonly MoverAddress[] | undefined;
   /** With `checkId`: the data of in-sync copies is to be compared too. */
   readonly checksData?: boolean | undefined;
+  /** The planner tells a slow node from one whose store fails. */
+  readonly knowsSlowNodes?: boolean | undefined;
 }
 
 /** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
@@ -165,6 +167,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     keyspacesRevision: optional(uint64()),
     probes: optional(list(moverAddress)),
     checksData: flag,
+    knowsSlowNodes: flag,
   }),
 });
 

@@ -104,6 +104,7 @@ function ordersOf(
     keyspacesRevision: (changed as Revision) || undefined,
     probes: probesFor(shard, nodeId),
     checksData: (isAwaited && dataChecks.get(nodeId)?.checksData) || undefined,
+    knowsSlowNodes: true,
   };
 }
 

@@ -7,7 +7,7 @@ const USUAL = { nodeCount: 3, minInSync: 2, splitAt: ["j", "t"], recurs: false }
 
 test.for<Partial<SlowCase> & Pick<SlowCase, "name">>([
   { name: "slow disk", size: 500, recurs: true },
-  { name: "slow links", size: 400, splitAt: [] },
+  { name: "slow links", size: 600, splitAt: [] },
   { name: "slow link", size: 900 },
   { name: "blocking process", size: 800 },
   { name: "all disks slow", size: 500 },

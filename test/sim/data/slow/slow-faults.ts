@@ -29,7 +29,7 @@ export const SLOW_FAULTS = {
   "slow links": {
     scope: "node",
     scale: [20, 5_000],
-    plain: [300, 800],
+    plain: [500, 800],
     begin: (world, [id], ms) => slowLinks(world, ms, (...ends) => ends.includes(id)),
   },
   "slow link": {

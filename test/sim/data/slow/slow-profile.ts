@@ -24,6 +24,8 @@ const STEP_MS = 500;
 const DEADLINE_MS = 15_000;
 /** What a fault may add to the average call, if it is too mild to be acted on. */
 const MEAN_MS_MAX = 500;
+/** A link this slow may just be long, so calls may take one more such round trip. */
+const DISTANT_MS = 400;
 /** Two at the owner, and four each for the bundle that is under way and for the call's own. */
 const SYNCS_PER_CALL = 10;
 /** What 99 calls in 100 take without the faulty node. */
@@ -145,7 +147,9 @@ class SlowRun {
       `and one in 100 takes ${tailMs} ms; ${times.filter((ms) => ms === Infinity).length} failed`;
     this.#world.events.say(what);
     const isShared = this.#fault.scope === "all" || this.#fault.scope === "two";
-    must(meanMs <= MEAN_MS_MAX + (isShared ? SYNCS_PER_CALL * size : 0), SLOW_IS_HARMLESS, what);
+    const distantMs = name.startsWith("slow link") ? DISTANT_MS : 0;
+    const limitMs = MEAN_MS_MAX + (isShared ? SYNCS_PER_CALL * size : distantMs);
+    must(meanMs <= limitMs, SLOW_IS_HARMLESS, what);
     must(!this.#isPlain || tailMs <= QUICK_MS, SLOW_IS_HARMLESS, what);
   }
 
