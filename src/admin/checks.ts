@@ -29,13 +29,14 @@ export function readinessChecks(facts: HealthFacts): readonly HealthCheck[] {
     facts.abstention === undefined ? groupsProblem(facts.groups, problemOf) : undefined;
   // A cluster that is slow everywhere has no better server to send calls to.
   const ageMsMax = READ_INDEX_AGE_MS_MAX + DELAYS_PER_READ * (facts.commonDelayMs ?? 0);
+  const lateReads = ofGroups((group) => readIndexProblem(group, ageMsMax));
   return [
     { name: "no-fatal-error", problem: facts.fatalError },
     { name: "storage", problem: facts.storageError },
     { name: "takes-part", problem: facts.abstention },
     { name: "replayed", problem: ofGroups(replayProblem) },
     { name: "leader", problem: ofGroups(leaderProblem) },
-    { name: "read-index", problem: ofGroups((group) => readIndexProblem(group, ageMsMax)) },
+    { name: "read-index", problem: facts.slowness ?? lateReads },
     { name: "not-draining", problem: facts.isDraining ? "the server is stopping" : undefined },
   ];
 }

@@ -31,6 +31,8 @@ export interface HealthFacts {
   readonly isDraining: boolean;
   /** What a sync and a round trip take together, where they are fastest in the cluster. */
   readonly commonDelayMs?: number;
+  /** Why the server turns reads away that its peers would answer sooner. */
+  readonly slowness?: string | undefined;
   /** Empty until the log store has been opened. */
   readonly groups: readonly GroupHealth[];
 }

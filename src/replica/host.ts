@@ -24,7 +24,6 @@ export interface HostedReplica {
   expire(): void;
   stop(): void;
   settled(): Promise<void>;
-  transferLeadership(): Promise<unknown>;
 }
 
 export class ReplicaHost {
@@ -96,11 +95,6 @@ export class ReplicaHost {
       if (takesPart) replica.tick(pace);
       else replica.expire();
     }
-  }
-
-  /** Moves what leadership there is to other servers; resolves when that has worked, or not. */
-  async handOver(): Promise<void> {
-    await Promise.all([...this.#replicas.values()].map((replica) => replica.transferLeadership()));
   }
 
   stop(): void {

@@ -91,7 +91,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   noQuorum: ({ subject }) => [
     "critical",
     `${groupName(subject)} has no quorum`,
-    "start the missing servers on their own data directories, or repair the network between them",
+    "start any missing servers on their own data directories, or repair their disks or the network",
   ],
   noLeader: ({ subject }) => [
     "critical",

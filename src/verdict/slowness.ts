@@ -66,6 +66,12 @@ export function commonDelayMs(servers: readonly ServerVitals[]): number {
   return leastOf(servers.map(({ syncMs }) => syncMs)) + leastOf(trips);
 }
 
+/** The same where they are slowest, which a call may have to wait for. */
+export function worstDelayMs(servers: readonly ServerVitals[]): number {
+  const trips = servers.flatMap(({ links }) => links.map(({ roundTripMs }) => roundTripMs));
+  return Math.max(0, ...servers.map(({ syncMs }) => syncMs)) + Math.max(0, ...trips);
+}
+
 /** Of two middle values it takes the lower, and of no values 0. */
 export function medianOf(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;

@@ -55,27 +55,26 @@ async function start(ids: readonly string[]) {
   return { world, trouble, counts };
 }
 
-test.each([
-  { stepMs: 5_000 },
-  { stepMs: 7_700 },
-  { stepMs: 9_300 },
-  { roundTripMs: 9_000 },
-])("the ranges of a node with %o go to the others, and return after it", LONG, async (fault) => {
-  const { world, trouble, counts } = await start(["a", "b", "c"]);
-  expect(counts()).toEqual([2, 2, 2]);
-  Object.assign(trouble, fault);
-  await world.advance(160_000);
-  let seconds = 0;
-  for (let looks = 0; looks < 200; looks++) {
-    await world.advance(1_000);
-    const [, b = 0, c = 0] = counts();
-    if (b + c === RANGES) seconds++;
-  }
-  expect(seconds).toBeGreaterThan(0.75 * 200);
-  Object.assign(trouble, { stepMs: 0, roundTripMs: 0 });
-  for (let looks = 0; looks < 70 && counts()[0] !== 2; looks++) await world.advance(10_000);
-  expect(counts()).toEqual([2, 2, 2]);
-});
+test.each([{ stepMs: 5_000 }, { stepMs: 7_700 }, { stepMs: 9_300 }, { roundTripMs: 9_000 }])(
+  "the ranges of a node with %o go to the others, and return after it",
+  LONG,
+  async (fault) => {
+    const { world, trouble, counts } = await start(["a", "b", "c"]);
+    expect(counts()).toEqual([2, 2, 2]);
+    Object.assign(trouble, fault);
+    await world.advance(160_000);
+    let seconds = 0;
+    for (let looks = 0; looks < 200; looks++) {
+      await world.advance(1_000);
+      const [, b = 0, c = 0] = counts();
+      if (b + c === RANGES) seconds++;
+    }
+    expect(seconds).toBeGreaterThan(0.75 * 200);
+    Object.assign(trouble, { stepMs: 0, roundTripMs: 0 });
+    for (let looks = 0; looks < 70 && counts()[0] !== 2; looks++) await world.advance(10_000);
+    expect(counts()).toEqual([2, 2, 2]);
+  },
+);
 
 test("a node that has lost its leases in two pauses gets them back", LONG, async () => {
   const { world, trouble, counts } = await start(["a", "b", "c"]);

@@ -20,7 +20,6 @@ function hosted(group: number, log: string[]): HostedReplica {
     expire: () => note("expire"),
     stop: () => note("stop"),
     settled: async () => note("settled"),
-    transferLeadership: async () => note("transfer"),
   };
 }
 

@@ -111,6 +111,24 @@ test.each(["leader", "follower"] as const)("the hung disk of an idle %s is named
   expect(cluster.readyIds).toEqual(cluster.ids);
 });
 
+test("a follower that turns reads away for its slow disk is not ready", async () => {
+  const cluster = await Gray.start();
+  const { follower } = await followerAndLeader(cluster);
+  cluster.setSyncMs(follower, 1_000);
+  await cluster.clock.advance(20_000);
+  expect(cluster.readyIds).toEqual(cluster.ids.filter((one) => one !== follower));
+});
+
+test("the quorum is back with the first quick sync after all disks hung", async () => {
+  const cluster = await Gray.start();
+  for (const id of cluster.ids) cluster.setSyncMs(id, 12_000);
+  await cluster.clock.advance(10_000);
+  expect((await cluster.verdictAt(ONE)).listed).toContain("noQuorum 0");
+  for (const id of cluster.ids) cluster.setSyncMs(id, 1);
+  await cluster.clock.advance(8_500);
+  expect((await cluster.verdictAt(ONE)).listed.join()).not.toMatch(/noQuorum|diskHung/);
+});
+
 test.each([
   [[1, 1, 150], []],
   [[1, 1, 400], ["diskSlow 3"]],

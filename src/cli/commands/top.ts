@@ -49,7 +49,8 @@ export function topCommand(world: VerbWorld): CommandModule {
           .option("--limit <n>", `maximum number of ${name} to list`, parseLoadLimit, LOADS_SHOWN)
           .action((flags: LoadFlags) =>
             withConnection(world, context, async ({ client }, call) => {
-              context.print(view(await readLoad(client, flags, call), context.options.color));
+              const load = await readLoad(client, flags, call, (ms) => world.sleep(ms));
+              context.print(view(load, context.options.color));
             }),
           );
         if (view === tenantsView) {

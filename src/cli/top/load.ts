@@ -14,9 +14,11 @@ import { groupDigits, tableLines } from "../render/table.ts";
 import { spansOf } from "../../wire/spans.ts";
 import { joinLoads } from "./join-loads.ts";
 
-/** A follower's answer names the leader, so the second attempt normally reaches it. */
-const ATTEMPTS = 5;
+/** A follower's answer names the leader. After an election, a server may need a second to know. */
+const PAUSES_MS = [0, 0, 250, 500, 1_000];
 const NUMBER_COLUMNS = new Set(["REQ/S", "SHARE", "MAX REQ/S"]);
+
+type Sleep = (ms: number) => Promise<void>;
 
 interface KeyspaceLoad extends GetLoadAnswer {
   readonly keyspace: KeyspaceRecord;
@@ -38,6 +40,7 @@ export async function readLoad(
   client: Client,
   flags: LoadFlags,
   call: CallOptions,
+  sleep: Sleep,
 ): Promise<KeyspaceLoad> {
   const { limit, separator } = flags;
   const keyspace = await findKeyspace(client, flags.keyspace, call);
@@ -62,7 +65,7 @@ export async function readLoad(
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
   const request = { keyspace: keyspace.name, limit, tenantSeparator };
   const parts = await Promise.all(
-    spansOf(keyspace).map(({ group }) => askLeader(client, { ...request, group }, call)),
+    spansOf(keyspace).map(({ group }) => askLeader(client, { ...request, group }, call, sleep)),
   );
   return { ...joinLoads(parts, limit), keyspace, limit };
 }
@@ -71,8 +74,10 @@ async function askLeader(
   client: Client,
   request: GetLoadRequest,
   call: CallOptions,
+  sleep: Sleep,
 ): Promise<GetLoadAnswer> {
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+  for (const pauseMs of PAUSES_MS) {
+    if (pauseMs > 0) await sleep(pauseMs);
     const answer = await client.ownership.getLoad(request, call);
     if (answer.isLeader) return answer;
   }

@@ -19,6 +19,7 @@ import type { Clock } from "../../replica/ports.ts";
 import { commonDelayMs, hungDiskText } from "../../verdict/slowness.ts";
 import type { Abstention, ClusterStatus } from "../../wire/api.ts";
 import type { ApiServices } from "../../wire/api-services.ts";
+import type { Slowness } from "../peers/pace/pace-gauge.ts";
 import { isReplayed } from "../groups/groups.ts";
 import type { ServerCore } from "./server-core.ts";
 import {
@@ -56,6 +57,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       // A rejected write ends the process at once (law 29), so only one that hangs shows here.
       storageError: hungDiskText(core.vitals.all()),
       commonDelayMs: commonDelayMs(core.vitals.all()),
+      slowness: slownessText(core.pace.slowness),
       abstention: abstentionText(core.clusterFacts.abstention()),
       isDraining: drain.aborted,
       groups: heldAccesses(groups)
@@ -84,6 +86,12 @@ export function adminPort(options: AdminPortOptions): AdminPort {
 export async function readVerdict({ directory }: ApiServices): Promise<VerdictMetrics | undefined> {
   const answer = await directory.getVerdict({}, { timeoutMs: 10_000 });
   return answer.ok ? answer.value : undefined;
+}
+
+function slownessText(slowness: Slowness | undefined): string | undefined {
+  if (slowness === undefined) return undefined;
+  const { cause, ownMs, peersMs } = slowness;
+  return `this server is much slower than its peers (${cause}: ${ownMs} ms against ${peersMs} ms)`;
 }
 
 function groupHealth(

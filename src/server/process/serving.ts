@@ -3,6 +3,7 @@
  * trusted, what answers in their place. And what its peers are told of that store.
  */
 
+import { handOverAll } from "../features/cluster/slow-leader.ts";
 import type { AdminPort } from "../../admin/port.ts";
 import type { GroupId, ServerId } from "../../base/brands.ts";
 import type { ServerList } from "../../machine/root/types.ts";
@@ -59,7 +60,7 @@ export function servingGroups(
     onPeerUnreachable: (peer) => core.host.onPeerUnreachable(peer),
     onForward: (call) => core.onForward(call),
     tick: () => core.tick(),
-    handOver: () => core.host.handOver(),
+    handOver: () => handOverAll(core.groups, core.pace),
     stop: () => core.host.stop(),
   };
 }

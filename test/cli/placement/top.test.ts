@@ -13,7 +13,9 @@ async function loadAfter(keys: readonly string[], options: KeyspaceOptions = {})
     for (const key of keys) await node.run({ keyspace: "kv", key, epoch }, () => "");
   }
   await world.pass(6_000);
-  return readLoad(world.cadastre.client, { keyspace: "kv", limit: 20, separator: "/" }, {});
+  return readLoad(world.cadastre.client, { keyspace: "kv", limit: 20, separator: "/" }, {}, (ms) =>
+    world.pass(ms),
+  );
 }
 
 test("keys and tenants are named, printably, and a key that is too long by its token", async () => {

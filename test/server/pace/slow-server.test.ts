@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
+import { handOverAll } from "../../../src/server/features/cluster/slow-leader.ts";
 import { FORGIVEN_MS, Probation } from "../../../src/server/peers/pace/probation.ts";
 import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
 import { listRequest, others, services, WAIT } from "../services/harness.ts";
@@ -133,4 +134,15 @@ test("each probation is twice as long as the one before, up to a bound, until it
   expect(Array.from({ length: 8 }, next)).toEqual([0, 30, 60, 120, 240, 480, 960, 960]);
   nowMs += FORGIVEN_MS;
   expect(next()).toBe(0);
+});
+
+test.each([0, 1])("a leader that stops passes over slow follower %i", async (at) => {
+  const { cluster, delays, leader, follower, third, work } = await started();
+  const [slow, sound] = at === 0 ? [follower, third] : [third, follower];
+  delays.set(slow, { syncMs: 300 });
+  await work(8_000, leader);
+  await cluster.clock.advance(1_000);
+  const { groups, pace } = cluster.core(leader);
+  await cluster.result(handOverAll(groups, pace));
+  expect(await cluster.leader(SHARD)).toBe(sound);
 });

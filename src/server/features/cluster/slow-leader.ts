@@ -32,3 +32,18 @@ export function slowLeaderDuty(groups: ClusterGroups, pace: PaceGauge): Duty<Acc
     next,
   };
 }
+
+/** Before a stop. A server that is slow, or was lately, gets a group only if no other takes it. */
+export async function handOverAll(groups: ClusterGroups, pace: PaceGauge): Promise<void> {
+  const handOver = async ({ replica }: Access): Promise<void> => {
+    const { configuration, progress } = replica.core.status();
+    const voters = progress.filter(({ peer }) => configuration.voters.includes(peer));
+    const sound = voters.filter(({ peer }) => !pace.wantsNoGroups(serverOf(peer)));
+    const tried = sound.length < voters.length ? sound : [];
+    for (const { peer } of tried.toSorted((a, b) => b.matchIndex - a.matchIndex)) {
+      if ((await replica.transferLeadership(peer)) !== "refused") return;
+    }
+    await replica.transferLeadership();
+  };
+  await Promise.all(accessesOf(groups).map(handOver));
+}

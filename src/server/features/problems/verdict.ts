@@ -14,7 +14,7 @@ import {
   type ServerAnswer,
 } from "../../../verdict/cluster-health.ts";
 import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts";
-import { commonDelayMs } from "../../../verdict/slowness.ts";
+import { worstDelayMs } from "../../../verdict/slowness.ts";
 import type * as api from "../../../wire/api.ts";
 import type { CallContext } from "../../../wire/api-services.ts";
 import { ITEMS_MAX } from "../../../wire/limits.ts";
@@ -30,16 +30,17 @@ import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
 /** The servers get this long to answer, and then the shards do. */
 const STEP_MS = 1_500;
-/** The way to a shard's leader and its two reads take longer where all servers are slow. */
+/** The way to a shard's leader and its two reads take longer where disks or links are slow. */
 const DELAYS_PER_STEP = 4;
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
-  const stepMs = STEP_MS + DELAYS_PER_STEP * commonDelayMs(groups.vitals.all());
+  const stepMs = STEP_MS + DELAYS_PER_STEP * worstDelayMs(groups.vitals.all());
   const step = { timeoutMs: Math.min(stepMs, context.timeoutMs / 3) };
   const health = clusterHealth(await askServers(groups, step));
   const shardGroups = groups.rootState.cluster?.shardGroups ?? [];
-  const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, step)));
+  const rest = { timeoutMs: Math.min(stepMs, context.timeoutMs / 2) };
+  const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, rest)));
   const parts = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
   const root = groups.rootState;
   const findings = withTotals(root, parts);

@@ -213,6 +213,7 @@ export class Vitals {
     return () => {
       const awakeMs = this.#awakeMs();
       if (isTimed) this.#isTimingSync = false;
+      if (isTimed && awakeMs - this.#diskSinceMs < SLOW_MS) endHang(this.#syncs);
       if (isTimed && awakeMs - this.#sampledAtMs >= SAMPLE_EVERY_MS) {
         addSample(this.#syncs, awakeMs - this.#diskSinceMs);
         this.#sampledAtMs = awakeMs;
@@ -279,6 +280,11 @@ function addSample(samples: number[], ms: number): void {
   const weight = ms >= HUNG_MS ? Math.ceil(SAMPLES / 2) : ms >= SAMPLE_EVERY_MS ? 2 : 1;
   samples.push(...Array.from({ length: weight }, () => ms));
   samples.splice(0, samples.length - SAMPLES);
+}
+
+/** A disk that has synced quickly again acknowledges writes. It stays slow until outvoted. */
+function endHang(samples: number[]): void {
+  for (const [at, ms] of samples.entries()) samples[at] = Math.min(ms, HUNG_MS - 1);
 }
 
 /** 0 until there are enough samples to outvote one accident, and at least 1 from then on. */
