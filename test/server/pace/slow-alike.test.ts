@@ -38,7 +38,9 @@ describe.each(DELAYS)("with %o everywhere", (delay) => {
   });
 
   test.each([1, 2, 3, 4, 5, 6])("a dead leader is replaced in time (seed %i)", async (seed) => {
-    const slow = await slowAlike(delay, seed, seed > 4 ? 5 : 3);
+    // With both slow at once, law 43 promises this up to a thirtieth of the lease.
+    const promised = delay.syncMs && delay.roundTripMs ? { syncMs: 333, roundTripMs: 333 } : delay;
+    const slow = await slowAlike(promised, seed, seed > 4 ? 5 : 3);
     const { cluster, leader, follower } = slow;
     await slow.work(3_000, follower, 1_500);
     if (seed % 2 === 0) cluster.crash(leader);
