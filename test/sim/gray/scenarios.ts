@@ -24,7 +24,7 @@ import { LEASE_MS } from "./shape.ts";
 /** Law 43: up to this time for a sync or a round trip, a cluster that is slow alike only slows. */
 const ALIKE_MS_MAX = LEASE_MS / 20;
 /** A failover takes six syncs and four round trips. With both this slow, it still fits a lease. */
-const FAILOVER_MS_MAX = 300;
+const FAILOVER_MS_MAX = 333;
 /** The longest steps that the manual allows a storage node, one after the other. */
 const STEP_MS_MAX = 2_000;
 /** A node renews in time while each callback takes no longer, or its links lose no more. */
