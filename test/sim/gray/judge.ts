@@ -123,8 +123,10 @@ export function judgeVerdict(
   const listed = problems.map(({ kind, subject }) => `${kind} ${subject}`).join(", ");
   const blamed = problems.filter(({ kind }) => BLAMES.has(kind)).map(({ subject }) => subject);
   const isAtServer = at === "leader" || at === "follower" || killsLeader === true;
-  // A single bad link names both of its ends.
-  const isFair = name.endsWith("-cut") || blamed.every((id) => isAtServer && id === `${serverId}`);
+  // A single bad link names both of its ends, and loss may show on only one link at a time.
+  const isOneLink = name.endsWith("-loss") && blamed.length === 2 && blamed.includes(`${serverId}`);
+  const isFair =
+    name.endsWith("-cut") || isOneLink || blamed.every((id) => isAtServer && id === `${serverId}`);
   must(isFair, 49, `the verdict blames a sound server: ${listed}`);
   if (severity < namedFrom) return;
   const [first] = problems;
