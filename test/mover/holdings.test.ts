@@ -90,6 +90,7 @@ test("a late deletion spares what was owned, received or granted since it was or
     ),
     isBusy: () => isBusy,
     isGrantedAfter: ({ span }) => span.startKey[0] === 4,
+    endCopies: () => {},
     retire: () => {},
   };
   const order = { rangeId: "r", deletionId: 20 as Revision, retiredEpoch: 10 as Epoch };

@@ -42,7 +42,7 @@ export function refuseUnavailable(
   }
   switch (permission.reason) {
     case "behind": {
-      const message = `this server is at revision ${revision}, too far behind for this read; try another`;
+      const message = `this server is behind, at revision ${revision}; try another`;
       return refusal("TRANSIENT", message, { metadata, retryAfterMs: OVERLOAD_RETRY_MS });
     }
     case "overloaded":
