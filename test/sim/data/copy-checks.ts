@@ -97,11 +97,12 @@ function checkEqual(world: DataWorld, load: Load, range: RangeRecord): void {
 
 /** Whichever copy takes over must give a repeat the same answer. An empty result is no receipt. */
 async function checkReceipts(world: DataWorld, load: Load, range: RangeRecord): Promise<void> {
-  const stores = [];
-  for (const { store } of inSyncOf(range).map((id) => world.diskOf(id))) {
+  const stores = inSyncOf(range).map((id) => world.diskOf(id).store);
+  for (const store of stores) {
     // A long run of appends overruns even the default log, which then forgets its first receipts.
+    // A copy that was built from it afterwards lacks them too, although its own log is whole.
     const { isTruncated } = await store.changes({ namespace: load.namespace, span: range }, 0, 1);
-    if (world.options.hasTable === true || !isTruncated) stores.push(store);
+    if (world.options.hasTable !== true && isTruncated) return;
   }
   for (const { id, key } of load.receipts.filter((one) => spanContains(range, one.key))) {
     const found = await Promise.all(
