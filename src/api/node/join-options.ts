@@ -56,7 +56,7 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly advertisedTransferAddress?: string | undefined;
   /**
    * How long requests wait for a silent replica before it is removed. A round trip of less than a
-   * fifth of this never counts as slow. Default: 2,000 ms.
+   * sixth of this never counts as slow. Default: 2,000 ms.
    */
   readonly copyTimeoutMs?: number | undefined;
   /**
