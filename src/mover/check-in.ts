@@ -14,7 +14,7 @@ import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
 import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
-import type { Tenure } from "./owner/tenure.ts";
+import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
 import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
@@ -26,7 +26,7 @@ const FINDINGS_MAX = 100;
 type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
 
 export interface CheckInParts extends DeletionParts, OwnerContext {
-  readonly tenures: () => Iterable<Tenure>;
+  readonly owned: () => Iterable<ReplicatedRange>;
   /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
   readonly loss: () => string | undefined;
   readonly refreshKeyspaces: () => void;
@@ -61,11 +61,11 @@ export class CheckIns {
     this.#waker.wake();
   }
 
-  /** The tenure has begun, or its record has changed. */
-  onRange(tenure: Tenure): void {
-    const { rangeId } = tenure.descriptor;
+  /** The range has begun, or its record has changed. */
+  onRange(replicated: ReplicatedRange): void {
+    const { rangeId } = replicated.descriptor;
     if (this.#emptyIds.has(rangeId) || this.#emptyIds.size >= EMPTY_RANGES_MAX) return;
-    if (!wantsEmptyCopy(this.#with, tenure)) return;
+    if (!wantsEmptyCopy(this.#with, replicated)) return;
     this.#emptyIds.add(rangeId);
     this.wake();
   }
@@ -115,7 +115,7 @@ export class CheckIns {
     };
     const empty = emptyRangeIds(
       this.#with,
-      this.#emptyIds.size > 0 ? this.#with.tenures() : [],
+      this.#emptyIds.size > 0 ? this.#with.owned() : [],
       group,
     );
     this.#emptyIds = new Set(empty);
@@ -167,12 +167,12 @@ export class CheckIns {
 
   async #checkData(checkId: number): Promise<Finding[]> {
     const findings: Finding[] = [];
-    for (const tenure of Array.from(this.#with.tenures())) {
+    for (const replicated of Array.from(this.#with.owned())) {
       if (this.#last?.checkId !== checkId) break;
-      if (tenure.members.group !== this.#group) continue;
-      const { epoch, keyspace, rangeId, span } = tenure.descriptor;
-      const checks = tenure.members.fellows.map(async (follower) => {
-        const kind = await checkCopy(this.#with, tenure, follower);
+      if (replicated.members.group !== this.#group) continue;
+      const { epoch, keyspace, rangeId, span } = replicated.descriptor;
+      const checks = replicated.members.fellows.map(async (follower) => {
+        const kind = await checkCopy(this.#with, replicated, follower);
         if (kind)
           findings.push({ kind, nodeId: follower.name.nodeId, keyspace, span, rangeId, epoch });
       });

@@ -43,15 +43,15 @@ export class DamageWatch {
   }
 
   *#asOwner(): Generator<Promise<unknown> | undefined> {
-    const { tail, tenures } = this.#with;
+    const { tail, owned } = this.#with;
     this.warn();
     let loss: string | undefined;
-    for (const tenure of tenures()) {
-      const damage = tenure.isReady ? damageIn(this.#with, tenure.range) : undefined;
+    for (const replicated of owned()) {
+      const damage = replicated.isReady ? damageIn(this.#with, replicated.range) : undefined;
       if (damage === undefined) continue;
-      if (tenure.members.fellows.length > 0) yield tenure.stepDown("its store is damaged");
-      else if (!damage.isLost) yield tail?.store.damage?.forget(tenure.range, false);
-      else loss ??= `${LOST_DATA} range ${tenure.descriptor.rangeId}: ${damage.what}`;
+      if (replicated.members.fellows.length > 0) yield replicated.stepDown("its store is damaged");
+      else if (!damage.isLost) yield tail?.store.damage?.forget(replicated.range, false);
+      else loss ??= `${LOST_DATA} range ${replicated.descriptor.rangeId}: ${damage.what}`;
     }
     if (loss === this.loss) return;
     this.loss = loss;

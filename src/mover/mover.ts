@@ -1,6 +1,6 @@
 /**
  * The mover: a storage node's part in moves and replication (SPEC.md). It follows the seat's
- * events, keeps a tenure for each owned range and a session for each received one, and tells the
+ * events, replicates each owned range, keeps a session for each received one, and tells the
  * request path when a handler may run and when its result may leave.
  */
 
@@ -22,7 +22,12 @@ import { gapsIn, overlap } from "./holding.ts";
 import type { Frame } from "./messages.ts";
 import { Links } from "./owner/links.ts";
 import { Reports } from "./owner/reports.ts";
-import { type HandOverAsk, type HandOverEnd, KEPT, Tenure } from "./owner/tenure.ts";
+import {
+  type HandOverAsk,
+  type HandOverEnd,
+  KEPT,
+  ReplicatedRange,
+} from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
@@ -68,7 +73,7 @@ export interface ReplicaRead {
 export class Mover implements RangeCopies {
   readonly handlers: Handlers;
   readonly archives: ArchiveService;
-  /** Is called before the tenures in a range end because of a later owner. */
+  /** Is called before the owned ranges in a span end because of a later owner. */
   beforeSuperseded: (range: KeyRange) => void = () => {};
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
@@ -76,8 +81,8 @@ export class Mover implements RangeCopies {
   readonly #owners: Owners;
   readonly #damage: DamageWatch;
   readonly #serving: Serving;
-  readonly #tenures = new Map<string, Tenure>();
-  readonly #byKey = new SpanIndex<Tenure>();
+  readonly #owned = new Map<string, ReplicatedRange>();
+  readonly #byKey = new SpanIndex<ReplicatedRange>();
   /** The ranges that are being accepted under a grant that asks for no data. */
   readonly #needNoData = new Set<string>();
   /** By group. A shard split adds one. */
@@ -104,7 +109,7 @@ export class Mover implements RangeCopies {
       minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
       storeError: () => this.#storeError,
       loss: () => this.#damage.loss,
-      tenures: () => this.#tenures.values(),
+      owned: () => this.#owned.values(),
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
         seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
@@ -114,8 +119,8 @@ export class Mover implements RangeCopies {
         this.#endBefore(range, revision + 1, range.namespace);
       },
     };
-    const tenureOf = (rangeId: string): Tenure | undefined => this.#tenures.get(rangeId);
-    this.archives = new ArchiveService({ ...context, handlers: this.handlers, tenureOf });
+    const replicatedOf = (rangeId: string): ReplicatedRange | undefined => this.#owned.get(rangeId);
+    this.archives = new ArchiveService({ ...context, handlers: this.handlers, replicatedOf });
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Set<string>();
@@ -147,7 +152,7 @@ export class Mover implements RangeCopies {
     probeRegularly(this.#context, {
       probes,
       isInUse: (namespace) =>
-        [...this.#tenures.values()].some(({ range }) => range.namespace === namespace),
+        [...this.#owned.values()].some(({ range }) => range.namespace === namespace),
       onVerdict: (error) => this.#onStoreVerdict(error),
       onProbed: () => this.#damage.look(),
       onApplied: (holding) => this.#receiver.end(holding),
@@ -183,17 +188,15 @@ export class Mover implements RangeCopies {
   onEvent(event: SeatEvent): void {
     const { kind } = event;
     if (kind === "held" || kind === "expired" || kind === "affine" || kind === "handingOver") {
-      this.#tenures.get(event.rangeId)?.onLease(kind === "held");
+      this.#owned.get(event.rangeId)?.onLease(kind === "held");
     }
     if (kind === "accepted" || kind === "held") this.#begin(event);
     else if (kind === "renewed") this.#checkInsOf(event.group);
     else if (kind === "sessionOpened") this.#checkInsOf(event.group).wake();
     else if (kind === "ended") this.#end(event.rangeId);
-    else if (kind === "stopped") for (const id of this.#tenures.keys()) this.#end(id);
+    else if (kind === "stopped") for (const id of this.#owned.keys()) this.#end(id);
     else if (kind === "reshaped") {
-      const unserved = event.before.filter(
-        (old) => this.#tenures.get(old.rangeId)?.hasEnded ?? true,
-      );
+      const unserved = event.before.filter((old) => this.#owned.get(old.rangeId)?.hasEnded ?? true);
       for (const { rangeId } of event.before) this.#end(rangeId);
       // A range with keys that were not being served begins when it has been accepted.
       const heirs = event.after.filter((heir) => !unserved.some((old) => overlap(old, heir)));
@@ -202,29 +205,29 @@ export class Mover implements RangeCopies {
   }
 
   onRecord({ descriptor }: RangeRecord): void {
-    const tenure = this.#tenures.get(descriptor.rangeId);
-    if (tenure === undefined || !isOf(tenure, descriptor)) return;
-    tenure.update(descriptor);
-    this.#checkIns.get(descriptor.group)?.onRange(tenure);
+    const replicated = this.#owned.get(descriptor.rangeId);
+    if (replicated === undefined || !isOf(replicated, descriptor)) return;
+    replicated.update(descriptor);
+    this.#checkIns.get(descriptor.group)?.onRange(replicated);
   }
 
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
     this.onRecord(record);
-    return (await this.#tenures.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
+    return (await this.#owned.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
   }
 
   isReady(rangeId: string, isWrite: boolean): boolean {
-    const tenure = this.#tenures.get(rangeId);
-    return tenure?.isReady === true && !(isWrite && tenure.isSplitting());
+    const replicated = this.#owned.get(rangeId);
+    return replicated?.isReady === true && !(isWrite && replicated.isSplitting());
   }
 
-  tenureAt(keyspace: string, position: Bytes): Tenure | undefined {
+  replicatedAt(keyspace: string, position: Bytes): ReplicatedRange | undefined {
     return this.#byKey.at(keyspace, position);
   }
 
-  /** See `Tenure.obstacle`. */
+  /** See `ReplicatedRange.obstacle`. */
   obstacle(rangeId: string, isWrite: boolean): string | undefined {
-    return this.#tenures.get(rangeId)?.obstacle(isWrite);
+    return this.#owned.get(rangeId)?.obstacle(isWrite);
   }
 
   /** A handler has thrown, which may be the first sign of a failing store. */
@@ -238,18 +241,18 @@ export class Mover implements RangeCopies {
    */
   async replicate(ranges: readonly KeyRange[], isWrite: boolean): Promise<boolean> {
     for (const { keyspace, span } of ranges) {
-      // A split or merge ends a tenure, and the next ones take over the wait.
-      for (let failed: Tenure | undefined; ;) {
-        const tenures = this.#byKey.overlapping(keyspace, span);
+      // A split or merge ends a range, and the next ones take over the wait.
+      for (let failed: ReplicatedRange | undefined; ;) {
+        const owned = this.#byKey.overlapping(keyspace, span);
         const isOwned =
           gapsIn(
             span,
-            tenures.map((one) => one.span),
+            owned.map((one) => one.span),
           ).length === 0;
-        if (!isOwned || (failed !== undefined && tenures.includes(failed))) return false;
+        if (!isOwned || (failed !== undefined && owned.includes(failed))) return false;
         failed = undefined;
-        for (const tenure of tenures)
-          if (!failed && !(await tenure.replicate(isWrite))) failed = tenure;
+        for (const replicated of owned)
+          if (!failed && !(await replicated.replicate(isWrite))) failed = replicated;
         if (failed === undefined) break;
       }
     }
@@ -263,18 +266,18 @@ export class Mover implements RangeCopies {
    */
   async drainForSplit(rangeId: string, drainMs: number): Promise<boolean> {
     const { clock, seat, stopped, timers } = this.#parts;
-    const tenure = this.#tenures.get(rangeId);
-    if (tenure === undefined || tenure.members.fellows.length === 0) return true;
-    tenure.isSplitting = () => {
+    const replicated = this.#owned.get(rangeId);
+    if (replicated === undefined || replicated.members.fellows.length === 0) return true;
+    replicated.isSplitting = () => {
       const wish = seat.recordOf(rangeId)?.wish;
       return wish !== undefined && wish.refusal === undefined;
     };
     const endMs = clock.nowMs() + drainMs;
-    while (this.handlers.areWriting(tenure.range)) {
+    while (this.handlers.areWriting(replicated.range)) {
       if (clock.nowMs() >= endMs || stopped.aborted) return false;
       await sleep(timers, DRAIN_LOOK_MS, stopped);
     }
-    const ended = await limited(tenure.replicate(false), timers, drainMs, stopped);
+    const ended = await limited(replicated.replicate(false), timers, drainMs, stopped);
     return ended.kind === "answered" && ended.value;
   }
 
@@ -313,13 +316,13 @@ export class Mover implements RangeCopies {
       if (error !== undefined)
         warn(new Error(`${error}; its ranges go to their in-sync replicas until it works again`));
     }
-    if (error !== undefined) this.#stepDown((tenure) => tenure.stepDown(error));
+    if (error !== undefined) this.#stepDown((replicated) => replicated.stepDown(error));
   }
 
-  #stepDown(leave: (tenure: Tenure) => Promise<unknown>): void {
+  #stepDown(leave: (replicated: ReplicatedRange) => Promise<unknown>): void {
     if (this.#isSteppingDown) return;
     this.#isSteppingDown = true;
-    Promise.all([...this.#tenures.values()].filter(({ hasEnded }) => !hasEnded).map(leave))
+    Promise.all([...this.#owned.values()].filter(({ hasEnded }) => !hasEnded).map(leave))
       .finally(() => (this.#isSteppingDown = false))
       .catch(this.#parts.warn);
   }
@@ -327,42 +330,44 @@ export class Mover implements RangeCopies {
   #begin(range: EventRange): void {
     const { keyspaces, onReady, seat, warn } = this.#parts;
     const { keyspace, rangeId, span } = range;
-    const known = this.#tenures.get(rangeId);
+    const known = this.#owned.get(rangeId);
     const record = seat.recordOf(rangeId);
     if (record === undefined || (known !== undefined && isOf(known, range))) return;
     const needsNoData = this.#needNoData.has(rangeId);
     this.#end(rangeId);
     for (const old of this.#byKey.overlapping(keyspace, span)) this.#end(old.descriptor.rangeId);
     this.#receiver.end(range);
-    const tenure = new Tenure(this.#context, record, () => seat.isHeld(keyspace, span.startKey));
-    this.#tenures.set(rangeId, tenure);
-    this.#byKey.add(keyspace, tenure);
+    const replicated = new ReplicatedRange(this.#context, record, () =>
+      seat.isHeld(keyspace, span.startKey),
+    );
+    this.#owned.set(rangeId, replicated);
+    this.#byKey.add(keyspace, replicated);
     const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
-    const tell = (): void => this.#checkIns.get(tenure.members.group)?.onRange(tenure);
-    tenure.start(isLocal, needsNoData).then(onReady).then(tell, warn);
-    this.#parts.sizes?.begin(tenure, () => keyspaces.get(keyspace));
+    const tell = (): void => this.#checkIns.get(replicated.members.group)?.onRange(replicated);
+    replicated.start(isLocal, needsNoData).then(onReady).then(tell, warn);
+    this.#parts.sizes?.begin(replicated, () => keyspaces.get(keyspace));
   }
 
   #end(rangeId: string): void {
-    const tenure = this.#tenures.get(rangeId);
+    const replicated = this.#owned.get(rangeId);
     this.#needNoData.delete(rangeId);
-    if (tenure === undefined) return;
-    tenure.end();
+    if (replicated === undefined) return;
+    replicated.end();
     this.#parts.sizes?.end(rangeId);
-    this.#tenures.delete(rangeId);
-    this.#byKey.delete(tenure.range.keyspace, tenure);
+    this.#owned.delete(rangeId);
+    this.#byKey.delete(replicated.range.keyspace, replicated);
   }
 
-  /** The seat may not know yet. The tenure stays listed, so that it is not begun again. */
+  /** The seat may not know yet. The range stays listed, so that it is not begun again. */
   #endBefore({ keyspace, span }: KeyRange, epoch: number, namespace?: string): void {
     this.beforeSuperseded({ keyspace, span });
-    for (const tenure of this.#byKey.overlapping(keyspace, span)) {
-      const isMeant = namespace === undefined || namespace === tenure.range.namespace;
-      if (isMeant && tenure.descriptor.epoch < epoch) tenure.end();
+    for (const replicated of this.#byKey.overlapping(keyspace, span)) {
+      const isMeant = namespace === undefined || namespace === replicated.range.namespace;
+      if (isMeant && replicated.descriptor.epoch < epoch) replicated.end();
     }
   }
 }
 
-function isOf({ descriptor }: Tenure, range: Pick<EventRange, "epoch" | "span">): boolean {
+function isOf({ descriptor }: ReplicatedRange, range: Pick<EventRange, "epoch" | "span">): boolean {
   return descriptor.epoch === range.epoch && spansEqual(descriptor.span, range.span);
 }

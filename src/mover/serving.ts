@@ -16,7 +16,7 @@ import {
   TIMED_SUFFIX,
   toFrame,
 } from "./messages.ts";
-import type { Tenure } from "./owner/tenure.ts";
+import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { messageOf } from "./ports.ts";
 import type { DataRange } from "./range-mover.ts";
 import type { Owners } from "./replica/owners.ts";
@@ -27,8 +27,8 @@ export interface Serving extends CheckInParts {
   readonly receiver: Receiver;
   readonly owners: Owners;
   readonly archives: ArchiveService;
-  /** The tenures, by keyspace. */
-  readonly byKey: SpanIndex<Tenure>;
+  /** The owned ranges, by keyspace. */
+  readonly byKey: SpanIndex<ReplicatedRange>;
 }
 
 /** Never rejects. */
@@ -55,7 +55,7 @@ function answer(
   request: Request,
   callerId: string | undefined,
 ): Reply | Promise<Reply> {
-  const { archives, links, owner, owners, pace, receiver, storeError, tenures } = serving;
+  const { archives, links, owner, owners, pace, receiver, storeError, owned } = serving;
   if ("pass" in request) return archives.serve(request);
   if (callerId === "") throw new Error("the caller is not a storage node");
   const senderId =
@@ -71,7 +71,7 @@ function answer(
   }
   if (request.kind === "damaged") {
     const sessions = new Set<string | undefined>(request.sessions);
-    for (const one of [...tenures()].flatMap(({ members }) => members.followers))
+    for (const one of [...owned()].flatMap(({ members }) => members.followers))
       if (one.name.nodeId === senderId && sessions.has(one.liveSession?.id)) one.onProcess(0);
     return { kind: "done", hasReaders: false };
   }
@@ -88,7 +88,7 @@ function answer(
 /** An owner knows its forks only once it has claimed the range. */
 function forksOf({ byKey, holdings }: Serving, range: DataRange): Reply {
   const held = holdings.overlapping(range).filter(isComplete);
-  const tenure = held[0] && byKey.at(held[0].keyspace, range.span.startKey);
-  if (tenure?.isReady !== true) throw new Error("this node does not serve the range");
+  const replicated = held[0] && byKey.at(held[0].keyspace, range.span.startKey);
+  if (replicated?.isReady !== true) throw new Error("this node does not serve the range");
   return { kind: "forks", forks: held.flatMap(({ forks }) => forks ?? []) };
 }

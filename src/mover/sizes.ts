@@ -1,5 +1,5 @@
 /**
- * Measures the owned ranges for the node's load reports. A range is measured when its tenure begins
+ * Measures the owned ranges for the node's load reports. A range is measured when the node takes it
  * and after writes, within a bounded share of the time. An idle one costs nothing.
  */
 
@@ -7,7 +7,7 @@ import type { Bytes } from "../base/bytes.ts";
 import { AMOUNT_MAX, isAmount, SAMPLED_KEY_BYTES_MAX } from "../base/usage.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
-import type { Tenure } from "./owner/tenure.ts";
+import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import { changeBytes, isRangeMover } from "./range-mover.ts";
 import { middleKey, type SizedStore } from "./store/middle.ts";
@@ -23,8 +23,8 @@ const TIME_SHARE = 0.05;
 const POSITION_BYTES = 8;
 
 interface Watched {
-  readonly tenure: Pick<Tenure, "descriptor" | "range" | "observers" | "isReady">;
-  /** Up to date once the tenure is ready. */
+  readonly replicated: Pick<ReplicatedRange, "descriptor" | "range" | "observers" | "isReady">;
+  /** Up to date once the range is ready. */
   readonly record: () => Pick<KeyspaceRecord, "kind" | "dataKind"> | undefined;
   writtenBytes: number;
   measuredAtMs: number;
@@ -56,10 +56,16 @@ export class RangeSizes {
     };
   }
 
-  begin(tenure: Watched["tenure"], record: Watched["record"]): void {
-    const { rangeId } = tenure.descriptor;
-    const watched = { tenure, record, writtenBytes: 0, measuredAtMs: -Infinity, isSearched: false };
-    tenure.observers.add((change) => {
+  begin(replicated: Watched["replicated"], record: Watched["record"]): void {
+    const { rangeId } = replicated.descriptor;
+    const watched = {
+      replicated,
+      record,
+      writtenBytes: 0,
+      measuredAtMs: -Infinity,
+      isSearched: false,
+    };
+    replicated.observers.add((change) => {
       const bytes = change === undefined ? 0 : changeBytes(change);
       this.#measures.add(rangeId, "logBytes", bytes);
       watched.writtenBytes += bytes;
@@ -93,18 +99,18 @@ export class RangeSizes {
     this.#restsUntilMs = startMs + Math.min(LATER_MS, (clock.nowMs() - startMs) / TIME_SHARE);
   }
 
-  #isDue({ measuredAtMs, tenure, writtenBytes }: Watched, nowMs: number): boolean {
-    const { bytes = AMOUNT_MAX } = this.#measures.sizes.get(tenure.descriptor.rangeId) ?? {};
-    if (!tenure.isReady) return false;
+  #isDue({ measuredAtMs, replicated, writtenBytes }: Watched, nowMs: number): boolean {
+    const { bytes = AMOUNT_MAX } = this.#measures.sizes.get(replicated.descriptor.rangeId) ?? {};
+    if (!replicated.isReady) return false;
     return nowMs - measuredAtMs >= LATER_MS || writtenBytes >= CHANGED_SHARE * bytes;
   }
 
   #isCurrent(watched: Watched): boolean {
-    return this.#watched.get(watched.tenure.descriptor.rangeId) === watched;
+    return this.#watched.get(watched.replicated.descriptor.rangeId) === watched;
   }
 
   async #measure(store: SizedStore, watched: Watched): Promise<void> {
-    const { descriptor, range } = watched.tenure;
+    const { descriptor, range } = watched.replicated;
     const { keyspace, namespace, span } = range;
     if (watched.record()?.dataKind !== "local") return this.end(descriptor.rangeId);
     const isAsked = this.#asked.delete(watched);

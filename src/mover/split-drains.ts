@@ -1,7 +1,7 @@
 /**
  * Splits that did not wait for the owner (law 38). The halves of a range replicate separately, so a
  * failover could keep one half of a write that was under way. The mover is therefore told of such a
- * split only when those writes have reached every member. Until then the old tenure serves both
+ * split only when those writes have reached every member. Until then the old range serves both
  * halves, and sends each write in one batch.
  */
 
@@ -13,7 +13,7 @@ import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
 import type { Descriptor } from "../wire/api.ts";
 import { overlap } from "./holding.ts";
 import type { Mover } from "./mover.ts";
-import type { Tenure } from "./owner/tenure.ts";
+import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 
@@ -35,7 +35,7 @@ const LEASE_EVENTS: ReadonlySet<SeatEvent["kind"]> = new Set([
 type Reshaped = Extract<SeatEvent, { kind: "reshaped" }>;
 
 interface Drain {
-  readonly tenure: Tenure;
+  readonly replicated: ReplicatedRange;
   readonly whole: EventRange;
   readonly atMs: Reshaped["atMs"];
   parts: readonly EventRange[];
@@ -56,7 +56,7 @@ export class SplitDrains {
   constructor(mover: Mover, parts: SplitDrainsParts) {
     this.#mover = mover;
     this.#with = parts;
-    // One half may get another owner, which must not end the tenure of both.
+    // One half may get another owner, which must not end the replication of both.
     mover.beforeSuperseded = (range) => {
       for (const [rangeId, { whole }] of this.#drains)
         if (overlap(whole, range)) this.#end(rangeId);
@@ -69,10 +69,10 @@ export class SplitDrains {
   }
 
   /** The keys around `key` that a new write may span. */
-  rangeAt(tenure: Tenure, key: Bytes): KeyRange {
-    const drain = this.#drains.get(tenure.descriptor.rangeId);
-    if (drain?.isSealed !== true) return tenure.range;
-    return drain.parts.find(({ span }) => spanContains(span, key)) ?? tenure.range;
+  rangeAt(replicated: ReplicatedRange, key: Bytes): KeyRange {
+    const drain = this.#drains.get(replicated.descriptor.rangeId);
+    if (drain?.isSealed !== true) return replicated.range;
+    return drain.parts.find(({ span }) => spanContains(span, key)) ?? replicated.range;
   }
 
   /** Passes the seat's events on to the mover. */
@@ -117,11 +117,13 @@ export class SplitDrains {
   /** undefined: no write is under way, as after a split that the owner has agreed to. */
   #begin(split: Pick<Drain, "whole" | "parts" | "atMs">): Drain | undefined {
     const { parts, whole } = split;
-    const tenure = this.#mover.tenureAt(whole.keyspace, whole.span.startKey);
-    if (tenure?.isReady !== true || tenure.members.fellows.length === 0) return undefined;
-    const isLevel = tenure.members.fellows.every((one) => one.acknowledged >= tenure.wroteAt);
+    const replicated = this.#mover.replicatedAt(whole.keyspace, whole.span.startKey);
+    if (replicated?.isReady !== true || replicated.members.fellows.length === 0) return undefined;
+    const isLevel = replicated.members.fellows.every(
+      (one) => one.acknowledged >= replicated.wroteAt,
+    );
     if (isLevel && !this.#mover.handlers.areWritingAcross(parts)) return undefined;
-    const drain = { ...split, tenure, isSealed: false };
+    const drain = { ...split, replicated, isSealed: false };
     Promise.resolve()
       .then(() => this.#run(drain))
       .catch(this.#with.warn);
@@ -130,13 +132,13 @@ export class SplitDrains {
 
   async #run(drain: Drain): Promise<void> {
     const { stopped, timers } = this.#with;
-    const { tenure, whole } = drain;
+    const { replicated, whole } = drain;
     const isOn = (): boolean => this.#drains.get(whole.rangeId) === drain && !stopped.aborted;
     let sent: { readonly parts: Drain["parts"]; readonly done: Promise<boolean> } | undefined;
     for (let waitedMs = 0; isOn() && this.#canGoOn(drain) && waitedMs < PATIENCE_MS;) {
       drain.isSealed ||= !this.#mover.handlers.areWritingAcross(drain.parts);
       if (drain.isSealed && sent?.parts !== drain.parts) {
-        sent = { parts: drain.parts, done: tenure.replicate(false) };
+        sent = { parts: drain.parts, done: replicated.replicate(false) };
       }
       const ended = sent && (await limited(sent.done, timers, LOOK_MS, stopped));
       if (ended?.kind === "answered" && ended.value && sent?.parts === drain.parts) break;
@@ -145,16 +147,18 @@ export class SplitDrains {
         await sleep(timers, LOOK_MS, stopped);
       }
       // A member that is down is removed, or it gets the whole write when it is back.
-      if (tenure.members.fellows.every(({ link }) => link.isUp)) waitedMs += LOOK_MS;
+      if (replicated.members.fellows.every(({ link }) => link.isUp)) waitedMs += LOOK_MS;
     }
     if (isOn()) this.#end(whole.rangeId);
   }
 
-  /** The old tenure cannot follow a part that gets other copies or another shard. */
-  #canGoOn({ parts, tenure }: Drain): boolean {
+  /** The old range cannot follow a part that gets other copies or another shard. */
+  #canGoOn({ parts, replicated }: Drain): boolean {
     const records = parts.map(({ rangeId }) => this.#with.seat.recordOf(rangeId));
-    const places = placesOf(tenure.descriptor);
-    return !tenure.hasEnded && records.every((one) => one && placesOf(one.descriptor) === places);
+    const places = placesOf(replicated.descriptor);
+    return (
+      !replicated.hasEnded && records.every((one) => one && placesOf(one.descriptor) === places)
+    );
   }
 }
 

@@ -10,7 +10,7 @@ import { spanContains, spanCovers } from "../../base/span.ts";
 import type { Admission } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { Handlers } from "../handlers.ts";
-import type { Tenure } from "../owner/tenure.ts";
+import type { ReplicatedRange } from "../owner/replicated-range.ts";
 import type { MoverContext } from "../ports.ts";
 import { pagesOf } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
@@ -31,7 +31,7 @@ const READER_IDLE_MS = 30_000;
 export interface ArchiveParts extends MoverContext {
   readonly seat: Seat;
   readonly handlers: Handlers;
-  readonly tenureOf: (rangeId: string) => Tenure | undefined;
+  readonly replicatedOf: (rangeId: string) => ReplicatedRange | undefined;
 }
 
 interface Reader {
@@ -61,7 +61,7 @@ export class ArchiveService {
   /** Throws to refuse the request for now. */
   async serve(request: ArchiveRequest): Promise<ArchiveReply> {
     const { keyspace, kind, pass, span } = request;
-    const { seat, tail, tenureOf } = this.#with;
+    const { seat, tail, replicatedOf } = this.#with;
     const terms = await this.passes.termsOf(pass);
     if (terms.keyspace !== keyspace || (kind === "importBatch" && !terms.mayImport)) {
       throw new Error("the pass does not allow this request");
@@ -73,15 +73,15 @@ export class ArchiveService {
     if (!admitted.ok) throw new Error(admitted.error.message);
     const admission = admitted.value;
     try {
-      const tenure = tenureOf(admission.descriptor.rangeId);
-      if (tenure === undefined || !spanCovers(tenure.span, span)) {
+      const replicated = replicatedOf(admission.descriptor.rangeId);
+      if (replicated === undefined || !spanCovers(replicated.span, span)) {
         throw new Error("the range has other bounds here");
       }
-      checkReady(tenure, admission, kind === "importBatch");
+      checkReady(replicated, admission, kind === "importBatch");
       const reply =
         kind === "exportPage"
-          ? await this.#exportPage(tail, tenure, request)
-          : await this.#importBatch(tail, tenure, admission, request);
+          ? await this.#exportPage(tail, replicated, request)
+          : await this.#importBatch(tail, replicated, admission, request);
       checkHeld(admission);
       return reply;
     } finally {
@@ -89,17 +89,18 @@ export class ArchiveService {
     }
   }
 
-  #exportPage(tail: Tail, tenure: Tenure, request: ExportPage): Promise<Exported> {
+  #exportPage(tail: Tail, replicated: ReplicatedRange, request: ExportPage): Promise<Exported> {
     const { cursor, readerId, span } = request;
     if (cursor === undefined) {
       this.#end(readerId);
       if (this.#readers.size >= READERS_MAX) {
         throw new Error(`the node serves ${READERS_MAX} exports of ranges already`);
       }
-      this.#readers.set(readerId, { export: new SpanExport(tail, tenure, span) });
+      this.#readers.set(readerId, { export: new SpanExport(tail, replicated, span) });
     }
     const reader = this.#readers.get(readerId);
-    if (reader?.export.tenure !== tenure) throw new Error("the export of the range has ended");
+    if (reader?.export.replicated !== replicated)
+      throw new Error("the export of the range has ended");
     if (reader.last !== undefined && reader.last.cursor === cursor) return reader.last.reply;
     if (reader.cursor !== cursor) throw new Error("the request is out of order");
     reader.cursor = undefined;
@@ -130,11 +131,11 @@ export class ArchiveService {
   /** Writes only what is absent, so a batch can be repeated, and never replaces a value. */
   async #importBatch(
     { store }: Tail,
-    tenure: Tenure,
+    replicated: ReplicatedRange,
     admission: Admission,
     { entries, span }: ImportBatch,
   ): Promise<ArchiveReply> {
-    const { namespace } = tenure.range;
+    const { namespace } = replicated.range;
     if (!entries.every(({ key }) => spanContains(span, key))) {
       throw new Error("the batch has a key outside its span");
     }
@@ -149,7 +150,7 @@ export class ArchiveService {
           absent.delete(bytesToHex(key));
         }
       }
-      checkReady(tenure, admission, true);
+      checkReady(replicated, admission, true);
       const changes = [...absent.values()].map((one) =>
         importChange(namespace, one, this.#newId()),
       );
@@ -157,11 +158,11 @@ export class ArchiveService {
       return undefined;
     };
     // One at a time, so that a batch does not push another out of a short log before it is read.
-    const handler = { ranges: [tenure.range], isWrite: true, receiptId: undefined };
+    const handler = { ranges: [replicated.range], isWrite: true, receiptId: undefined };
     const writing = this.#lastWrite.then(() => this.#with.handlers.run(handler, write));
     this.#lastWrite = writing.catch(() => {});
     const refusal = await writing;
-    if (!(await tenure.replicate(refusal === undefined))) {
+    if (!(await replicated.replicate(refusal === undefined))) {
       throw new Error("the range's replicas have not confirmed the write");
     }
     return refusal ?? { kind: "imported" };
@@ -172,10 +173,11 @@ export class ArchiveService {
   }
 }
 
-function checkReady(tenure: Tenure, admission: Admission, isWrite: boolean): void {
+function checkReady(replicated: ReplicatedRange, admission: Admission, isWrite: boolean): void {
   checkHeld(admission);
-  const isReady = tenure.isReady && !(isWrite && tenure.isSplitting());
-  const obstacle = tenure.obstacle(isWrite) ?? (isReady ? undefined : "is being prepared or split");
+  const isReady = replicated.isReady && !(isWrite && replicated.isSplitting());
+  const obstacle =
+    replicated.obstacle(isWrite) ?? (isReady ? undefined : "is being prepared or split");
   if (obstacle !== undefined) throw new Error(`the range ${obstacle}`);
 }
 

@@ -5,7 +5,7 @@
 
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import { compareEndKeys, type Span, spanContains } from "../../base/span.ts";
-import type { Tenure } from "../owner/tenure.ts";
+import type { ReplicatedRange } from "../owner/replicated-range.ts";
 import { type Entry, entryBytes, type LoggedChange } from "../range-mover.ts";
 import { PAGE_BYTES, remainingKey } from "../store/reading.ts";
 import type { Tail } from "../store/tail.ts";
@@ -22,7 +22,7 @@ export interface Step {
 }
 
 export class SpanExport {
-  readonly tenure: Tenure;
+  readonly replicated: ReplicatedRange;
   readonly #tail: Tail;
   readonly #span: Span;
   /** By key: the latest write since the last step. */
@@ -32,17 +32,17 @@ export class SpanExport {
   #nextKey: Bytes | undefined;
   #failure: string | undefined;
 
-  constructor(tail: Tail, tenure: Tenure, span: Span) {
-    this.tenure = tenure;
+  constructor(tail: Tail, replicated: ReplicatedRange, span: Span) {
+    this.replicated = replicated;
     this.#tail = tail;
     this.#span = span;
     this.#nextKey = span.startKey;
-    tenure.observers.add(this.#observe);
+    replicated.observers.add(this.#observe);
   }
 
   /** Call it only after the previous step has succeeded, and was not the last. */
   async step(): Promise<Step> {
-    const { namespace } = this.tenure.range;
+    const { namespace } = this.replicated.range;
     const rest = { startKey: this.#nextKey as Bytes, endKey: this.#span.endKey };
     this.#nextKey = undefined;
     const page = await this.#tail.store.snapshot({ namespace, span: rest }, PAGE_BYTES);
@@ -55,7 +55,7 @@ export class SpanExport {
     );
     this.#forgetChanges();
     this.#nextKey = nextKey;
-    if (!(await this.tenure.replicate(false))) {
+    if (!(await this.replicated.replicate(false))) {
       throw new Error("the range's replicas have not confirmed its writes");
     }
     return { entries: page.entries, changed, isLast: nextKey === undefined };
@@ -63,7 +63,7 @@ export class SpanExport {
 
   end(why = "the export has ended"): void {
     this.#failure ??= why;
-    this.tenure.observers.delete(this.#observe);
+    this.replicated.observers.delete(this.#observe);
     this.#forgetChanges();
   }
 

@@ -52,7 +52,7 @@ export function ownParts({ holdings, tail }: MoverContext, range: HeldRange): Ho
   ];
 }
 
-/** undefined: the tenure has ended, or the node has followed a later owner already. */
+/** undefined: the range has ended here, or the node has followed a later owner already. */
 export function claimRange(
   context: MoverContext,
   range: HeldRange,

@@ -18,5 +18,5 @@ export interface OwnerContext extends MoverContext {
   readonly storeError: () => string | undefined;
 }
 
-/** A report about one copy, without the names that its tenure adds. */
+/** A report about one copy, without the names that its range adds. */
 export type Report = Omit<CopyReport, "rangeId" | "nodeId" | "copyId" | "epoch">;

@@ -12,35 +12,35 @@ import { PAGE_BYTES, remainingKey } from "../store/reading.ts";
 import type { OwnerContext } from "./context.ts";
 import { differingEntries } from "./differences.ts";
 import type { Follower } from "./follower.ts";
-import type { Tenure } from "./tenure.ts";
+import type { ReplicatedRange } from "./replicated-range.ts";
 
 const TRIES_MAX = 20;
 
 /** undefined: the copy is equal, or has been removed. */
 export async function checkCopy(
   context: OwnerContext,
-  tenure: Tenure,
+  replicated: ReplicatedRange,
   follower: Follower,
 ): Promise<"dataDiffers" | "dataUnchecked" | undefined> {
   const { link } = follower;
   let failures = 0;
-  for (let startKey: Bytes | undefined = tenure.span.startKey; startKey !== undefined;) {
+  for (let startKey: Bytes | undefined = replicated.span.startKey; startKey !== undefined;) {
     if (
       context.tail === undefined ||
       link.isOld ||
       link.isLost ||
-      tenure.hasEnded ||
+      replicated.hasEnded ||
       failures === TRIES_MAX
     )
       return "dataUnchecked";
     if (follower.hasEnded) return undefined;
-    const page: Page | undefined = await checkPage(context, tenure, follower, startKey).catch(
+    const page: Page | undefined = await checkPage(context, replicated, follower, startKey).catch(
       () => undefined,
     );
     if (page?.isEqual === false) return "dataDiffers";
     failures = page === undefined ? failures + 1 : 0;
     if (page === undefined) await sleep(context.timers, RETRY_MS, context.stopped);
-    else startKey = remainingKey(page.nextKey, tenure.span);
+    else startKey = remainingKey(page.nextKey, replicated.span);
   }
   return undefined;
 }
@@ -53,7 +53,7 @@ interface Page {
 /** undefined: the copy was not live throughout. */
 async function checkPage(
   { tail }: OwnerContext,
-  tenure: Tenure,
+  replicated: ReplicatedRange,
   follower: Follower,
   startKey: Bytes,
 ): Promise<Page | undefined> {
@@ -63,16 +63,16 @@ async function checkPage(
   const observe = (change: LoggedChange | undefined): void => {
     for (const { key } of change?.entries ?? []) written.add(bytesToHex(key));
   };
-  tenure.observers.add(observe);
+  replicated.observers.add(observe);
   try {
-    if (!(await follower.reach(tenure.wroteAt))) return undefined;
-    const rest = { namespace: tenure.range.namespace, span: { ...tenure.span, startKey } };
+    if (!(await follower.reach(replicated.wroteAt))) return undefined;
+    const rest = { namespace: replicated.range.namespace, span: { ...replicated.span, startKey } };
     const own = await tail.store.snapshot(rest, PAGE_BYTES / 4);
     const { entries, nextKey } = await differingEntries(session, rest, own);
     await tail.pull();
     if (follower.liveSession !== session) return undefined;
     return { isEqual: entries.every(({ key }) => written.has(bytesToHex(key))), nextKey };
   } finally {
-    tenure.observers.delete(observe);
+    replicated.observers.delete(observe);
   }
 }

@@ -237,7 +237,7 @@ export class Feed {
     this.#isComplete &&= !isFresh;
     this.#hasStartedOver = true;
     [this.#heldBack, this.#heldBackBytes, this.#keys] = [[], 0, []];
-    // The log from before this moment is never sent: it may hold values of an earlier tenure.
+    // The log from before this moment is never sent: it may hold values of an earlier epoch.
     await tail.pull();
     this.#readFrom(tail.position(range.namespace));
     this.#nextKey = range.span.startKey;

@@ -1,5 +1,5 @@
 /**
- * The port through which a follower uses the tenure of its range.
+ * The port through which a follower uses its replicated range.
  */
 
 import type { Descriptor } from "../../wire/api.ts";

@@ -1,5 +1,5 @@
 /**
- * The start of a tenure whose data has not been compared since the process began (law 38). The
+ * The start of a range whose data has not been compared since the process began (law 38). The
  * followers bring the other members' positions, comparison.ts decides, and this acts on the result.
  */
 
@@ -31,9 +31,9 @@ export class Verification {
   readonly #standings = new Map<Follower, Standing>();
   readonly #unfit = new Set<Follower>();
 
-  constructor(context: OwnerContext, tenure: Verified) {
+  constructor(context: OwnerContext, replicated: Verified) {
     this.#with = context;
-    this.#of = tenure;
+    this.#of = replicated;
   }
 
   note(follower: Follower, standing: Standing): void {

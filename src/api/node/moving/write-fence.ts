@@ -13,7 +13,7 @@ import { StrayWrite, strayKeyOf } from "../../../mover/handlers.ts";
 import { overlap } from "../../../mover/holding.ts";
 import type { Holdings } from "../../../mover/holdings.ts";
 import type { Mover } from "../../../mover/mover.ts";
-import type { Tenure } from "../../../mover/owner/tenure.ts";
+import type { ReplicatedRange } from "../../../mover/owner/replicated-range.ts";
 import type { KeyRange } from "../../../mover/range-mover.ts";
 import type { SplitDrains } from "../../../mover/split-drains.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
@@ -33,7 +33,7 @@ export interface Write {
 }
 
 export interface WriteFenceParts {
-  readonly mover: Pick<Mover, "handlers" | "tenureAt">;
+  readonly mover: Pick<Mover, "handlers" | "replicatedAt">;
   readonly holdings: Holdings;
   readonly splits: SplitDrains;
   readonly life: Pick<RangeLife, "owns">;
@@ -58,8 +58,8 @@ export class WriteFence {
    */
   preparation({ keys, namespace }: Write): Promise<unknown> | undefined {
     for (const key of keys) {
-      const tenure = this.#tenureAt(namespace, key);
-      if (tenure?.isReady === false) return tenure.started;
+      const replicated = this.#replicatedAt(namespace, key);
+      if (replicated?.isReady === false) return replicated.started;
     }
     return undefined;
   }
@@ -107,11 +107,11 @@ export class WriteFence {
     let hasFellows = false;
     for (const key of keys) {
       if (ranges.some(({ span }) => spanContains(span, key))) continue;
-      const tenure = this.#tenureAt(namespace, key);
-      const range = tenure && splits.rangeAt(tenure, key);
-      if (range && this.#isWritable(tenure, key, writers)) ranges.push(range);
+      const replicated = this.#replicatedAt(namespace, key);
+      const range = replicated && splits.rangeAt(replicated, key);
+      if (range && this.#isWritable(replicated, key, writers)) ranges.push(range);
       else unowned = key;
-      hasFellows ||= (tenure?.members.fellows.length ?? 0) > 0;
+      hasFellows ||= (replicated?.members.fellows.length ?? 0) > 0;
     }
     const [first, second] = ranges;
     const isReplicated = hasFellows || (keyspaces.get(first?.keyspace ?? "")?.replicas ?? 1) > 1;
@@ -134,22 +134,24 @@ export class WriteFence {
     throw new Rejection("UNCERTAIN", "the range was split before the write; repeat the operation");
   }
 
-  #isWritable(tenure: Tenure, key: Bytes, writers: readonly Writer[]): boolean {
+  #isWritable(replicated: ReplicatedRange, key: Bytes, writers: readonly Writer[]): boolean {
     const { holdings, life } = this.#with;
-    const { keyspace, namespace } = tenure.range;
-    if (!tenure.isReady && holdings.at(namespace, key)?.since === undefined) return false;
+    const { keyspace, namespace } = replicated.range;
+    if (!replicated.isReady && holdings.at(namespace, key)?.since === undefined) return false;
     const contexts = writers.flatMap((writer) => writer.contexts);
     // The store has checked the lease on a request's own keys. After a split, that says nothing of
     // the other half, which may have been away and come back.
-    if (contexts.some(({ position }) => spanContains(tenure.span, position))) return true;
-    const { epoch } = tenure.descriptor;
-    const isSameTenure = contexts.some(({ fenceToken }) => fenceToken.epoch === epoch);
-    return (isSameTenure || writers.length === 0) && life.owns(keyspace, key);
+    if (contexts.some(({ position }) => spanContains(replicated.span, position))) return true;
+    const { epoch } = replicated.descriptor;
+    const isSameEpoch = contexts.some(({ fenceToken }) => fenceToken.epoch === epoch);
+    return (isSameEpoch || writers.length === 0) && life.owns(keyspace, key);
   }
 
-  #tenureAt(namespace: string, key: Bytes): Tenure | undefined {
-    const tenure = this.#with.mover.tenureAt(namespace.replace(/@.*/, ""), key);
-    return tenure?.hasEnded === false && tenure.range.namespace === namespace ? tenure : undefined;
+  #replicatedAt(namespace: string, key: Bytes): ReplicatedRange | undefined {
+    const replicated = this.#with.mover.replicatedAt(namespace.replace(/@.*/, ""), key);
+    return replicated?.hasEnded === false && replicated.range.namespace === namespace
+      ? replicated
+      : undefined;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * One range while this node owns it with the same bounds and epoch. The tenure makes sure that the
- * node's data is fit to serve, claims it, passes its writes to the followers, and hands it over.
+ * One range while this node owns it with the same bounds and epoch. It makes sure that the node's
+ * data is fit to serve, claims it, passes its writes to the followers, and hands it over.
  */
 
 import type { Revision } from "../../base/brands.ts";
@@ -27,7 +27,7 @@ export type HandOverEnd = Awaited<ReturnType<RangeCopies["handOver"]>>;
 
 export const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
 
-export class Tenure implements FollowedRange<Follower> {
+export class ReplicatedRange implements FollowedRange<Follower> {
   descriptor: Descriptor;
   readonly range: HeldRange;
   readonly span: Span;
@@ -75,7 +75,7 @@ export class Tenure implements FollowedRange<Follower> {
     return this.#isStarted && !this.hasEnded;
   }
 
-  /** Resolves when the tenure is ready, or has ended. */
+  /** Resolves when the range is ready, or has ended. */
   get started(): Promise<void> {
     return this.#started;
   }
