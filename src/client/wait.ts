@@ -154,18 +154,18 @@ export class Waker {
   }
 
   /** Waits until woken, aborted, or the delay is over; undefined: no limit of time. */
-  pause(timers: Timers, delayMs: number | undefined, signal: AbortSignal): Promise<void> {
+  pause(timers: Timers, delayMs: number | undefined, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
         cancel?.();
-        forget();
+        forget?.();
         this.#rouse = undefined;
         this.#pending = false;
         resolve();
       };
       const cancel = delayMs === undefined ? undefined : timers.after(delayMs, done);
-      const forget = onAbort(signal, done);
-      if (this.#pending || signal.aborted) return done();
+      const forget = signal && onAbort(signal, done);
+      if (this.#pending || signal?.aborted === true) return done();
       this.#rouse = done;
     });
   }

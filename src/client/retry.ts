@@ -1,0 +1,121 @@
+/**
+ * The retries of the client and the storage node, and the delays between them.
+ *
+ *   const retry = new Retry(DELAYS.directory, { timers, prng }, stopped, waker);
+ *
+ *   const answer = await retry.until(() => ask().catch(() => undefined));
+ *
+ *   await retry.whenWoken(async () => {
+ *     if (queue.length === 0) return "idle";
+ *     return (await send(queue)) ? "done" : "failed";
+ *   });
+ *
+ * A loop of another shape calls `wait` after a failure, and `reset` after a success.
+ */
+
+import { Backoff } from "../base/backoff.ts";
+import type { Prng } from "../base/prng.ts";
+import type { Timers } from "./ports.ts";
+import { sleep, type Waker } from "./wait.ts";
+
+/** The delay starts at `firstMs`, and doubles after each failure up to `maxMs`. */
+export interface Delays {
+  readonly firstMs: number;
+  readonly maxMs: number;
+  /** Whether the delays are spread by the `prng` of the loop, which then needs one. */
+  readonly hasJitter?: boolean;
+}
+
+export const DELAYS = {
+  /** A call to the directory. Jitter keeps nodes that failed together from returning together. */
+  directory: { firstMs: 50, maxMs: 1_000, hasJitter: true },
+  /** A cluster that is not available yet when the process starts. */
+  startUp: { firstMs: 500, maxMs: 500 },
+  /** Something that a request, a hand-over or a stop is waiting for. */
+  urgent: { firstMs: 100, maxMs: 100 },
+  /** A listener or hook that has failed, or background work that nothing is waiting for. */
+  patient: { firstMs: 1_000, maxMs: 1_000 },
+  /** Something that may keep failing for a long time, such as a worker. */
+  lasting: { firstMs: 250, maxMs: 4_000 },
+} as const satisfies Record<string, Delays>;
+
+export interface RetryContext {
+  readonly timers: Timers;
+  readonly prng?: Prng | undefined;
+}
+
+/** What one round of a background loop came to. `idle`: there was nothing to do. */
+export type Round = "idle" | "done" | "failed";
+
+/** The state of one retry loop. The signal ends the loop, and the waker cuts a delay short. */
+export class Retry {
+  readonly #timers: Timers;
+  readonly #signal: AbortSignal | undefined;
+  readonly #waker: Waker | undefined;
+  readonly #backoff: Backoff;
+  #failures = 0;
+
+  constructor(delays: Delays, { prng, timers }: RetryContext, signal?: AbortSignal, waker?: Waker) {
+    this.#timers = timers;
+    this.#signal = signal;
+    this.#waker = waker;
+    this.#backoff = new Backoff({ ...delays, ...(delays.hasJitter === true && prng && { prng }) });
+  }
+
+  /** How many attempts have failed since the last success. */
+  get failures(): number {
+    return this.#failures;
+  }
+
+  /** Starts again from the first delay, after a success. */
+  reset(): void {
+    this.#failures = 0;
+    this.#backoff.reset();
+  }
+
+  /** Counts a failure and returns its delay, for a loop that schedules the next attempt itself. */
+  nextMs(atLeastMs?: number): number {
+    this.#failures++;
+    return this.#backoff.nextMs(atLeastMs);
+  }
+
+  /**
+   * Counts a failure and waits for the next attempt. Returns false if the signal ended the loop.
+   * `atLeastMs` is a delay that the other side has asked for. `atMostMs` caps the delay.
+   */
+  async wait(atLeastMs?: number, atMostMs: number = Infinity): Promise<boolean> {
+    const delayMs = Math.min(this.nextMs(atLeastMs), atMostMs);
+    await (this.#waker?.pause(this.#timers, delayMs, this.#signal) ??
+      sleep(this.#timers, delayMs, this.#signal));
+    return !this.#isOver();
+  }
+
+  /**
+   * Repeats the attempt while it returns undefined. An error that it throws is passed on. Returns
+   * undefined if the signal ends the loop, and starts no attempt after that.
+   */
+  async until<T>(attempt: () => Promise<T | undefined> | T | undefined): Promise<T | undefined> {
+    while (!this.#isOver()) {
+      const result = await attempt();
+      if (result !== undefined) return result;
+      await this.wait();
+    }
+    return undefined;
+  }
+
+  /** Runs rounds until the signal ends the loop. After an idle round it waits for the waker. */
+  async whenWoken(round: () => Promise<Round> | Round): Promise<void> {
+    const waker = this.#waker;
+    if (waker === undefined) throw new TypeError("a loop that waits to be woken needs a waker");
+    while (!this.#isOver()) {
+      const outcome = await round();
+      if (outcome === "idle") await waker.pause(this.#timers, undefined, this.#signal);
+      else if (outcome === "done") this.reset();
+      else await this.wait();
+    }
+  }
+
+  #isOver(): boolean {
+    return this.#signal?.aborted === true;
+  }
+}
