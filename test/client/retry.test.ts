@@ -8,7 +8,7 @@ import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 test("an attempt is repeated with doubling delays until it has a result, even false", async () => {
   const timers = new VirtualClock();
   const [startMs, times]: [number, number[]] = [timers.nowMs(), []];
-  const result = new Retry(DELAYS.lasting, { timers, prng: new Prng(1) }).until(() =>
+  const result = new Retry(DELAYS.lasting, { timers, prng: Prng.fromSeed(1) }).until(() =>
     times.push(timers.nowMs() - startMs) === 7 ? false : undefined,
   );
   await timers.advance(20_000);
@@ -44,7 +44,7 @@ test("a delay keeps to the floor and the cap that the caller gives", async () =>
 });
 
 test("calls to the directory are spread by jitter", () => {
-  const context = { timers: new VirtualClock(), prng: new Prng(1) };
+  const context = { timers: new VirtualClock(), prng: Prng.fromSeed(1) };
   const delays = Array.from({ length: 20 }, () => new Retry(DELAYS.directory, context).nextMs());
   expect(new Set(delays).size).toBe(20);
   expect(delays.filter((ms) => ms < 25 || ms > 50)).toEqual([]);
