@@ -31,6 +31,10 @@ export const DELAYS = {
   directory: { firstMs: 50, maxMs: 1_000, hasJitter: true },
   /** A cluster that is not available yet when the process starts. */
   startUp: { firstMs: 500, maxMs: 500 },
+  /** A session with another node's copy of a range. Writes may be waiting for it. */
+  copy: { firstMs: 10, maxMs: 1_000 },
+  /** A write to the node's own store that each of many ranges has to make. */
+  store: { firstMs: 500, maxMs: 500 },
   /** Something that a request, a hand-over or a stop is waiting for. */
   urgent: { firstMs: 100, maxMs: 100 },
   /** A listener or hook that has failed, or background work that nothing is waiting for. */
