@@ -6,6 +6,7 @@
 
 import type { Epoch, GroupId } from "../base/brands.ts";
 import { COPIES_PROTOCOL } from "../base/cluster-version.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
 import { Waker } from "../client/wait.ts";
 import type { CheckInAnswer, Deletion, DeletionRef, ReportHoldingsRequest } from "../wire/api.ts";
 import { deleteData, type DeletionParts } from "./deletion.ts";
@@ -15,7 +16,7 @@ import { checkCopy } from "./owner/data-check.ts";
 import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
-import { ignoreRefusal, type Peer, RETRY_MS } from "./ports.ts";
+import { ignoreRefusal, type Peer } from "./ports.ts";
 import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
 import { StoreError } from "./store/watched-store.ts";
@@ -78,7 +79,7 @@ export class CheckIns {
   /** Runs until the node stops. */
   async run(): Promise<void> {
     const { stopped, timers } = this.#with;
-    let retryMs = RETRY_MS / 4;
+    const retry = new Retry(DELAYS.directory, { timers }, stopped, this.#waker);
     while (!stopped.aborted) {
       const reported = [...this.#deleted];
       const answer = await this.#call(reported).catch(ignoreRefusal);
@@ -88,8 +89,7 @@ export class CheckIns {
         for (const deletion of answer.deletions) void this.#delete(deletion);
         if (answer.checkId !== 0 && !this.#isChecking) void this.#check(answer);
       }
-      retryMs = answer === undefined ? Math.min(2 * retryMs, CHECK_IN_MS) : CHECK_IN_MS;
-      await this.#waker.pause(timers, retryMs, stopped);
+      await (this.isAnnounced ? this.#waker.pause(timers, CHECK_IN_MS, stopped) : retry.wait());
     }
   }
 

@@ -16,8 +16,6 @@ import type { Delays } from "./slow/delays.ts";
 import type { Tail } from "./store/tail.ts";
 import type { Trails } from "./store/trail.ts";
 
-export const RETRY_MS = 100;
-
 export interface Peer {
   readonly nodeId: string;
   readonly address: string;

@@ -5,8 +5,7 @@
  */
 
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
-import { sleep } from "../../client/wait.ts";
-import { RETRY_MS } from "../ports.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import type { LoggedChange } from "../range-mover.ts";
 import { PAGE_BYTES, remainingKey } from "../store/reading.ts";
 import type { OwnerContext } from "./context.ts";
@@ -23,14 +22,14 @@ export async function checkCopy(
   follower: Follower,
 ): Promise<"dataDiffers" | "dataUnchecked" | undefined> {
   const { link } = follower;
-  let failures = 0;
+  const retry = new Retry(DELAYS.urgent, context, context.stopped);
   for (let startKey: Bytes | undefined = replicated.span.startKey; startKey !== undefined;) {
     if (
       context.tail === undefined ||
       link.isOld ||
       link.isLost ||
       replicated.hasEnded ||
-      failures === TRIES_MAX
+      retry.failures === TRIES_MAX
     )
       return "dataUnchecked";
     if (follower.hasEnded) return undefined;
@@ -38,9 +37,11 @@ export async function checkCopy(
       () => undefined,
     );
     if (page?.isEqual === false) return "dataDiffers";
-    failures = page === undefined ? failures + 1 : 0;
-    if (page === undefined) await sleep(context.timers, RETRY_MS, context.stopped);
-    else startKey = remainingKey(page.nextKey, replicated.span);
+    if (page === undefined) await retry.wait();
+    else {
+      retry.reset();
+      startKey = remainingKey(page.nextKey, replicated.span);
+    }
   }
   return undefined;
 }

@@ -9,11 +9,12 @@
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
 import { CoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { CopyRef, GetCopyAnswer } from "../../wire/api.ts";
 import { expectReply } from "../exchange.ts";
 import type { Reply, Request } from "../messages.ts";
-import { messageOf, RETRY_MS } from "../ports.ts";
+import { messageOf } from "../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../range-mover.ts";
 import type { Tail } from "../store/tail.ts";
 import { StoreError } from "../store/watched-store.ts";
@@ -206,6 +207,7 @@ export class Follower implements Rider {
   async run(): Promise<void> {
     const { links, store, tail, timers } = this.#with;
     if (!this.isMember) links.watched.add(this);
+    const retry = new Retry(DELAYS.copy, this.#with);
     for (let delayMs = 0; !this.hasEnded;) {
       try {
         await this.link.openings.enter(this, this.hasWaiters);
@@ -215,12 +217,11 @@ export class Follower implements Rider {
         else if (tail !== undefined) await this.#feed(tail, claim, session);
       } catch (error) {
         const isOurs = error instanceof StoreError || error instanceof CoordinationError;
-        const isFirst = !isOurs && this.error === undefined;
+        if (!isOurs && this.error === undefined) retry.reset();
         this.error = isOurs ? undefined : error;
         this.#outbox = undefined;
         this.link.scans.leave(this);
-        const maxMs = this.hasWaiters ? RETRY_MS : 10 * RETRY_MS;
-        delayMs = isFirst ? POLL_MS : Math.min(2 * delayMs + POLL_MS, maxMs);
+        delayMs = Math.min(retry.nextMs(), this.hasWaiters ? DELAYS.urgent.maxMs : Infinity);
         if (error instanceof Diverged && !this.#throttle.stopYielding())
           await this.#of.report(this, this.failure());
       }

@@ -4,11 +4,12 @@
  */
 
 import type { GroupId, Incarnation } from "../../base/brands.ts";
+import { DELAYS } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { CopyRef } from "../../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "../exchange.ts";
 import type { Batch, NodeAddress, Reply, Request } from "../messages.ts";
-import { ignoreRefusal, messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
+import { ignoreRefusal, messageOf, type MoverContext } from "../ports.ts";
 import { bytesOf } from "../range-mover.ts";
 import { RoundTrips } from "../slow/round-trips.ts";
 import { Turns } from "./turns.ts";
@@ -189,7 +190,7 @@ export class Link {
     while (!stopped.aborted && this.unusedMs < LINGER_MS) {
       if (!this.isUp) await this.#locate();
       if (this.address !== undefined) await this.#beat(this.address);
-      const retryMs = Math.min(RETRY_MS + (this.downMs ?? 0) / 10, HEARTBEAT_MS);
+      const retryMs = Math.min(DELAYS.urgent.firstMs + (this.downMs ?? 0) / 10, HEARTBEAT_MS);
       const usualMs = this.trips.isDoubtful ? DOUBTFUL_HEARTBEAT_MS : HEARTBEAT_MS;
       const beatMs = this.#hasReaders ? READERS_HEARTBEAT_MS : usualMs;
       await this.#waker.pause(timers, this.isUp ? beatMs : retryMs, stopped);

@@ -4,9 +4,9 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { sleep } from "../../client/wait.ts";
 import type { CopyRef, Descriptor } from "../../wire/api.ts";
-import { RETRY_MS } from "../ports.ts";
 import type { OwnerContext, Report } from "./context.ts";
 import type { Follower } from "./follower.ts";
 import type { Outcome } from "./reports.ts";
@@ -150,13 +150,13 @@ export class Members {
     report: Report,
     isRepeated = false,
   ): Promise<Outcome | undefined> {
-    const { reports, stopped, timers } = this.#with;
+    const { reports, stopped } = this.#with;
     const full = { ...report, ...follower.name, epoch: this.#descriptor.epoch };
+    const retry = new Retry(DELAYS.urgent, this.#with, stopped);
     for (;;) {
       const outcome = await reports.send(this.group, full);
       if (!isRepeated || (outcome && outcome.refused !== "WRONG_GROUP")) return outcome;
-      await sleep(timers, RETRY_MS, stopped);
-      if (follower.hasEnded || stopped.aborted) return undefined;
+      if (!(await retry.wait()) || follower.hasEnded) return undefined;
     }
   }
 

@@ -5,11 +5,11 @@
 
 import type { Revision } from "../../base/brands.ts";
 import { type Span, spanCovers } from "../../base/span.ts";
-import { limited, sleep } from "../../client/wait.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
+import { limited } from "../../client/wait.ts";
 import type { RangeCopies } from "../../fence/group/hand-over.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 import type { HeldRange, Holding, SharedHolding } from "../holding.ts";
-import { RETRY_MS } from "../ports.ts";
 import { isRangeMover, type LoggedChange, namespaceOf, voidReceipt } from "../range-mover.ts";
 import { damageIn } from "../store/damage.ts";
 import type { Quiet } from "../store/trail.ts";
@@ -190,7 +190,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
    * then moves the range. Once that was requested, only its outcome can reopen the range here.
    */
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
-    const { reports, stopped, timers } = this.#with;
+    const { reports, stopped } = this.#with;
     const { members } = this;
     // After a shard split the seat starts over in the new group, and ignores this attempt.
     const { group } = members;
@@ -207,6 +207,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
     members.heirId = undefined;
     if (confirmed?.incarnation === undefined || copyId === undefined) return KEPT;
     const names = { rangeId, epoch, nodeId, copyId, handOverRevision: revision };
+    const retry = new Retry(DELAYS.urgent, this.#with, stopped);
     while (!stopped.aborted && group === members.group) {
       const outcome = await reports.send(group, { event: "confirmed", ...names, ...confirmed });
       const refused = outcome?.refused;
@@ -215,7 +216,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
         if (refused === "NO_SUCCESSOR" || refused === "NOT_FOUND") return KEPT;
         return { became: refused ? "over" : "handedOver", revision: outcome.revision };
       }
-      await sleep(timers, RETRY_MS, stopped);
+      await retry.wait();
     }
     return { became: "over", revision };
   }
@@ -296,7 +297,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
   }
 
   async #start(needsNoData: boolean): Promise<void> {
-    const { holdings, tail, timers, warn } = this.#with;
+    const { holdings, tail, warn } = this.#with;
     const { signal: ended } = this.#ending;
     const { range } = this;
     // The lock waits for the last owner's batches, and none is stored after them.
@@ -311,6 +312,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
     if (isVerified && isOfLargerRange && this.members.isUpgraded) {
       await this.#verification.run(ended, true);
     }
+    const retry = new Retry(DELAYS.store, this.#with, ended);
     while (this.#claim === undefined && !ended.aborted) {
       const isAlone = this.members.fellows.length === 0;
       try {
@@ -321,7 +323,7 @@ export class ReplicatedRange implements FollowedRange<Follower> {
       } catch (error) {
         // The probe of the store warns once for all ranges.
         if (!(error instanceof StoreError)) warn(error);
-        await sleep(timers, 5 * RETRY_MS, ended);
+        await retry.wait();
       }
     }
     this.update(this.descriptor);

@@ -2,14 +2,13 @@
  * What a running node does when its store fails under a staged patch.
  */
 
-import { sleep } from "../../client/wait.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import type { Holding } from "../holding.ts";
-import { type MoverContext, RETRY_MS } from "../ports.ts";
+import type { MoverContext } from "../ports.ts";
 import type { StagedPatch } from "../store/staged-patch.ts";
 import { StoreError } from "../store/watched-store.ts";
 
 const TRIES_MAX = 20;
-const DROP_AGAIN_MS = 1_000;
 
 /**
  * Needs the range's lock. If it throws, the copy is as before or partial. It does not give up on a
@@ -20,12 +19,13 @@ export async function finishPatch(
   patch: StagedPatch,
   holding: Holding,
 ): Promise<void> {
-  const { epochs, stopped, tail, timers } = context;
+  const { epochs, stopped, tail } = context;
   const afterPiece = async (): Promise<void> => {
     stopped.throwIfAborted();
     // The piece's receipts have entered the log, and the tail must not fall behind it.
     await tail?.pull();
   };
+  const retry = new Retry(DELAYS.urgent, context, stopped);
   for (let tries = 1; ; tries++) {
     try {
       return await patch.finish(holding, afterPiece);
@@ -37,21 +37,16 @@ export async function finishPatch(
         throw error;
       }
     }
-    await sleep(timers, RETRY_MS, stopped);
+    await retry.wait();
   }
 }
 
 /** Runs in the background. What a stopping node leaves behind is settled at its next start. */
-export function dropPatch({ stopped, timers, warn }: MoverContext, patch: StagedPatch): void {
-  const dropping = async (): Promise<void> => {
-    while (!stopped.aborted) {
-      try {
-        return await patch.drop();
-      } catch (error) {
-        if (!(error instanceof StoreError)) throw error;
-      }
-      await sleep(timers, DROP_AGAIN_MS, stopped);
-    }
+export function dropPatch(context: MoverContext, patch: StagedPatch): void {
+  const unlessOfStore = (error: unknown): undefined => {
+    if (!(error instanceof StoreError)) throw error;
   };
-  dropping().catch(warn);
+  new Retry(DELAYS.patient, context, context.stopped)
+    .until(() => patch.drop().then(() => true, unlessOfStore))
+    .catch(context.warn);
 }

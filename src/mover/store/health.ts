@@ -7,11 +7,12 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { WHOLE_SPAN } from "../../base/span.ts";
 import { limited, sleep, Waker } from "../../client/wait.ts";
 import type { Holding } from "../holding.ts";
-import { messageOf, type MoverContext, RETRY_MS } from "../ports.ts";
+import { messageOf, type MoverContext } from "../ports.ts";
 import type { RangeMover } from "../range-mover.ts";
 import type { Traffic } from "../slow/delays.ts";
 
 const PROBE_EVERY_MS = 5_000;
+const PROBE_GAP_MS = 50;
 const SLOW_PROBE_EVERY_MS = 500;
 const FAILING_PROBE_EVERY_MS = 1_000;
 /** A hanging store is timed in slices, so that a pause of the process counts as one slice only. */
@@ -57,7 +58,7 @@ export async function probeRegularly(
     // An application whose handlers keep throwing should not keep its disk busy with probes.
     await sleep(
       timers,
-      failures > 1 || (wasSuspected && failures === 0) ? FAILING_PROBE_EVERY_MS : RETRY_MS / 2,
+      failures > 1 || (wasSuspected && failures === 0) ? FAILING_PROBE_EVERY_MS : PROBE_GAP_MS,
       stopped,
     );
     const everyMs = delays.store.hasAbove(delays.harmlessMs) ? SLOW_PROBE_EVERY_MS : PROBE_EVERY_MS;
