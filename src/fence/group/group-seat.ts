@@ -183,7 +183,7 @@ export class GroupSeat {
 
   #tell(event: LeaseEvent, nowMs: MonotonicMs): void {
     const { emit } = this.#with;
-    if (event.kind === "extended") return;
+    if (event.kind === "extended" || event.kind === "leaseOver") return;
     if (event.kind === "reshaped") return this.#onReshaped(event);
     const { hold, kind } = event;
     const range = this.#eventRange(hold);

@@ -7,7 +7,7 @@ import { defined } from "../../base/assert.ts";
 import type { GroupId } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import type { Span } from "../../base/span.ts";
-import type { KeyspaceSpan } from "../../wire/api.ts";
+import type { KeyspaceSpan, RangeRecord } from "../../wire/api.ts";
 import type { EndedEpochs } from "./ended-epochs.ts";
 import type { GivenUpRanges } from "./given-up-ranges.ts";
 import type { Hold, HoldRun } from "./hold.ts";
@@ -27,6 +27,8 @@ export class KeeperFamily {
   /** Of the newest hold of any member. */
   lastNumber = 0;
   readonly members: Map<GroupId, Member> = new Map();
+  /** Makes `Hold.entry`. A seat that is used without `cadastre.join` has no entries. */
+  newEntry: ((record: RangeRecord) => object) | undefined;
 
   newRun(): HoldRun {
     const number = ++this.lastNumber;

@@ -53,6 +53,8 @@ export interface Hold {
   /** The newest record seen under this epoch. */
   readonly record: RangeRecord;
   readonly epoch: Epoch;
+  /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
+  readonly entry: object | undefined;
   /** Counts this process's holds: a new one after each lapse, and with other bounds. */
   readonly number: number;
   /** What was admitted under this number. */
@@ -86,10 +88,16 @@ export function isAsked(hold: Hold): hold is AskedHold {
 export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
 
 /** Of a range that has just been seen as ours. */
-export function grantedHold(record: RangeRecord, run: HoldRun, lease: SharedLease): Hold {
+export function grantedHold(
+  record: RangeRecord,
+  run: HoldRun,
+  lease: SharedLease,
+  entry?: object,
+): Hold {
   return {
     record,
     epoch: record.descriptor.epoch,
+    entry,
     number: run.number,
     work: run.work,
     unbrokenSince: run.unbrokenSince,
@@ -126,6 +134,12 @@ export function isBeforeEnd(
 ): boolean {
   if (deadlineMs === undefined) return false;
   return clock.isBefore?.(deadlineMs) ?? clock.nowMs() < deadlineMs;
+}
+
+/** A closed or merged hold never becomes "expired", but the application may still be using it. */
+export function hasOutlivedLease(hold: Hold, kind: HoldKind, nowMs: MonotonicMs): boolean {
+  const isInUse = kind === "closed" || (kind === "granted" && hold.isKept);
+  return isInUse && hold.entry !== undefined && !isRunning(phaseAt(hold.lease, nowMs));
 }
 
 /** Whether a request may be admitted at this moment (law 6). */

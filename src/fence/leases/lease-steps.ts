@@ -90,4 +90,6 @@ export type LeaseEvent =
   /** The lease is over here, and it is served on: the directory is away (law 14). */
   | { readonly kind: "affine"; readonly hold: Hold }
   | { readonly kind: "expired"; readonly hold: Hold }
+  /** The deadline of a closed or merged hold has passed. It may be reported more than once. */
+  | { readonly kind: "leaseOver"; readonly hold: Hold }
   | { readonly kind: "ended"; readonly hold: Hold; readonly why: EndCause };

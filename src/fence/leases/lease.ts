@@ -17,7 +17,15 @@ import type * as api from "../../wire/api.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
 import { KeeperFamily } from "./family.ts";
 import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import { type EndCause, grantedHold, type Hold, holdKindAt, isHolding, withAsked } from "./hold.ts";
+import {
+  type EndCause,
+  grantedHold,
+  hasOutlivedLease,
+  type Hold,
+  holdKindAt,
+  isHolding,
+  withAsked,
+} from "./hold.ts";
 import { type HoldQueue, HoldTable } from "./hold-table.ts";
 import type { AcceptedHold, LeaseEvent, LeaseInput, SentRenewal } from "./lease-steps.ts";
 import { fitsRenewal, renewedLeases, sortChanges } from "./renewal.ts";
@@ -211,6 +219,7 @@ export class LeaseKeeper {
   #passTime(nowMs: MonotonicMs): void {
     this.#holds.passTime(nowMs, SLICE, (hold) => {
       const kind = holdKindAt(hold, nowMs);
+      if (hasOutlivedLease(hold, kind, nowMs)) this.#events.push({ kind: "leaseOver", hold });
       if (kind === hold.kind) return;
       if (kind === "ended") return this.#end(hold, "sessionEnded", shownFrom(hold.record));
       const wasServed = hold.kind === "held" || hold.kind === "suspect";
@@ -253,7 +262,7 @@ export class LeaseKeeper {
       return known === undefined || shownFrom(record) > shownFrom(known);
     });
     const ours = records.filter((record) => !this.#endedEpochs.has(record));
-    const reshaping = reshape(this.#holds, ours, () => ++this.family.lastNumber);
+    const reshaping = reshape(this.#holds, ours, this.family);
     if (reshaping !== undefined) this.#events.push({ kind: "reshaped", ...reshaping });
     for (const heir of this.#released.follow(news)) {
       const { epoch, rangeId, span } = heir.descriptor;
@@ -289,7 +298,12 @@ export class LeaseKeeper {
     this.#released.delete(rangeId);
     this.#endedEpochs.delete(rangeId);
     const lease = this.#holds.leaseWith(freshTerms(record, shownAt));
-    const granted = grantedHold(record, this.family.newRun(), lease);
+    const granted = grantedHold(
+      record,
+      this.family.newRun(),
+      lease,
+      this.family.newEntry?.(record),
+    );
     this.#events.push({ kind: "granted", hold: granted });
     this.#noteAsked(granted, record, asOf);
   }

@@ -13,6 +13,7 @@ import { compareBytes } from "../../base/bytes.ts";
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { compareEndKeys, spansEqual } from "../../base/span.ts";
 import type { RangeRecord } from "../../wire/api.ts";
+import type { KeeperFamily } from "./family.ts";
 import type { Hold, Reshaping } from "./hold.ts";
 import type { HoldTable } from "./hold-table.ts";
 import { freshTerms, type LeaseTerms, type SharedLease } from "./shared-lease.ts";
@@ -22,7 +23,7 @@ import { HoldWork } from "./work.ts";
 export function reshape(
   holds: HoldTable,
   records: readonly RangeRecord[],
-  freshNumber: () => number,
+  family: Pick<KeeperFamily, "lastNumber" | "newEntry">,
 ): Reshaping | undefined {
   const before = new Map<string, Hold>();
   const after: Hold[] = [];
@@ -34,7 +35,7 @@ export function reshape(
     const parts = holds.within(keyspace, span);
     if (!areWhole(parts, record)) continue;
     for (const part of parts) before.set(part.record.descriptor.rangeId, part);
-    after.push(join(parts, record, freshNumber(), holds.leaseWith(joinedTerms(parts, record))));
+    after.push(join(parts, record, family, holds.leaseWith(joinedTerms(parts, record))));
   }
   if (after.length === 0) return undefined;
   for (const rangeId of before.keys()) holds.delete(rangeId);
@@ -83,9 +84,10 @@ function joinedTerms(parts: readonly Hold[], record: RangeRecord): LeaseTerms {
 function join(
   parts: readonly Hold[],
   record: RangeRecord,
-  number: number,
+  family: Pick<KeeperFamily, "lastNumber" | "newEntry">,
   lease: SharedLease,
 ): Hold {
+  const number = ++family.lastNumber;
   const { epoch } = record.descriptor;
   const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
   // A part that was lost comes first: it is a break for the whole, when that is served again.
@@ -96,6 +98,7 @@ function join(
   return {
     record,
     epoch,
+    entry: family.newEntry?.(record),
     number,
     work: new HoldWork(parts.map((part) => part.work)),
     // What has to be accepted first is not served until then.
