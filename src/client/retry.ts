@@ -26,18 +26,24 @@ export interface Delays {
   readonly hasJitter?: boolean;
 }
 
-export const DELAYS = {
+type Policy = "directory" | "reread" | "startUp" | "brief" | "urgent" | "patient" | "lasting";
+
+export const DELAYS: Readonly<Record<Policy, Delays>> = {
   /** A call to the directory. Jitter keeps nodes that failed together from returning together. */
   directory: { firstMs: 50, maxMs: 1_000, hasJitter: true },
+  /** A read of the directory that the client has already repeated until its deadline. */
+  reread: { firstMs: 250, maxMs: 250 },
   /** A cluster that is not available yet when the process starts. */
   startUp: { firstMs: 500, maxMs: 500 },
+  /** A state that normally passes within a few round trips. */
+  brief: { firstMs: 50, maxMs: 50 },
   /** Something that a request, a hand-over or a stop is waiting for. */
   urgent: { firstMs: 100, maxMs: 100 },
   /** A listener or hook that has failed, or background work that nothing is waiting for. */
   patient: { firstMs: 1_000, maxMs: 1_000 },
   /** Something that may keep failing for a long time, such as a worker. */
   lasting: { firstMs: 250, maxMs: 4_000 },
-} as const satisfies Record<string, Delays>;
+};
 
 export interface RetryContext {
   readonly timers: Timers;
@@ -49,17 +55,19 @@ export type Round = "idle" | "done" | "failed";
 
 /** The state of one retry loop. The signal ends the loop, and the waker cuts a delay short. */
 export class Retry {
-  readonly #timers: Timers;
+  readonly #delays: Delays;
+  readonly #with: RetryContext;
   readonly #signal: AbortSignal | undefined;
   readonly #waker: Waker | undefined;
-  readonly #backoff: Backoff;
+  /** Made at the first failure, because most requests have none. */
+  #backoff: Backoff | undefined;
   #failures = 0;
 
-  constructor(delays: Delays, { prng, timers }: RetryContext, signal?: AbortSignal, waker?: Waker) {
-    this.#timers = timers;
+  constructor(delays: Delays, context: RetryContext, signal?: AbortSignal, waker?: Waker) {
+    this.#delays = delays;
+    this.#with = context;
     this.#signal = signal;
     this.#waker = waker;
-    this.#backoff = new Backoff({ ...delays, ...(delays.hasJitter === true && prng && { prng }) });
   }
 
   /** How many attempts have failed since the last success. */
@@ -70,23 +78,26 @@ export class Retry {
   /** Starts again from the first delay, after a success. */
   reset(): void {
     this.#failures = 0;
-    this.#backoff.reset();
+    this.#backoff = undefined;
   }
 
   /** Counts a failure and returns its delay, for a loop that schedules the next attempt itself. */
   nextMs(atLeastMs?: number): number {
+    const prng = this.#delays.hasJitter === true ? this.#with.prng : undefined;
+    this.#backoff ??= new Backoff({ ...this.#delays, ...(prng && { prng }) });
     this.#failures++;
     return this.#backoff.nextMs(atLeastMs);
   }
 
   /**
    * Counts a failure and waits for the next attempt. Returns false if the signal ended the loop.
-   * `atLeastMs` is a delay that the other side has asked for. `atMostMs` caps the delay.
+   * `atLeastMs` is a delay that the other side has asked for. `atMostMs` caps the delay, so a
+   * caller that passes the same value twice waits for exactly that time.
    */
   async wait(atLeastMs?: number, atMostMs: number = Infinity): Promise<boolean> {
     const delayMs = Math.min(this.nextMs(atLeastMs), atMostMs);
-    await (this.#waker?.pause(this.#timers, delayMs, this.#signal) ??
-      sleep(this.#timers, delayMs, this.#signal));
+    if (this.#waker === undefined) await sleep(this.#with.timers, delayMs, this.#signal);
+    else await this.#waker.pause(this.#with.timers, delayMs, this.#signal);
     return !this.#isOver();
   }
 
@@ -109,7 +120,7 @@ export class Retry {
     if (waker === undefined) throw new TypeError("a loop that waits to be woken needs a waker");
     while (!this.#isOver()) {
       const outcome = await round();
-      if (outcome === "idle") await waker.pause(this.#timers, undefined, this.#signal);
+      if (outcome === "idle") await waker.pause(this.#with.timers, undefined, this.#signal);
       else if (outcome === "done") this.reset();
       else await this.wait();
     }
