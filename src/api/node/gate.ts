@@ -162,10 +162,8 @@ export class Gate {
     }
     const admitted = this.#admitter.admit([claim], { isPassage: true, ...options });
     if (!admitted.ok) return admitted;
-    const { admission, contexts, ranges, request } = admitted.value;
-    const passage = new Passage(contexts[0], admission, request, host.clock);
-    ranges[0]?.addPassage(passage);
-    return ok(passage);
+    const { admission, contexts, request } = admitted.value;
+    return ok(new Passage(contexts[0], admission, request, host.clock));
   }
 
   async #work<T>(

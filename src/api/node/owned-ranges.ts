@@ -149,7 +149,7 @@ export class OwnedRanges {
     // If the seat does not serve the range now, it sends "held" when it does.
     if (entry.keep !== undefined) return;
     this.#acquire(entry.range);
-    this.get(entry.range.rangeId)?.requests.adopt([entry.requests]);
+    this.get(entry.range.rangeId)?.requests.adopt([entry.requests], entry.range.span);
   }
 
   #acquire(range: RangeFacts): void {

@@ -153,7 +153,7 @@ export class Departures {
       const remedy = "they may run again at the next owner; raise drainMs";
       this.#parts.warn(new Error(`requests on range ${rangeId} outlasted its drain, so ${remedy}`));
     }
-    held.cutPassages();
+    held.requests.cutStreams();
     if (held.isPrepared && this.#parts.hasListeners()) await this.#release(departure);
     departure.state = "ready";
   }

@@ -5,12 +5,10 @@
 
 import { setMaxListeners } from "node:events";
 import type { Epoch } from "../../../base/brands.ts";
-import { LinkedList } from "../../../base/linked-list.ts";
-import { type Span, spanContains } from "../../../base/span.ts";
+import type { Span } from "../../../base/span.ts";
 import type { FenceToken } from "../../../fence/guard/admission.ts";
 import type { EventRange } from "../../../fence/seat-events.ts";
 import { overwrite } from "../request.ts";
-import type { Passage } from "./passage.ts";
 import { RunningRequests } from "./running-requests.ts";
 
 /** A range that a storage node or a worker owns. */
@@ -130,7 +128,6 @@ export class HeldRange {
   /** Those of the ranges that this one was split or merged from. */
   #earlier: readonly LeaseSignal[] | undefined;
   #requests: RunningRequests | undefined;
-  #passages: LinkedList<Passage> | undefined;
 
   constructor(facts: RangeFacts, clusterId: string | undefined, parts?: readonly HeldRange[]) {
     this.clusterId = clusterId;
@@ -144,7 +141,7 @@ export class HeldRange {
             one === part.#lease ||
             one.isWatched ||
             !part.isIdle ||
-            part.hasPassages ||
+            part.requests.hasStreams ||
             !part.isReady,
         ),
     );
@@ -153,11 +150,8 @@ export class HeldRange {
       (lease.heirs ??= new Set()).add(this);
       for (const part of parts) lease.heirs.delete(part);
     }
-    this.requests.adopt(parts.map(({ requests }) => requests));
+    this.requests.adopt(parts.map(({ requests }) => requests), facts.span);
     this.isPrepared = parts.some(({ isPrepared }) => isPrepared);
-    for (const passage of parts.flatMap((part) => part.#passages?.toArray() ?? [])) {
-      if (spanContains(facts.span, passage.context.position)) this.addPassage(passage);
-    }
   }
 
   get requests(): RunningRequests {
@@ -178,20 +172,8 @@ export class HeldRange {
     return this.#lease.signal;
   }
 
-  get hasPassages(): boolean {
-    return this.#passages?.isEmpty === false;
-  }
-
-  addPassage(passage: Passage): void {
-    passage.listIn((this.#passages ??= new LinkedList()));
-  }
-
-  cutPassages(): void {
-    for (const passage of this.#passages?.toArray() ?? []) passage.cut();
-  }
-
   loseLease(): void {
-    this.cutPassages();
+    this.#requests?.cutStreams();
     for (const lease of this.#leases()) lease.lose();
   }
 

@@ -3,21 +3,21 @@
  * its last check, so the proxy asks `isHeld` before every write, and is told when the range leaves.
  */
 
-import type { Link, LinkedList } from "../../../base/linked-list.ts";
+import type { Bytes } from "../../../base/bytes.ts";
 import type { Clock } from "../../../client/ports.ts";
 import type { JointAdmission } from "../../../fence/guard/admission.ts";
 import type { RequestContext } from "../request.ts";
-import type { RunningRequest } from "./running-requests.ts";
+import type { RunningRequest, RunningRequests, Stream } from "./running-requests.ts";
 
-export class Passage {
+export class Passage implements Stream {
+  readonly position: Bytes;
+  owner: RunningRequests | undefined;
   readonly context: RequestContext;
   /** Called when the range leaves. `isPlanned`: the lease still holds at this moment. */
   onCut: ((isPlanned: boolean) => void) | undefined;
   readonly #admission: JointAdmission;
   readonly #clock: Clock;
-  #request: RunningRequest | undefined;
-  #link: Link | undefined;
-  #isOver = false;
+  readonly #request: RunningRequest;
 
   constructor(
     context: RequestContext,
@@ -29,36 +29,31 @@ export class Passage {
     this.#admission = admission;
     this.#request = request;
     this.#clock = clock;
+    this.position = context.position;
+    this.owner = request.places[0]?.list;
+    request.stream = this;
   }
 
   get isHeld(): boolean {
-    return !this.#isOver && this.#admission.assertStillHeld().ok;
-  }
-
-  /** Moves it to the list of the range that contains its key now. */
-  listIn(list: LinkedList<Passage>): void {
-    this.#link?.remove();
-    this.#link = list.push(this);
+    return this.owner !== undefined && this.#admission.assertStillHeld().ok;
   }
 
   /** From now on a hand-over does not wait for it, and cuts it instead (law 40). */
   yieldToHandOver(): void {
-    this.#request?.end(this.#clock.nowMs());
-    this.#request = undefined;
+    this.#request.stopAwaiting(this.#clock.nowMs());
     this.#admission.finish();
   }
 
   /** This may run inside a step of the seat, so the proxy hears of it afterwards. */
   cut(): void {
-    this.#isOver = true;
-    this.#link?.remove();
+    this.owner = undefined;
     queueMicrotask(() => this.onCut?.(this.#admission.assertStillHeld().ok));
   }
 
   end(): void {
-    this.#isOver = true;
+    this.owner = undefined;
     this.onCut = undefined;
-    this.#link?.remove();
-    this.yieldToHandOver();
+    this.#request.end(this.#clock.nowMs());
+    this.#admission.finish();
   }
 }

@@ -64,10 +64,10 @@ export class Pause {
       const restMs = this.untilMs - clock.nowMs();
       this.#set(!this.isOptional || this.#ranges.every((range) => this.#endsSoon(range)));
       if (isIdle() || restMs <= 0 || signal.aborted) break;
-      const mustLook = this.isOptional || this.#ranges.some(({ hasPassages }) => hasPassages);
+      const mustLook = this.isOptional || lists.some(({ hasStreams }) => hasStreams);
       await this.#waker.pause(timers, mustLook ? Math.min(LOOK_MS, restMs) : restMs, signal);
       if (this.isOptional || this.#parts.drainMs - restMs < SICK_MS) continue;
-      for (const range of this.#ranges) if (range.sickness !== undefined) range.cutPassages();
+      for (const range of this.#ranges) if (range.sickness !== undefined) range.requests.cutStreams();
     }
     for (const { onIdle } of lists) onIdle.delete(wake);
     return isIdle();

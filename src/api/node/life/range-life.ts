@@ -126,7 +126,7 @@ export class RangeLife implements RangeUsers {
     for (;;) {
       const waits: Promise<unknown>[] = [];
       for (const held of ranges.all()) {
-        if (!hasListeners() && held.isIdle && !held.hasPassages) continue;
+        if (!hasListeners() && held.isIdle && !held.requests.hasStreams) continue;
         const earlier = ranges.departures.of(held);
         // With another cause, such as a move, the hand-over may be too far along to wait.
         if (hasListeners() && held.isPrepared && earlier?.isDone === true && !earlier.hasReleased)
