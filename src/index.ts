@@ -15,9 +15,9 @@ export type { RoutedResponse } from "./api/http/received.ts";
 export { type RoutedPage, type ScanBounds, scanHeaders } from "./api/http/scan.ts";
 export type { GrpcOptions } from "./api/node/grpc-handler.ts";
 export type { JoinOptions } from "./api/node/join-options.ts";
-export type { OwnedRange } from "./api/node/life/held-range.ts";
+export type { OwnedRange } from "./fence/participant.ts";
 export { receiptOf } from "./api/node/moving/receipts.ts";
-export type { NodeEvents } from "./api/node/owned-ranges.ts";
+export type { NodeEvents } from "./api/node/ranges/participants.ts";
 export {
   type ForwardTarget,
   Rejection,

@@ -76,3 +76,16 @@ export function joinSpans(spans: Iterable<Span>): readonly Span[] {
   }
   return joined;
 }
+
+/** What is left of a span without some parts of it, which are disjoint and in key order. */
+export function gapsIn(whole: Span, parts: readonly Span[]): Span[] {
+  const gaps: Span[] = [];
+  let startKey = whole.startKey;
+  for (const part of parts) {
+    if (compareBytes(startKey, part.startKey) < 0) gaps.push({ startKey, endKey: part.startKey });
+    if (part.endKey === undefined) return gaps;
+    startKey = part.endKey;
+  }
+  if (compareEndKeys(startKey, whole.endKey) < 0) gaps.push({ startKey, endKey: whole.endKey });
+  return gaps;
+}

@@ -6,7 +6,7 @@
 import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { Owner } from "../wire/api.ts";
-import type { GroupContext } from "./group/group-context.ts";
+import type { SeatOptions } from "./seat-options.ts";
 
 /** Below the 30 s that Kubernetes and most service managers allow before SIGKILL. */
 const LEAVE_MS = 20_000;
@@ -16,7 +16,7 @@ const POLL_MS = 100;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
 export async function handRangesOver(
-  { client, clock, timers }: Pick<GroupContext, "client" | "clock" | "timers">,
+  { client, clock, timers, users }: Pick<SeatOptions, "client" | "clock" | "timers" | "users">,
   owner: Owner,
   timeoutMs: number | undefined,
   signal: AbortSignal,
@@ -35,8 +35,10 @@ export async function handRangesOver(
   }
   // A shard that does not answer hands nothing over, so it is not waited for.
   const request = { nodeId: owner.nodeId, allowPartial: true };
+  // The limit is for other nodes, so it does not cut the queue of this node's flushes short.
+  const hasTime = (): boolean => clock.nowMs() < endMs || users?.isFlushing === true;
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
-  for (let emptyLooks = 0; !isAborted(signal) && clock.nowMs() < endMs;) {
+  for (let emptyLooks = 0; !isAborted(signal) && hasTime();) {
     const node = await client.ownership.describeNode(request, limits);
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     if (emptyLooks === 2 || node.incarnation !== owner.incarnation) return;

@@ -103,6 +103,7 @@ export class Seat {
     const seat = { owner, stopped, ended, emit, fail, onCopied };
     const groups = new SeatGroups({ ...world, ...hooks, ...seat }, registered.shardGroups);
     this.#groups = groups.all;
+    if (users !== undefined) users.ranges.shards = groups.all;
     const unknown = new UnknownEpochs({
       client,
       clock,

@@ -2,9 +2,10 @@
  * Carries out the cluster's orders to delete data: a retired copy, or all of a purged keyspace.
  */
 
+import { gapsIn } from "../base/span.ts";
 import type { Deletion } from "../wire/api.ts";
 import { exchange, expectReply, OldPeer } from "./exchange.ts";
-import { gapsIn, type HeldRange } from "./holding.ts";
+import { type HeldRange } from "./holding.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 import { mayHaveOnlyWrites } from "./store/damage.ts";

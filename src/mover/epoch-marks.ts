@@ -7,9 +7,9 @@
 import type { Epoch } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../base/ordered-map.ts";
-import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
+import { gapsIn, compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
 import type { RememberedEpoch, ReportedEpoch } from "../fence/epochs/epochs.ts";
-import { common, gapsIn } from "./holding.ts";
+import { common } from "./holding.ts";
 
 /** Copies of one namespace do not overlap. */
 export interface StoredCopy {

@@ -4,7 +4,7 @@
 
 import { type Bytes, compareBytes } from "../base/bytes.ts";
 import { byteString, type Codec, oneOf, optional, struct, text, uint } from "../base/codec.ts";
-import { compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
+import { gapsIn, compareEndKeys, type Span, spansOverlap } from "../base/span.ts";
 import type { DataRange, KeyRange } from "./range-mover.ts";
 import type { Quiet, Trail } from "./store/trail.ts";
 import type { Written } from "./store/written.ts";
@@ -105,19 +105,6 @@ export function common(a: Span, b: Span): Span {
     startKey: compareBytes(a.startKey, b.startKey) >= 0 ? a.startKey : b.startKey,
     endKey: compareEndKeys(a.endKey, b.endKey) <= 0 ? a.endKey : b.endKey,
   };
-}
-
-/** What is left of a span without some parts of it, which are disjoint and in key order. */
-export function gapsIn(whole: Span, parts: readonly Span[]): Span[] {
-  const gaps: Span[] = [];
-  let startKey = whole.startKey;
-  for (const part of parts) {
-    if (compareBytes(startKey, part.startKey) < 0) gaps.push({ startKey, endKey: part.startKey });
-    if (part.endKey === undefined) return gaps;
-    startKey = part.endKey;
-  }
-  if (compareEndKeys(startKey, whole.endKey) < 0) gaps.push({ startKey, endKey: whole.endKey });
-  return gaps;
 }
 
 export function hull(a: Span, b: Span): Span {

@@ -6,16 +6,8 @@
 
 import { type Bytes, bytesEqual, concatBytes, EMPTY_BYTES, utf8ToBytes } from "../base/bytes.ts";
 import * as codec from "../base/codec.ts";
-import { type Span, spansEqual, WHOLE_SPAN } from "../base/span.ts";
-import {
-  common,
-  FORK,
-  gapsIn,
-  HOLDING,
-  type Holding,
-  hull,
-  STORE_TIME_START_MS,
-} from "./holding.ts";
+import { gapsIn, type Span, spansEqual, WHOLE_SPAN } from "../base/span.ts";
+import { common, FORK, HOLDING, type Holding, hull, STORE_TIME_START_MS } from "./holding.ts";
 import type { Change, DataRange, Entry, RangeMover } from "./range-mover.ts";
 import { SpanIndex } from "./span-index.ts";
 import { entryOf, pagesOf } from "./store/reading.ts";

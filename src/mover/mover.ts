@@ -6,7 +6,7 @@
 
 import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { spansEqual } from "../base/span.ts";
+import { gapsIn, spansEqual } from "../base/span.ts";
 import { limited, sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
@@ -18,7 +18,7 @@ import { type CheckInParts, CheckIns } from "./check-in.ts";
 import { CopyPace } from "./copy-pace.ts";
 import { DamageWatch } from "./damage-watch.ts";
 import { Handlers } from "./handlers.ts";
-import { gapsIn, overlap } from "./holding.ts";
+import { overlap } from "./holding.ts";
 import type { Frame } from "./messages.ts";
 import { Links } from "./owner/links.ts";
 import { Reports } from "./owner/reports.ts";

@@ -5,17 +5,23 @@
  */
 
 import { toError } from "../api/errors.ts";
-import type { OwnedRange } from "../api/node/life/held-range.ts";
 import { bytesToHex } from "../base/bytes.ts";
 import { joinSpans, spansEqual, WHOLE_SPAN } from "../base/span.ts";
-import { limited, linkAborts, onAbort, sleep } from "../client/wait.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+import { limited, linkAborts, onAbort } from "../client/wait.ts";
+import type {
+  OwnedRange,
+  ParticipantEntry,
+  RangeLookup,
+  RangeParticipant,
+  Reshaped,
+} from "../fence/participant.ts";
 import { systemTimers } from "../server/transport/system.ts";
 import { callService } from "./call-service.ts";
+import { HOOKS_AT_ONCE } from "./limits.ts";
 import type { ServiceHealth, ServiceState } from "./service-health.ts";
 import { SpanQueue } from "./span-queue.ts";
 
-const ACQUIRED_RETRY_MS = 1_000;
-const NOTICE_RETRY_MS = 100;
 /** A service that does not know an event must not hold up the later ones for ever. */
 const NOTICE_ATTEMPTS = 3;
 
@@ -23,12 +29,20 @@ const NOTICE_ATTEMPTS = 3;
 type Notice = "reset" | "lost" | "reshaped";
 type HookEvent = Notice | "acquired" | "releasing";
 
-export interface HookRange extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
+/** What a hook's body says of a range. */
+export interface RangeFields extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
   readonly epoch: number;
   readonly fenceToken?: Pick<OwnedRange["fenceToken"], "clusterId">;
 }
 
-const EVERYTHING: HookRange = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epochFloor: 0 };
+/** A range's `application` state, once `acquired` has succeeded for it at some time. */
+interface Told {
+  readonly range: OwnedRange;
+  /** The service's process that has loaded the range. undefined: it has yet to hear of it. */
+  process: AbortSignal | undefined;
+}
+
+const EVERYTHING: RangeFields = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epochFloor: 0 };
 
 export interface HooksOptions {
   readonly id: string;
@@ -36,54 +50,53 @@ export interface HooksOptions {
   readonly upstream: string;
   readonly hooksPath: string;
   readonly hookTimeoutMs: number;
+  readonly drainMs: number;
   readonly hookConcurrency?: number | undefined;
   readonly health: Pick<ServiceHealth, "onAnswer" | "onError">;
   /** Gets the failures that are not thrown to the node. */
   readonly warn: (error: unknown) => void;
 }
 
-export class Hooks {
+export class Hooks implements RangeParticipant {
+  readonly flushes: { readonly limitMs: number; readonly atOnce: number };
   readonly counts: Record<"ok" | "failed", number> = { ok: 0, failed: 0 };
   /** The `releasing` hooks that the service has been sent and has not answered. */
   flushCount = 0;
   readonly #options: HooksOptions;
   readonly #queue: SpanQueue;
-  /** By id: the owned ranges for which `acquired` has succeeded at some time. */
-  readonly #held = new Map<string, HookRange>();
-  /** The ids of those that the service's present process has yet to hear of. */
-  readonly #unheard = new Set<string>();
+  readonly #ranges: Pick<RangeLookup, "all" | "get">;
   /** Lasts from the first time that a process of the service is ready until it is gone. */
   #process = abortedController();
   /** Lasts while that process answers. */
   #contact = abortedController();
 
-  constructor(options: HooksOptions) {
+  constructor(options: HooksOptions, ranges: Pick<RangeLookup, "all" | "get">) {
     this.#options = options;
-    this.#queue = new SpanQueue(options.hookConcurrency);
+    this.#ranges = ranges;
+    this.flushes = { limitMs: options.drainMs, atOnce: options.hookConcurrency ?? HOOKS_AT_ONCE };
+    this.#queue = new SpanQueue(this.flushes.atOnce);
   }
 
   /** Whether the range's requests must wait, because a restarted service has not loaded it. */
   isUnheard(rangeId: string): boolean {
-    return this.#unheard.has(rangeId);
+    const told = toldOf(this.#ranges.get(rangeId));
+    return told !== undefined && !isLoaded(told);
   }
 
   onService(state: ServiceState): void {
     if (state === "gone" || state === "silent") this.#contact.abort();
-    if (state === "gone") {
-      this.#process.abort();
-      for (const rangeId of this.#held.keys()) this.#unheard.add(rangeId);
-    }
+    if (state === "gone") this.#process.abort();
     const isKnownToAnswer = state === "unready" && !this.#process.signal.aborted;
     if (state !== "ready" && !isKnownToAnswer) return;
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     if (!this.#process.signal.aborted) return;
     this.#process = new AbortController();
     void this.#notify("reset", EVERYTHING);
-    for (const range of this.#held.values()) void this.#remind(range);
+    for (const entry of this.#ranges.all()) void this.#remind(entry);
   }
 
   /** Rejects unless the service succeeds. The node then calls it again. */
-  readonly acquired = async (range: HookRange): Promise<void> => {
+  async acquired(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
     const { signal } = this.#contact;
     const checkContact = (): void => {
       if (signal.aborted) throw new Error("the service does not answer");
@@ -91,18 +104,19 @@ export class Hooks {
     checkContact();
     await this.#queue.run(range.span, async () => {
       checkContact();
+      const process = this.#process.signal;
       await this.#post("acquired", range);
-      this.#held.set(range.rangeId, range);
+      entry.application = { range, process } satisfies Told;
     });
-  };
+  }
 
   /** Rejects if the service fails, but does not wait for one that is dead or frozen. */
-  readonly releasing = async (range: HookRange): Promise<void> => {
+  async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
     const { signal } = this.#contact;
     const flush = async (): Promise<void> => {
       // Once the range is lost, a flush could overwrite the next owner's data.
-      if (!this.#isHeld(range) || this.isUnheard(range.rangeId)) return;
-      if (this.#contact.signal.aborted) return;
+      const told = toldOf(entry);
+      if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
       this.flushCount++;
       await this.#post("releasing", range).finally(() => this.flushCount--);
     };
@@ -112,66 +126,62 @@ export class Hooks {
     const what = `range ${range.rangeId} is handed over without a finished releasing hook`;
     const remedy = "if it is only busy, raise --health-timeout";
     this.#options.warn(new Error(`${what}, because the service does not answer; ${remedy}`));
-  };
+  }
 
-  readonly lost = (range: HookRange): Promise<void> => {
-    const held = this.#held.get(range.rangeId);
+  lost(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
     // If only a part of the range is lost, `reshaped` follows for the rest.
-    if (held !== undefined && spansEqual(held.span, range.span)) this.#forget(held);
+    if (spansEqual(toldOf(entry)?.range.span ?? range.span, range.span))
+      entry.application = undefined;
     return this.#notify("lost", range);
-  };
+  }
 
-  readonly reshaped = (change: Record<"before" | "after", readonly HookRange[]>): Promise<void> => {
-    const { after, before } = change;
-    if (!before.some((range) => this.#isHeld(range))) return Promise.resolve();
-    const isUnheard = before.some(({ rangeId }) => this.isUnheard(rangeId));
-    for (const range of before) this.#forget(range);
-    for (const range of after) this.#held.set(range.rangeId, range);
+  async reshaped(
+    { after, before }: Reshaped<OwnedRange>,
+    entries: Reshaped<ParticipantEntry>,
+  ): Promise<void> {
+    const parts = entries.before.flatMap((entry) => toldOf(entry) ?? []);
+    if (parts.length === 0) return;
+    const process = parts.every(isLoaded) ? this.#process.signal : undefined;
+    for (const entry of entries.before) entry.application = undefined;
     const spans = joinSpans(after.map(({ span }) => span));
     const span = { ...WHOLE_SPAN, ...spans[0], endKey: spans.at(-1)?.endKey };
     const lists = { before: before.map(rangeToJson), after: after.map(rangeToJson) };
     const notified = this.#notify("reshaped", { ...EVERYTHING, span }, lists);
-    if (isUnheard) for (const range of after) void this.#remind(range);
+    entries.after.forEach((entry, at) => {
+      entry.application = { range: after[at] ?? entry.range, process } satisfies Told;
+      void this.#remind(entry);
+    });
     return notified;
-  };
-
-  #isHeld(range: HookRange): boolean {
-    return this.#held.get(range.rangeId) === range;
-  }
-
-  #forget({ rangeId }: HookRange): void {
-    this.#held.delete(rangeId);
-    this.#unheard.delete(rangeId);
   }
 
   /** Repeats `acquired` for a restarted service, until it succeeds or the range has left. */
-  async #remind(range: HookRange): Promise<void> {
-    const { signal } = this.#process;
-    const isDue = (): boolean =>
-      !signal.aborted && this.#isHeld(range) && this.isUnheard(range.rangeId);
+  async #remind(entry: ParticipantEntry): Promise<void> {
+    const [told, { signal }] = [toldOf(entry), this.#process];
+    if (told === undefined) return;
+    const isDue = (): boolean => !signal.aborted && toldOf(entry) === told && !isLoaded(told);
     const attempt = async (): Promise<void> => {
       if (!isDue() || this.#contact.signal.aborted) return;
-      await this.#post("acquired", range);
-      if (isDue()) this.#unheard.delete(range.rangeId);
+      await this.#post("acquired", told.range);
+      if (isDue()) told.process = signal;
     };
-    this.#unheard.add(range.rangeId);
-    while (isDue()) {
-      await this.#queue.run(range.span, attempt).catch(this.#options.warn);
-      if (isDue()) await sleep(systemTimers, ACQUIRED_RETRY_MS, signal);
-    }
+    await new Retry(DELAYS.patient, { timers: systemTimers }, signal).until(async () => {
+      if (isDue()) await this.#queue.run(told.range.span, attempt).catch(this.#options.warn);
+      return isDue() ? undefined : told;
+    });
   }
 
   /** The notice keeps its place in the queue while the service is frozen. Never rejects. */
-  #notify(event: Notice, range: HookRange, more?: object): Promise<void> {
+  #notify(event: Notice, range: RangeFields, more?: object): Promise<void> {
     const { signal } = this.#process;
     const deliver = async (): Promise<void> => {
+      const retry = new Retry(DELAYS.urgent, { timers: systemTimers }, signal);
       for (let failures = 0; !signal.aborted;) {
         try {
           if (!this.#contact.signal.aborted) return await this.#post(event, range, more);
         } catch (error) {
           if (++failures === NOTICE_ATTEMPTS) return this.#options.warn(error);
         }
-        await sleep(systemTimers, NOTICE_RETRY_MS, signal);
+        await retry.wait();
       }
     };
     return this.#whileInContact(this.#queue.run(range.span, deliver));
@@ -185,7 +195,7 @@ export class Hooks {
     });
   }
 
-  async #post(event: HookEvent, range: HookRange, more?: object): Promise<void> {
+  async #post(event: HookEvent, range: RangeFields, more?: object): Promise<void> {
     const { health, hooksPath: path, hookTimeoutMs, id, keyspace, upstream } = this.#options;
     const body = JSON.stringify({ event, node: id, keyspace, ...rangeToJson(range), ...more });
     const headers = { "content-type": "application/json", "cadastre-event": event };
@@ -214,7 +224,7 @@ export class Hooks {
 }
 
 /** The span and the epochs are spelt as in the headers of a request. */
-export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: HookRange): object {
+export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: RangeFields): object {
   const end = span.endKey === undefined ? "" : bytesToHex(span.endKey);
   return {
     range: rangeId,
@@ -223,6 +233,14 @@ export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: Ho
     epochFloor: String(epochFloor),
     cluster: fenceToken?.clusterId,
   };
+}
+
+function toldOf(entry: ParticipantEntry | undefined): Told | undefined {
+  return entry?.application as Told | undefined;
+}
+
+function isLoaded({ process }: Told): boolean {
+  return process?.aborted === false;
 }
 
 function abortedController(): AbortController {

@@ -5,7 +5,9 @@
 
 import { once } from "node:events";
 import { toError } from "../api/errors.ts";
-import type { JoinOptions, ProxyListener, ShardingOptions, StorageNode } from "../index.ts";
+import { LEAVE_MS } from "../api/node/join-options.ts";
+import { StorageNode } from "../api/node/storage-node.ts";
+import type { JoinOptions, ProxyListener, ShardingOptions } from "../index.ts";
 import { LogLimit } from "../net/log-limit.ts";
 import type { Logger } from "../replica/ports.ts";
 import { systemClock } from "../server/transport/system.ts";
@@ -38,12 +40,12 @@ export class ServiceNode implements Backend {
   readonly #options: ServiceNodeOptions;
   readonly #left = new AbortController();
   readonly #health: ServiceHealth;
-  readonly #hooks: Hooks | undefined;
+  #hooks: Hooks | undefined;
   #node: StorageNode | undefined;
   #fail: (error: Error) => void = () => {};
 
   constructor(options: ServiceNodeOptions) {
-    const { hooksPath, logger, routing, upstream } = options;
+    const { hooksPath, logger, upstream } = options;
     const watchesRestarts = hooksPath !== undefined;
     const patienceMs = (): number => (this.#hooks?.flushCount ? options.drainMs : 0);
     const health = new ServiceHealth({
@@ -52,15 +54,9 @@ export class ServiceNode implements Backend {
       watchesRestarts,
       signal: this.#left.signal,
     });
-    const log = new LogLimit(logger, systemClock);
-    const warn = (error: unknown): void =>
-      log.warn("hookFailed", "", { problem: toError(error).message });
     this.failed = new Promise((resolve) => (this.#fail = resolve));
     this.#options = options;
     this.#health = health;
-    if (hooksPath !== undefined) {
-      this.#hooks = new Hooks({ ...options, keyspace: routing.keyspace, hooksPath, health, warn });
-    }
     health.on("change", (state) => {
       if (state === "ready") logger.info("serviceReady", { upstream });
       else logger.warn("waitingForService", { problem: health.problem });
@@ -72,7 +68,7 @@ export class ServiceNode implements Backend {
 
   async start(): Promise<ProxyListener | undefined> {
     const { check, hooksPath, id, join, routing, signal, upstream } = this.#options;
-    const [health, hooks] = [this.#health, this.#hooks];
+    const health = this.#health;
     await check();
     void health.run();
     while (health.state !== "ready" && !signal.aborted) {
@@ -83,18 +79,14 @@ export class ServiceNode implements Backend {
       id,
       keyspaces: [routing.keyspace],
       leaveOnSignals: false,
-      isHealthy: ({ rangeId }) => health.state === "ready" && hooks?.isUnheard(rangeId) !== true,
+      leaveTimeoutMs: Math.max(LEAVE_MS, 2 * this.#options.drainMs),
+      isHealthy: ({ rangeId }) =>
+        health.state === "ready" && this.#hooks?.isUnheard(rangeId) !== true,
     });
     if (node === undefined) return undefined;
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
-    if (hooks !== undefined) {
-      // Not before the join: a sidecar started twice by mistake must not reset the service.
-      hooks.onService(health.state ?? "gone");
-      for (const event of ["acquired", "releasing", "lost"] as const) {
-        node.on(event, (range): unknown => hooks[event](range));
-      }
-      node.on("reshaped", (change): unknown => hooks.reshaped(change));
-    }
+    // Not before the join: a sidecar started twice by mistake must not reset the service.
+    if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
     return node.proxy({
       ...routing,
       upstream,
@@ -102,6 +94,16 @@ export class ServiceNode implements Backend {
       onUpstreamError: health.onError,
       onUpstreamResponse: health.onAnswer,
     });
+  }
+
+  #addHooks(node: StorageNode, hooksPath: string): void {
+    const { logger, routing } = this.#options;
+    const [health, log] = [this.#health, new LogLimit(logger, systemClock)];
+    const warn = (error: unknown): void =>
+      log.warn("hookFailed", "", { problem: toError(error).message });
+    const options = { ...this.#options, keyspace: routing.keyspace, hooksPath, health, warn };
+    StorageNode.add(node, (ranges) => (this.#hooks = new Hooks(options, ranges)));
+    this.#hooks?.onService(health.state ?? "gone");
   }
 
   facts(): ServiceFacts {

@@ -8,11 +8,11 @@ import { byLabel, seriesText } from "../admin/metrics.ts";
 import type { Series } from "../admin/series.ts";
 import type { Surface } from "../admin/server.ts";
 import type { ProxyStats } from "../index.ts";
-import { type HookRange, rangeToJson } from "./hooks.ts";
+import { type RangeFields, rangeToJson } from "./hooks.ts";
 
 export interface ServiceFacts {
   readonly problem: string | undefined;
-  readonly ranges: () => readonly HookRange[];
+  readonly ranges: () => readonly RangeFields[];
   readonly hooks: Readonly<Record<"ok" | "failed", number>>;
 }
 

@@ -1,36 +1,67 @@
 // Splits and merges that a node sees only in part, fed to the range tracker as the seat tells them.
 import { expect, test } from "vitest";
-import { OwnedRanges } from "../../src/api/node/owned-ranges.ts";
+import { Participants } from "../../src/api/node/ranges/participants.ts";
+import { RangeTable } from "../../src/api/node/ranges/range-table.ts";
 import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
 import type { Span } from "../../src/base/span.ts";
-import type { EventRange, SeatEvent } from "../../src/fence/seat-events.ts";
+import type { Hold } from "../../src/fence/leases/hold.ts";
+import type { LeaseEvent } from "../../src/fence/leases/lease-steps.ts";
+import type { OwnedRange } from "../../src/index.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
-
-/** "a-c" is the range from a to c. Its start serves as its id. */
-function range(text: string): EventRange {
-  const [start = "", end = ""] = text.split("-");
-  const span = { startKey: utf8ToBytes(start), endKey: utf8ToBytes(end) };
-  return { keyspace: "kv", rangeId: start, span, epoch: 5, group: 1 } as EventRange;
-}
 
 function spanText({ endKey = EMPTY_BYTES, startKey }: Span): string {
   return `${bytesToUtf8(startKey)}-${bytesToUtf8(endKey)}`;
 }
 
-const UNUSED = {
-  drainMs: 1,
-  releaseMs: 1,
-  hasListeners: () => false,
-  warn() {},
-  probe() {},
-  onReadiness() {},
-};
-const held = (text: string): object => ({ kind: "held", ...range(text) });
-const reshaped = (before: string[], after: string[]): object => ({
-  kind: "reshaped",
-  before: before.map(range),
-  after: after.map(range),
-});
+/** A table whose seat sends these events. `hear` gets the listeners' calls. */
+function tableAfter(events: Sent[], timers: VirtualClock, hear: (line: string) => unknown) {
+  const on = (name: string) => (range: OwnedRange) => hear(`${name} ${spanText(range.span)}`);
+  const ranges = new RangeTable({
+    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
+    timers,
+    clock: timers,
+    client: { clusterId: "c" },
+    drainMs: 1,
+    releaseMs: 1,
+    stopped: new AbortController().signal,
+    participants: new Participants({
+      node: () => undefined,
+      observe: (_, __, run) => run(),
+      warn() {},
+    }),
+    warn() {},
+    probe() {},
+    onReadiness() {},
+  });
+  ranges.add({ acquired: on("acquired"), lost: on("lost"), reshaped: () => hear("reshaped") });
+  const holds = new Map<string, Hold>();
+  /** "a-c" is the range from a to c. Its start serves as its id. */
+  const holdOf = (text: string): Hold => {
+    const [start = "", end = ""] = text.split("-");
+    const span = { startKey: utf8ToBytes(start), endKey: utf8ToBytes(end) };
+    const record = { descriptor: { keyspace: "kv", rangeId: start, span, epoch: 5 } } as never;
+    if (!holds.has(text)) holds.set(text, { record, entry: ranges.newEntry(record) } as Hold);
+    return holds.get(text) as Hold;
+  };
+  ranges.shards = [{ keeper: { holds: () => [...holds.values()] } as never }];
+  for (const event of events) ranges.onLeaseEvent(event(holdOf) as LeaseEvent);
+  return ranges;
+}
+
+type Sent = (holdOf: (text: string) => Hold) => object;
+const held =
+  (text: string): Sent =>
+  (holdOf) => ({ kind: "held", hold: holdOf(text) });
+const expired =
+  (text: string): Sent =>
+  (holdOf) => ({ kind: "expired", hold: holdOf(text) });
+const reshaped =
+  (before: string[], after: string[]): Sent =>
+  (holdOf) => ({
+    kind: "reshaped",
+    before: before.map(holdOf),
+    after: after.map(holdOf),
+  });
 
 test.each([
   {
@@ -53,37 +84,13 @@ test.each([
   },
 ])("$name", async ({ events, served, told }) => {
   const [timers, heard] = [new VirtualClock(), [] as string[]];
-  const ranges = new OwnedRanges({
-    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
-    timers,
-    clock: timers,
-    ...UNUSED,
-    stopped: new AbortController().signal,
-    notify: async (name, ...[about]) => {
-      heard.push(about !== undefined && "span" in about ? `${name} ${spanText(about.span)}` : name);
-      return undefined;
-    },
-  });
-  for (const event of events) ranges.onEvent(event as SeatEvent);
+  const ranges = tableAfter(events, timers, (line) => heard.push(line));
   await timers.settle();
   expect([heard, ranges.list().map(({ span }) => spanText(span))]).toEqual([told, served]);
 });
 
 test("a range waits for the unfinished losses of its keys, and for no others", async () => {
   const [timers, heard] = [new VirtualClock(), [] as string[]];
-  const ranges = new OwnedRanges({
-    keyspaces: { refresh: () => {}, whenFresh: () => Promise.resolve() },
-    timers,
-    clock: timers,
-    ...UNUSED,
-    stopped: new AbortController().signal,
-    notify: async (name, ...[about]) => {
-      if (name === "lost") await new Promise<void>((done) => timers.after(100, done));
-      if (about !== undefined && "span" in about) heard.push(`${name} ${spanText(about.span)}`);
-      return undefined;
-    },
-  });
-  const expired = (text: string): object => ({ kind: "expired", ...range(text) });
   const events = [
     held("a-m"),
     expired("a-m"),
@@ -92,7 +99,10 @@ test("a range waits for the unfinished losses of its keys, and for no others", a
     held("f-g"),
     held("m-z"),
   ];
-  for (const event of events) ranges.onEvent(event as SeatEvent);
+  tableAfter(events, timers, async (line) => {
+    if (line.startsWith("lost")) await new Promise<void>((done) => timers.after(100, done));
+    heard.push(line);
+  });
   await timers.advance(50);
   expect(heard.splice(0)).toEqual(["acquired a-m", "acquired m-z"]);
   await timers.advance(200);

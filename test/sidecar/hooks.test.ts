@@ -1,13 +1,14 @@
 // What a service hears from its sidecar, through failures of the service and changes of ranges.
 
 import { expect, onTestFinished, test } from "vitest";
-import { type HookRange, Hooks } from "../../src/sidecar/hooks.ts";
+import type { OwnedRange, ParticipantEntry, Reshaped } from "../../src/fence/participant.ts";
+import { Hooks } from "../../src/sidecar/hooks.ts";
 import { SpanQueue } from "../../src/sidecar/span-queue.ts";
 import { eventually, Service } from "./support.ts";
 
-function range(rangeId: string, start: number, end: number): HookRange {
+function range(rangeId: string, start: number, end: number): OwnedRange {
   const span = { startKey: Uint8Array.of(start), endKey: Uint8Array.of(end) };
-  return { rangeId, span, epoch: 7, epochFloor: 0 };
+  return { rangeId, span, epoch: 7, epochFloor: 0 } as OwnedRange;
 }
 
 const [WHOLE, LEFT, RIGHT] = [range("l", 1, 3), range("l", 1, 2), range("r", 2, 3)];
@@ -15,15 +16,36 @@ const [WHOLE, LEFT, RIGHT] = [range("l", 1, 3), range("l", 1, 2), range("r", 2, 
 async function setUp(hookTimeoutMs = 60_000) {
   const service = await Service.start();
   const warnings: string[] = [];
-  const hooks = new Hooks({
-    id: "a",
-    keyspace: "t",
-    upstream: service.address,
-    hooksPath: "/hooks",
-    hookTimeoutMs,
-    health: { onAnswer: () => {}, onError: () => {} },
-    warn: (error) => void warnings.push(String(error)),
-  });
+  const entries = new Map<OwnedRange, ParticipantEntry>();
+  const entryOf = (range: OwnedRange): ParticipantEntry => {
+    const entry = entries.get(range) ?? { range, replication: undefined, application: undefined };
+    entries.set(range, entry);
+    return entry;
+  };
+  const all = () => [...entries.values()];
+  const table = { all, get: (id: string) => all().findLast(({ range }) => range.rangeId === id) };
+  const real = new Hooks(
+    {
+      drainMs: 10_000,
+      id: "a",
+      keyspace: "t",
+      upstream: service.address,
+      hooksPath: "/hooks",
+      hookTimeoutMs,
+      health: { onAnswer: () => {}, onError: () => {} },
+      warn: (error) => void warnings.push(String(error)),
+    },
+    table,
+  );
+  const hooks = {
+    onService: real.onService.bind(real),
+    isUnheard: real.isUnheard.bind(real),
+    acquired: (range: OwnedRange) => real.acquired(range, entryOf(range)),
+    releasing: (range: OwnedRange) => real.releasing(range, entryOf(range)),
+    lost: (range: OwnedRange) => real.lost(range, entryOf(range)),
+    reshaped: ({ after, before }: Reshaped<OwnedRange>) =>
+      real.reshaped({ before, after }, { before: before.map(entryOf), after: after.map(entryOf) }),
+  };
   hooks.onService("ready");
   onTestFinished(() => hooks.onService("gone"));
   return { hooks, service, warnings };
@@ -31,7 +53,7 @@ async function setUp(hookTimeoutMs = 60_000) {
 
 test("a service hears reset first, and then each event with its range", async () => {
   const { hooks, service } = await setUp();
-  const owned = { ...WHOLE, fenceToken: { clusterId: "c" } };
+  const owned = { ...WHOLE, fenceToken: { clusterId: "c" } } as OwnedRange;
   for (const event of [hooks.acquired, hooks.releasing, hooks.lost]) await event(owned);
   const common = { node: "a", keyspace: "t", epochFloor: "0" };
   const facts = { ...common, range: "l", span: "01-03", epoch: "7", cluster: "c" };

@@ -17,7 +17,7 @@ import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
-import type { HeldRange } from "./life/held-range.ts";
+import type { RangeEntry } from "./ranges/range-entry.ts";
 import { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
@@ -51,7 +51,7 @@ export interface Admitted extends Occurrence {
   readonly admission: JointAdmission;
   readonly request: RunningRequest;
   readonly contexts: Some<RequestContext>;
-  readonly ranges: readonly HeldRange[];
+  readonly ranges: readonly RangeEntry[];
   /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
   readonly isParted: boolean;
 }
@@ -109,7 +109,7 @@ export class Admitter {
     const { host, keyspaces, life, moving, seat } = this.#parts;
     const operation = this.#operationOf(claims[0], options);
     const contexts: RequestContext[] = [];
-    const ranges: HeldRange[] = [];
+    const ranges: RangeEntry[] = [];
     const request = new RunningRequest(host.clock.nowMs());
     const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
       const { keyspace, nodeId = seat.nodeId } = claim;
@@ -143,11 +143,11 @@ export class Admitter {
           FAULT_RETRY_MS,
         );
       }
-      const held = life.ranges.get(rangeId);
-      if (held?.isReady === false) held.isWanted = true;
+      const held = life.ranges.inUse(rangeId);
+      if (held?.state.isPrepared === false) held.update({ isWanted: true });
       if (
         !isKnown ||
-        held?.isReady !== true ||
+        held?.state.isPrepared !== true ||
         moving?.mover.isReady(servedId, isWrite) === false
       ) {
         return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
@@ -191,7 +191,7 @@ export class Admitter {
     scope = "",
   ): boolean {
     const { life, operations } = this.#parts;
-    const epochFloor = life.ranges.get(metadata["rangeId"] ?? "")?.range.epochFloor;
+    const epochFloor = life.ranges.inUse(metadata["rangeId"] ?? "")?.range.epochFloor;
     if (epochFloor === undefined) return false;
     return operations.isKnown(
       nameOf({ keyspace, epochFloor, operationId }, scope, [keyToText(key)]),
@@ -199,16 +199,16 @@ export class Admitter {
   }
 
   /** Why the application may start no operation on the ranges now. undefined: it may. */
-  objection(ranges: readonly HeldRange[]): Result<never, Refusal> | undefined {
+  objection(ranges: readonly RangeEntry[]): Result<never, Refusal> | undefined {
     const { life } = this.#parts;
     for (const held of ranges) {
       const { rangeId } = held.range;
-      if (held.pauseCount > 0 || life.ranges.isClosing) {
+      if (held.status.closedCount > 0 || life.ranges.isClosing) {
         const message = `range ${rangeId} is being handed over or merged; try it again`;
         return notReady(message, { rangeId, cause: "behind" });
       }
-      if (held.sickness !== undefined) life.health?.probe(held);
-      if (held.sickness === undefined) continue;
+      if (held.status.sickness !== undefined) life.health?.probe(held);
+      if (held.status.sickness === undefined) continue;
       const message = `range ${rangeId} fails its owner's health check; see \`cadastre status\``;
       return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
     }

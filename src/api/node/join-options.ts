@@ -21,7 +21,7 @@ import type { DeduplicationLimits } from "./operations.ts";
 
 const RELEASE_MS = 15_000;
 /** With the wait for `lost` listeners, this fits the 30 s that Kubernetes allows after SIGTERM. */
-const LEAVE_MS = 20_000;
+export const LEAVE_MS = 20_000;
 
 type PassedToSeat = "zone" | "labels" | "capacity" | "decideBounds";
 
@@ -66,7 +66,8 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly leaveOnSignals?: readonly NodeJS.Signals[] | false | undefined;
   /**
    * How long a drain waits for a range's requests, and after them for its `releasing` listeners.
-   * Balancing never interrupts a request. Default: 5,000 ms for requests, 15,000 for listeners.
+   * Balancing never interrupts a request. Default: 5,000 ms. From that value on, listeners get at
+   * least 15,000 ms.
    */
   readonly drainMs?: number | undefined;
   /**
@@ -75,7 +76,7 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
    * keyspace it runs before each renewal, and the lease of a range that fails it expires.
    */
   readonly isHealthy?: SeatOptions["isHealthy"];
-  /** How long `leave` waits for other nodes. Default: 20,000 ms, or twice a larger `drainMs`. */
+  /** How long `leave` waits for other nodes. Default: 20,000 ms, or a whole drain if longer. */
   readonly leaveTimeoutMs?: number | undefined;
   /** Reports request counts and sampled keys to the cluster every 5 s. Default: true. */
   readonly reportLoad?: boolean | undefined;
@@ -129,11 +130,13 @@ function checkMover({ copyTimeoutMs, mover, ...options }: JoinOptions): void {
 
 /** The time limits of a planned hand-over, within what timers can count. */
 export function drainTimesOf(
-  options: JoinOptions,
+  options: Pick<JoinOptions, "drainMs" | "leaveTimeoutMs">,
 ): Record<"drainMs" | "releaseMs" | "leaveMs", number> {
   const given =
     options.drainMs === undefined ? undefined : Math.min(Math.ceil(options.drainMs), 2 ** 29);
-  const [drainMs, releaseMs] = [given ?? DRAIN_MS, given ?? RELEASE_MS];
+  const drainMs = given ?? DRAIN_MS;
+  // Giving requests more time than the default must not give the flush less.
+  const releaseMs = drainMs < DRAIN_MS ? drainMs : Math.max(drainMs, RELEASE_MS);
   const leaveMs = options.leaveTimeoutMs ?? Math.max(LEAVE_MS, drainMs + releaseMs);
   return { drainMs, releaseMs, leaveMs };
 }

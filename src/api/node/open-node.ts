@@ -18,7 +18,7 @@ import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./j
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
 import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
-import type { OwnedRangesParts } from "./owned-ranges.ts";
+import { Participants, type ParticipantsParts } from "./ranges/participants.ts";
 
 export interface NodeParts {
   readonly host: Host;
@@ -26,6 +26,7 @@ export interface NodeParts {
   readonly seat: Seat;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
+  readonly participants: Participants;
   readonly observer: NodeObserver;
   readonly attachment: MoverAttachment | undefined;
   /** undefined: the node does not report its load. */
@@ -34,7 +35,7 @@ export interface NodeParts {
   readonly release: () => Promise<void>;
 }
 
-export interface NodeHooks extends Pick<OwnedRangesParts, "hasListeners" | "notify" | "warn"> {
+export interface NodeHooks extends Pick<ParticipantsParts, "node" | "warn"> {
   readonly isWorker: boolean;
   readonly onEvent: (event: SeatEvent) => void;
   readonly onStopped: () => void;
@@ -64,13 +65,16 @@ export async function openNode<Node>(
     hooks.onStopped();
   };
   const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
+  const observe: ParticipantsParts["observe"] = (...call) => observer.change(...call);
+  const participants = new Participants({ ...hooks, observe });
   const life: RangeLife = new RangeLife({
     ...world,
     ...drainTimesOf(options),
-    ...hooks,
+    warn: hooks.warn,
+    participants,
     keyspaces,
     stopped,
-    onHealth: (held) => observer.onHealth(held.range, held.sickness),
+    onHealth: ({ range, status }) => observer.onHealth(range, status.sickness),
   });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
@@ -102,7 +106,8 @@ export async function openNode<Node>(
         observer.onSeatEvent(event);
       },
     });
-    return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
+    const parts = { host, options, seat, keyspaces, life, participants, observer };
+    return build({ ...parts, attachment, measures, release });
   } catch (error) {
     await seat?.close({ release: true });
     await release();

@@ -12,6 +12,7 @@ import type { Result } from "../../base/result.ts";
 import { optionCheck } from "../../base/unknown-options.ts";
 import { limited } from "../../client/wait.ts";
 import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
+import type { OwnedRange, RangeParticipant } from "../../fence/participant.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import { positionOf } from "../../keys/position.ts";
@@ -43,10 +44,10 @@ import type {
 import { Gate } from "./gate.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
-import type { OwnedRange } from "./life/held-range.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
-import type { NodeEvents, OwnedRanges } from "./owned-ranges.ts";
+import type { NodeEvents } from "./ranges/participants.ts";
+import type { RangeTable } from "./ranges/range-table.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
 import { SerialKeys } from "./serial.ts";
 
@@ -57,10 +58,9 @@ const warnOfLeaveOptions = optionCheck<NonNullable<Parameters<StorageNode["leave
 const UNTRUSTED_QUIET_MS = 10_000;
 const LAST_LISTENERS_MS = 5_000;
 
-/** What a worker uses of its node, beside the events. */
+/** What a worker uses of its node. */
 export interface NodeInsides extends Pick<NodeParts, "keyspaces">, Pick<NodeHooks, "warn"> {
-  readonly ranges: OwnedRanges;
-  readonly releaseMs: number;
+  readonly ranges: RangeTable;
 }
 
 /** Returned by `cadastre.join`. */
@@ -74,8 +74,6 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #http: HttpNode;
   readonly #fronts: NodeFronts;
   readonly #unsubscribe: () => void;
-  /** The `releasing` listeners that have succeeded, and must not flush again when another fails. */
-  readonly #flushers = new WeakMap<OwnedRange, Set<unknown>>();
   #stopping: Promise<void> | undefined;
   #whenWorkEnds: (() => Promise<void>) | undefined;
   #failure: Error | undefined;
@@ -129,8 +127,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const hooks: NodeHooks = {
       isWorker: attachWork !== undefined,
       onStopped,
-      hasListeners: () => (node?.listenerCount("releasing") ?? 0) > 0,
-      notify: async (name, ...args) => node && node.#announce(name, args),
+      node: () => node,
       warn: (error) => node && node.#warn(error),
       onEvent: (event) => {
         if (node !== undefined && event.kind === "refused") node.#onRefused(event);
@@ -140,9 +137,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     return openNode(host, options, hooks, (parts) => {
       node = new StorageNode(parts);
       const insides = { keyspaces: parts.keyspaces, ranges: parts.life.ranges, warn: hooks.warn };
-      node.#whenWorkEnds = attachWork?.(node, { ...insides, ...drainTimesOf(options) });
+      node.#whenWorkEnds = attachWork?.(node, insides);
       return node;
     });
+  }
+
+  /** Adds a participant. It is static, because applications never see the class. */
+  static add(node: StorageNode, participant: (ranges: RangeTable) => RangeParticipant): void {
+    node.#parts.life.ranges.add(participant(node.#parts.life.ranges));
   }
 
   /**
@@ -163,7 +165,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   /** Runs `isHealthy` for every range now, so that no request slips in before the next check. */
   checkHealth(): void {
     const { health, ranges } = this.#parts.life;
-    for (const held of ranges.all()) health?.probe(held);
+    for (const entry of ranges.all()) health?.probe(entry);
   }
 
   /** The ranges that are being served now. */
@@ -320,7 +322,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   async #stop(seatClosed: Promise<void>): Promise<void> {
-    const { host, life, release } = this.#parts;
+    const { host, life, participants, release } = this.#parts;
     const warn = (error: unknown): void => this.#warn(error);
     await seatClosed.catch(warn);
     // The directory lock proves to the next process that this one serves nothing, so the seat must
@@ -331,36 +333,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     await release().catch(warn);
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
-    void this.#notify("stopped", [this.#failure]);
-  }
-
-  #announce(
-    name: keyof NodeEvents,
-    args: NodeEvents[keyof NodeEvents],
-  ): Promise<Error | undefined> {
-    return this.#parts.observer.change(name, args, () => this.#notify(name, args));
-  }
-
-  async #notify(name: keyof NodeEvents, args: readonly unknown[]): Promise<Error | undefined> {
-    const listeners = this.rawListeners(name) as ((...args: unknown[]) => unknown)[];
-    const done = name === "releasing" ? this.#flushersOf(args[0] as OwnedRange) : undefined;
-    const calls = listeners.map(async (listener) => {
-      if (done?.has(listener) !== true) await listener.apply(this, [...args]);
-      done?.add(listener);
-    });
-    const failures = (await Promise.allSettled(calls)).filter((one) => one.status === "rejected");
-    const errors = failures.map(({ reason }) => toError(reason));
-    // A listener that ends because its signal has aborted has done what it should.
-    const isAborted = (error: Error): boolean =>
-      error.name === "AbortError" && name === "acquired" && (args[0] as OwnedRange).signal.aborted;
-    for (const error of errors) if (!isAborted(error)) this.#warn(error);
-    return errors[0];
-  }
-
-  #flushersOf(range: OwnedRange): Set<unknown> {
-    const listeners = this.#flushers.get(range) ?? new Set();
-    this.#flushers.set(range, listeners);
-    return listeners;
+    void participants.call({ name: "stopped", subject: this.#failure });
   }
 
   #warn(thrown: unknown): void {

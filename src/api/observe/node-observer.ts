@@ -10,7 +10,7 @@ import { StrayWrite } from "../../mover/handlers.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { Claim } from "../claim.ts";
 import type { Host } from "../host.ts";
-import type { NodeEvents } from "../node/owned-ranges.ts";
+import type { NodeEvents } from "../node/ranges/participants.ts";
 import { activeInstruments, type Instruments } from "./instruments.ts";
 import { Quota } from "./quota.ts";
 import { logSeatEvent } from "./seat-lines.ts";

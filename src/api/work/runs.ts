@@ -5,14 +5,19 @@
 
 import { setMaxListeners } from "node:events";
 import type { Clock, Timers } from "../../client/ports.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { limited, type LinkedAbort, linkAborts, sleep } from "../../client/wait.ts";
 import type { FenceToken } from "../../fence/guard/admission.ts";
+import type {
+  OwnedRange,
+  ParticipantEntry,
+  RangeParticipant,
+  Reshaped,
+} from "../../fence/participant.ts";
 import { toError } from "../errors.ts";
-import type { OwnedRange, Setback } from "../node/life/held-range.ts";
-import { PendingLosses } from "../node/pending-losses.ts";
+import { PendingLosses } from "../node/ranges/pending-losses.ts";
+import type { PreparationFailure } from "../node/ranges/range-entry.ts";
 
-const BACKOFF_MS = 250;
-const BACKOFF_MS_MAX = 4_000;
 /** After so many failures in a row, the range is reported as unready, and goes elsewhere. */
 const FAILURES_MAX = 3;
 /** After a failure, a call counts as working when it has run this long and outlasted the last. */
@@ -45,19 +50,22 @@ export interface RunsParts {
   readonly releaseMs: number;
   readonly partitionOf: (range: OwnedRange, stopping: AbortSignal) => Promise<number | undefined>;
   readonly mayStart: (range: OwnedRange) => boolean;
-  readonly onSetback: (range: OwnedRange, setback: Setback | undefined) => void;
+  readonly onFailure: (range: OwnedRange, failure: PreparationFailure | undefined) => void;
+  readonly onReshaped: () => void;
   readonly warn: (error: unknown) => void;
 }
 
+/** A range's `application` state. */
 interface Run {
+  readonly range: OwnedRange;
   readonly lost: LinkedAbort;
   readonly stopping: LinkedAbort;
   readonly done: Promise<void>;
 }
 
-export class Runs {
+export class Runs implements RangeParticipant {
+  readonly flushes: { readonly limitMs: number; readonly atOnce: number };
   readonly #parts: RunsParts;
-  readonly #runs = new Map<OwnedRange, Run>();
   /** The keys of the calls that were told to stop, and have not returned. */
   readonly #ending = new PendingLosses();
   /**
@@ -69,27 +77,31 @@ export class Runs {
 
   constructor(parts: RunsParts) {
     this.#parts = parts;
+    this.flushes = { limitMs: parts.releaseMs, atOnce: Infinity };
   }
 
-  start(range: OwnedRange): void {
-    if (this.#runs.has(range) || range.signal.aborted) return;
+  acquired(range: OwnedRange, entry: ParticipantEntry): void {
+    if (runOf(range, entry) !== undefined || range.signal.aborted) return;
     const lost = linkAborts(range.signal);
     const stopping = linkAborts(lost.signal);
     setMaxListeners(Infinity, lost.signal, stopping.signal);
     const done = this.#run(range, { stopping: stopping.signal, signal: lost.signal });
-    this.#runs.set(range, { lost, stopping, done });
-    stopping.signal.addEventListener("abort", () => {
-      this.#ending.add(range, done);
-      void done.then(() => this.#runs.delete(range));
-    });
+    entry.application = { range, lost, stopping, done } satisfies Run;
+    stopping.signal.addEventListener("abort", () => this.#ending.add(range, done));
+  }
+
+  reshaped(ranges: Reshaped<OwnedRange>, { after, before }: Reshaped<ParticipantEntry>): void {
+    this.#parts.onReshaped();
+    for (const entry of before) void this.releasing(entry.range, entry);
+    after.forEach((entry, at) => this.acquired(ranges.after[at] ?? entry.range, entry));
   }
 
   /**
    * Resolves when the call has returned. One that takes too long is told that its lease is lost.
    */
-  async stop(range: OwnedRange): Promise<void> {
+  async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
     const { releaseMs, timers } = this.#parts;
-    const run = this.#runs.get(range);
+    const run = runOf(range, entry);
     if (run === undefined) return;
     run.stopping.abort();
     const ended = await limited(run.done, timers, releaseMs, run.lost.signal);
@@ -102,7 +114,7 @@ export class Runs {
   }
 
   async #run(range: OwnedRange, signals: Pick<WorkContext, "signal" | "stopping">): Promise<void> {
-    const { clock, mayStart, onSetback, partitionOf, timers, warn, work } = this.#parts;
+    const { clock, mayStart, onFailure, partitionOf, timers, warn, work } = this.#parts;
     const { stopping } = signals;
     const isStopping = (): boolean => stopping.aborted;
     const later = (ms: number, run: () => void, signal: AbortSignal): void =>
@@ -116,18 +128,20 @@ export class Runs {
     };
     const onWorking = (): void => {
       this.#isFailing = false;
-      onSetback(range, undefined);
+      onFailure(range, undefined);
     };
-    if (this.#isFailing) onSetback(range, { why: undefined });
-    for (let failures = this.#isFailing ? FAILURES_MAX - 1 : 0; !isStopping();) {
+    if (this.#isFailing) onFailure(range, { why: undefined });
+    const retry = new Retry(DELAYS.lasting, { timers }, stopping);
+    if (this.#isFailing) while (retry.failures < FAILURES_MAX - 1) retry.nextMs();
+    while (!isStopping()) {
       if (!mayStart(range)) {
         await sleep(timers, LEASE_LOOK_MS, stopping);
         continue;
       }
       const [call, startMs] = [linkAborts(stopping), clock.nowMs()];
-      if (failures > 0) {
+      if (retry.failures > 0) {
         later(this.#provingMs, onWorking, call.signal);
-        later(STEADY_MS, () => (failures = 0), call.signal);
+        later(STEADY_MS, () => retry.reset(), call.signal);
       }
       try {
         await work(context);
@@ -137,27 +151,33 @@ export class Runs {
         const error = toError(thrown);
         if (!isStopping() || error.name !== "AbortError") warn(error);
         if (isStopping()) return;
-        const why = ++failures < FAILURES_MAX ? undefined : `its worker threw: ${error.message}`;
+        const isLast = retry.failures + 1 >= FAILURES_MAX;
+        const why = isLast ? `its worker threw: ${error.message}` : undefined;
         this.#provingMs = Math.min(STEADY_MS, RECOVERY_MS + 1.5 * (clock.nowMs() - startMs));
         this.#isFailing ||= why !== undefined;
-        onSetback(range, { why });
+        onFailure(range, { why });
       } finally {
         call.abort();
         call.release();
       }
-      await sleep(timers, Math.min(BACKOFF_MS * 2 ** (failures - 1), BACKOFF_MS_MAX), stopping);
+      await retry.wait();
     }
   }
 
   async #awaitEarlier(range: OwnedRange, stopping: AbortSignal): Promise<void> {
-    const { onSetback, releaseMs, timers } = this.#parts;
+    const { onFailure, releaseMs, timers } = this.#parts;
     const calls = this.#ending.overlapping(range);
     if (calls.length === 0) return;
     const earlier = Promise.all(calls);
     if ((await limited(earlier, timers, releaseMs, stopping)).kind === "timedOut") {
-      onSetback(range, { why: "an earlier call of its worker has not returned" });
+      onFailure(range, { why: "an earlier call of its worker has not returned" });
     }
     await earlier;
-    onSetback(range, undefined);
+    onFailure(range, undefined);
   }
+}
+
+function runOf(range: OwnedRange, { application }: ParticipantEntry): Run | undefined {
+  const run = application as Run | undefined;
+  return run?.range === range ? run : undefined;
 }

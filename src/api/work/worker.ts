@@ -1,14 +1,15 @@
 /**
  * A worker: a node without an address that runs one function for each range of a keyspace that it
- * owns. It is built on a storage node's events.
+ * owns. It takes part in a storage node's ranges.
  */
 
 import { EventEmitter } from "node:events";
 import type { Key } from "../../base/key.ts";
+import type { OwnedRange } from "../../fence/participant.ts";
 import { isName } from "../claim.ts";
 import type { Host } from "../host.ts";
-import type { OwnedRange } from "../node/life/held-range.ts";
-import type { NodeEvents } from "../node/owned-ranges.ts";
+import { drainTimesOf } from "../node/join-options.ts";
+import type { NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
@@ -45,9 +46,12 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
         'call work with a keyspace and a function, as in work("jobs", run, { id })',
       );
     }
+    // A worker has no requests, so a `drainMs` that it is given is the time for its function.
+    const { drainMs, releaseMs } = drainTimesOf(options);
+    const limitMs = options.drainMs === undefined ? releaseMs : drainMs;
     const joined = { ...options, address: "", keyspaces: [keyspace], reportLoad: false };
     const node = await StorageNode.join(host, joined, onStopped, (...made) =>
-      attachRuns(host, work, ...made),
+      attachRuns(host, work, limitMs, ...made),
     );
     return new Worker(node, keyspace, host);
   }
@@ -77,8 +81,9 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
 function attachRuns(
   { clock, timers }: Host,
   work: WorkFunction,
+  releaseMs: number,
   node: StorageNode,
-  { keyspaces, ranges, releaseMs, warn }: NodeInsides,
+  { keyspaces, ranges, warn }: NodeInsides,
 ): () => Promise<void> {
   const runs = new Runs({
     work: (context) => outsideSpans(() => work(context)),
@@ -96,21 +101,15 @@ function attachRuns(
       return record && partitionOf(record, range);
     },
     mayStart: ({ keyspace, rangeId, span }) =>
-      node.seat.isHeld(keyspace, span.startKey) && ranges.get(rangeId)?.pauseCount === 0,
-    onSetback: (range, setback) => {
-      const held = ranges.get(range.rangeId);
-      if (held?.range !== range || held.setback === setback) return;
-      held.setback = setback;
-      ranges.review(held);
+      node.seat.isHeld(keyspace, span.startKey) && ranges.inUse(rangeId)?.status.closedCount === 0,
+    onFailure: (range, failure) => {
+      const entry = ranges.inUse(range.rangeId);
+      if (entry?.range !== range || entry.status.failure === failure) return;
+      entry.update({ failure });
+      ranges.review(entry);
     },
+    onReshaped: () => keyspaces.refresh(),
   });
-  node.on("acquired", (range) => runs.start(range));
-  // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
-  node.on("releasing", (range) => runs.stop(range));
-  node.on("reshaped", ({ after, before }) => {
-    keyspaces.refresh();
-    for (const range of before) void runs.stop(range);
-    for (const range of after) runs.start(range);
-  });
+  ranges.add(runs);
   return () => runs.whenIdle();
 }

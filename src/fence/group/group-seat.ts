@@ -54,6 +54,7 @@ export class GroupSeat {
     this.#parent = parent;
     this.#with = context;
     this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
+    this.keeper.family.newEntry = context.users?.ranges.newEntry;
     this.repair = new WatchRepair(context, this.keeper);
     this.session = new GroupSession(context, this.keeper, this.#steps, this.repair);
     this.#takeOver = new TakeOver(context, this.keeper, this.#steps);
@@ -182,7 +183,8 @@ export class GroupSeat {
   }
 
   #tell(event: LeaseEvent, nowMs: MonotonicMs): void {
-    const { emit } = this.#with;
+    const { emit, users } = this.#with;
+    users?.ranges.onLeaseEvent(event);
     if (event.kind === "extended" || event.kind === "leaseOver") return;
     if (event.kind === "reshaped") return this.#onReshaped(event);
     const { hold, kind } = event;
@@ -224,10 +226,6 @@ export class GroupSeat {
     const rangesOf = (holds: readonly Hold[]): EventRange[] =>
       holds.map((hold) => this.#eventRange(hold));
     this.#with.emit({ kind: "reshaped", before: rangesOf(before), after: rangesOf(after) });
-    for (const { lease, record } of after.filter(({ accepted }) => !accepted)) {
-      const remainingMs = (lease.deadlineMs ?? -Infinity) - this.#with.clock.nowMs();
-      this.#with.users?.onUnaccepted(record.descriptor.rangeId, remainingMs);
-    }
   }
 
   #eventRange({ epoch, record }: Hold): EventRange {

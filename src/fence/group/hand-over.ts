@@ -12,9 +12,9 @@
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
@@ -22,7 +22,7 @@ import { type AskedHold, type AskedRange, type Hold, holdKindAt, isAsked } from 
 import type { LeaseKeeper } from "../leases/lease.ts";
 import { refusedEvent } from "../seat-events.ts";
 import type { GroupContext, GroupSteps } from "./group-context.ts";
-import type { RangeUsers, Winding } from "./range-users.ts";
+import type { HandOverProgress, RangeUsers } from "./range-users.ts";
 
 const RELEASE_DEADLINE_MS = 5_000;
 
@@ -101,13 +101,13 @@ export class HandOvers {
       const drained = open.filter((hold) => this.#isDrained(hold));
       if (drained.length > 0) {
         this.#on.step({ kind: "drained", ranges: drained.map(toAskedRange) });
-        for (const { record } of drained) this.#with.users?.onClosed(record.descriptor.rangeId);
+        for (const hold of drained) this.#with.users?.ranges.onClosed(hold);
         this.#releasing.wake();
         continue;
       }
       for (const hold of open) {
-        const winding = this.#windingOf(hold);
-        if (winding?.isDone === false) winding.whenDone(this.#onIdle);
+        const progress = this.#progressOf(hold);
+        if (progress?.isDone === false) progress.whenDone(this.#onIdle);
         else hold.work.whenIdle(this.#onIdle);
       }
       await this.#draining.pause(timers, this.#restMs(open), stopped);
@@ -115,11 +115,10 @@ export class HandOvers {
   }
 
   async #release(): Promise<void> {
-    const { copies, prng, stopped, timers } = this.#with;
-    const backoff = new Backoff({ prng });
+    const { copies, stopped } = this.#with;
     const isUnderWay = ({ record }: Hold): boolean =>
       this.#withCopies.has(record.descriptor.rangeId);
-    while (!stopped.aborted) {
+    await new Retry(DELAYS.directory, this.#with, stopped, this.#releasing).whenWoken(async () => {
       const drained = this.#on.mayGiveUp()
         ? this.#keeper.queued("drained", ITEMS_MAX, isUnderWay)
         : [];
@@ -132,10 +131,9 @@ export class HandOvers {
         if (copies !== undefined && hasCopy) void this.#handOverCopy(copies, hold);
         else due.push(hold);
       }
-      if (drained.length === 0) await this.#releasing.pause(timers, undefined, stopped);
-      else if (due.length === 0 || (await this.#releaseOnce(due))) backoff.reset();
-      else await this.#releasing.pause(timers, backoff.nextMs(), stopped);
-    }
+      if (drained.length === 0) return "idle";
+      return due.length === 0 || (await this.#releaseOnce(due)) ? "done" : "failed";
+    });
   }
 
   async #handOverCopy(copies: RangeCopies, hold: AskedHold): Promise<void> {
@@ -143,7 +141,7 @@ export class HandOvers {
     const ask = {
       ...hold.handOver,
       isIdle: hold.work.count === 0,
-      wasAsked: this.#windingOf(hold)?.wasAsked,
+      wasAsked: this.#progressOf(hold)?.wasAsked,
     };
     this.#withCopies.add(range.rangeId);
     const { became, revision } = await copies.handOver(hold.record, ask);
@@ -211,12 +209,12 @@ export class HandOvers {
   #isDrained(hold: AskedHold): boolean {
     const nowMs = this.#with.clock.nowMs();
     if (holdKindAt(hold, nowMs) !== "draining") return true;
-    const isIdle = hold.work.count === 0 && this.#windingOf(hold)?.isDone !== false;
+    const isIdle = hold.work.count === 0 && this.#progressOf(hold)?.isDone !== false;
     return isIdle || this.#untilMs(hold) <= nowMs;
   }
 
-  #windingOf({ record }: Hold): Winding | undefined {
-    return this.#with.users?.windingOf(record.descriptor.rangeId);
+  #progressOf(hold: Hold): HandOverProgress | undefined {
+    return this.#with.users?.ranges.handOverOf(hold);
   }
 
   /** Until the next range's time is up; undefined: none drains. */
@@ -227,10 +225,10 @@ export class HandOvers {
   }
 
   #untilMs(hold: AskedHold): number {
-    const [winding, deadlineMs] = [this.#windingOf(hold), hold.lease.deadlineMs ?? 0];
-    if (winding?.isDone === false) return deadlineMs;
+    const [progress, deadlineMs] = [this.#progressOf(hold), hold.lease.deadlineMs ?? 0];
+    if (progress?.isDone === false) return deadlineMs;
     const until = this.#drainUntil.get(hold.record.descriptor.rangeId);
-    return Math.min(until?.atMs ?? 0, winding?.requestsUntilMs ?? Infinity, deadlineMs);
+    return Math.min(until?.atMs ?? 0, progress?.requestsUntilMs ?? Infinity, deadlineMs);
   }
 }
 

@@ -3,15 +3,8 @@
  * on.
  */
 
-import { spansOverlap } from "../../base/span.ts";
-import {
-  asBypassed,
-  gapsIn,
-  type HeldRange,
-  type Holding,
-  horizonOf,
-  isComplete,
-} from "../holding.ts";
+import { gapsIn, spansOverlap } from "../../base/span.ts";
+import { asBypassed, type HeldRange, type Holding, horizonOf, isComplete } from "../holding.ts";
 import type { MoverContext } from "../ports.ts";
 import { damageIn } from "../store/damage.ts";
 import { isEmpty } from "../store/reading.ts";

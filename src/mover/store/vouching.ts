@@ -4,11 +4,11 @@
 
 import type { Epoch } from "../../base/brands.ts";
 import { smallest } from "../../base/extremes.ts";
-import type { Span } from "../../base/span.ts";
+import { gapsIn, type Span } from "../../base/span.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { RangeRecord } from "../../wire/api.ts";
 import { epochMarks } from "../epoch-marks.ts";
-import { gapsIn, isComplete } from "../holding.ts";
+import { isComplete } from "../holding.ts";
 import { namespaceOf } from "../range-mover.ts";
 import { damageIn } from "./damage.ts";
 import type { OpenStore } from "./open-store.ts";

@@ -10,8 +10,9 @@ import { sleep } from "../../../client/wait.ts";
 import type { EventRange } from "../../../fence/seat-events.ts";
 import { toError } from "../../errors.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
-import type { OwnedRanges } from "../owned-ranges.ts";
-import type { HeldRange } from "./held-range.ts";
+import { isInUse } from "../ranges/lifecycle.ts";
+import type { RangeEntry } from "../ranges/range-entry.ts";
+import type { RangeTable } from "../ranges/range-table.ts";
 
 const PROBE_EVERY_MS = 1_000;
 /** A node with many ranges rests between slices of this size. */
@@ -23,10 +24,10 @@ const SWEEPS_PER_REFRESH = 10;
 export interface HealthParts {
   readonly isHealthy: (range: EventRange) => boolean;
   readonly keyspaces: KnownKeyspaces;
-  readonly ranges: OwnedRanges;
+  readonly ranges: RangeTable;
   /** The range's shard, if its leader hears this node's reports. */
   readonly heardGroupOf: (rangeId: string) => GroupId | undefined;
-  readonly onHealth: (held: HeldRange) => void;
+  readonly onHealth: (entry: RangeEntry) => void;
   readonly timers: Timers;
   readonly stopped: AbortSignal;
 }
@@ -47,9 +48,9 @@ export class Health {
     const { keyspaces, ranges, stopped, timers } = this.#parts;
     for (let sweeps = 1; !stopped.aborted; sweeps++) {
       let [count, isSick] = [0, false];
-      for (const held of ranges.all()) {
-        this.probe(held);
-        isSick ||= held.sickness !== undefined;
+      for (const entry of ranges.all()) {
+        this.probe(entry);
+        isSick ||= entry.status.sickness !== undefined;
         if (++count % SLICE === 0) await sleep(timers, SLICE_GAP_MS, stopped);
       }
       if (isSick && sweeps % SWEEPS_PER_REFRESH === 0) keyspaces.refresh();
@@ -57,16 +58,17 @@ export class Health {
     }
   }
 
-  probe(held: HeldRange): void {
-    const sickness = this.#sicknessOf(held);
-    const isNews = (sickness === undefined) !== (held.sickness === undefined);
-    held.sickness = sickness;
+  probe(entry: RangeEntry): void {
+    if (!isInUse(entry.state)) return;
+    const sickness = this.#sicknessOf(entry);
+    const isNews = (sickness === undefined) !== (entry.status.sickness === undefined);
+    if (sickness !== entry.status.sickness) entry.update({ sickness });
     if (!isNews) return;
-    this.#parts.ranges.review(held);
-    this.#parts.onHealth(held);
+    this.#parts.ranges.review(entry);
+    this.#parts.onHealth(entry);
   }
 
-  #sicknessOf({ range }: HeldRange): string | undefined {
+  #sicknessOf({ range }: RangeEntry): string | undefined {
     const group = this.#managingGroup(range);
     if (group === undefined) return undefined;
     const { epoch, keyspace, rangeId, span } = range;

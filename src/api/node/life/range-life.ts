@@ -6,16 +6,18 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { onAbort, sleep } from "../../../client/wait.ts";
 import { type GroupContext, nextTurn } from "../../../fence/group/group-context.ts";
-import type { RangeUsers, Winding } from "../../../fence/group/range-users.ts";
+import type { RangeUsers } from "../../../fence/group/range-users.ts";
 import type { BoundsDecision, WishedBounds } from "../../../fence/group/wishes.ts";
 import { isHolding } from "../../../fence/leases/hold.ts";
 import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import { DRAIN_MS } from "../../../fence/seat.ts";
 import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { JoinOptions } from "../join-options.ts";
-import { OwnedRanges, type OwnedRangesParts } from "../owned-ranges.ts";
+import { Drain } from "../ranges/drain.ts";
+import { isInUse } from "../ranges/lifecycle.ts";
+import { entryOf } from "../ranges/range-index.ts";
+import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
 import { Health, type HealthParts } from "./health.ts";
-import { Pause } from "./pause.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
 import { WaitingRoom, type WaitingRoomParts } from "./waiting-room.ts";
@@ -26,15 +28,15 @@ const MERGE_MS = 2_000;
  * A running handler would abort the move and waste its copy. This is a client's default deadline.
  */
 const COPIED_DRAIN_MS = 20_000;
-const DEPARTURES_PER_TURN = 2_000;
+const HAND_OVERS_PER_TURN = 2_000;
 
-type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
+type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
   WaitingRoomParts &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
-  readonly ranges: OwnedRanges;
+  readonly ranges: RangeTable;
   readonly waiting: WaitingRoom;
   readonly health: Health | undefined;
   readonly #parts: Parts;
@@ -45,9 +47,9 @@ export class RangeLife implements RangeUsers {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
     this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
-    this.ranges = new OwnedRanges({
+    this.ranges = new RangeTable({
       ...parts,
-      probe: (held) => this.health?.probe(held),
+      probe: (entry) => this.health?.probe(entry),
       onReadiness: (rangeId) => {
         this.waiting.wake();
         this.#reportsOf(rangeId)?.wake();
@@ -70,7 +72,7 @@ export class RangeLife implements RangeUsers {
 
   onEvent(event: SeatEvent): void {
     this.#lapses.onEvent(event);
-    this.ranges.onEvent(event);
+    if (event.kind === "stopped") this.ranges.stop();
     this.waiting.wake();
   }
 
@@ -81,33 +83,24 @@ export class RangeLife implements RangeUsers {
     this.#reports = this.#reports.filter((one) => one !== reports);
   }
 
-  windingOf(rangeId: string): Winding | undefined {
-    return this.ranges.departures.of(this.ranges.get(rangeId));
+  get isFlushing(): boolean {
+    return this.ranges.pace.hasQueue;
   }
 
   isUnusable(rangeId: string): boolean {
-    const held = this.ranges.get(rangeId);
-    return held?.sickness !== undefined || this.ranges.departures.of(held)?.hasReleased === true;
+    const entry = this.ranges.inUse(rangeId);
+    return entry?.status.sickness !== undefined || entry?.state.handOver?.isFinal === true;
   }
 
   /** A `releasing` listener may still ask which keys to flush, so this holds until it returns. */
   owns(keyspace: string, position: Bytes): boolean {
     return this.#reports.some(({ keeper }) => {
       const hold = keeper.family.find(keyspace, position);
-      const held = hold && this.ranges.get(hold.record.descriptor.rangeId);
-      if (hold === undefined || held === undefined) return false;
-      const departure = this.ranges.departures.of(held);
-      const isReleased = departure?.hasReleased === true && departure.isDone;
-      return !isReleased && isHolding(hold, this.#parts.clock.nowMs());
+      if (hold === undefined || this.#parts.stopped.aborted) return false;
+      const { state } = entryOf(hold);
+      const isReleased = state.phase === "released" && state.handOver?.isFinal === true;
+      return isInUse(state) && !isReleased && isHolding(hold, this.#parts.clock.nowMs());
     });
-  }
-
-  onClosed(rangeId: string): void {
-    this.ranges.get(rangeId)?.loseLease();
-  }
-
-  onUnaccepted(rangeId: string, remainingMs: number): void {
-    this.ranges.loseWithin(rangeId, remainingMs);
   }
 
   /** The node is about to be drained, so it listens for asks more closely. */
@@ -120,19 +113,20 @@ export class RangeLife implements RangeUsers {
 
   async finishAll(): Promise<void> {
     const { ranges } = this;
-    const { hasListeners, timers } = this.#parts;
+    const { participants, timers } = this.#parts;
     ranges.isClosing = true;
     // Ranges that are split, merged or prepared meanwhile take another round.
     for (;;) {
       const waits: Promise<unknown>[] = [];
-      for (const held of ranges.all()) {
-        if (!hasListeners() && held.isIdle && !held.requests.hasStreams) continue;
-        const earlier = ranges.departures.of(held);
+      for (const entry of ranges.all()) {
+        const { handOver: earlier, mayHaveState, phase } = entry.state;
+        if (!participants.canFlush && !entry.isBusy) continue;
         // With another cause, such as a move, the hand-over may be too far along to wait.
-        if (hasListeners() && held.isPrepared && earlier?.isDone === true && !earlier.hasReleased)
-          ranges.departures.callOff(earlier, this);
-        const { done, isDone } = ranges.departures.begin(held, this);
-        if (!isDone && waits.push(done) % DEPARTURES_PER_TURN === 0) await nextTurn(timers);
+        if (participants.canFlush && mayHaveState && phase === "released" && !earlier?.isFinal)
+          ranges.callOff(entry, this);
+        const handOver = ranges.handOver(entry, this, "required");
+        if (handOver?.isDone === false && waits.push(handOver.done) % HAND_OVERS_PER_TURN === 0)
+          await nextTurn(timers);
       }
       if (waits.length === 0) return;
       for (const done of waits) await done;
@@ -145,17 +139,17 @@ export class RangeLife implements RangeUsers {
     cause: string,
     signal: AbortSignal,
   ): Promise<boolean> => {
-    const { departures } = this.ranges;
-    const held = this.ranges.get(rangeId);
-    if (held === undefined || signal.aborted) return true;
+    const entry = this.ranges.inUse(rangeId);
+    if (entry === undefined || signal.aborted) return true;
     // Operators' scripts expect an ordinary drain to show as the move's step "handOver".
-    const isOrdinary = !this.#parts.hasListeners() && this.#parts.drainMs <= DRAIN_MS;
+    const isOrdinary = !this.#parts.participants.canFlush && this.#parts.drainMs <= DRAIN_MS;
     if (isOrdinary && (cause === "operator" || cause === "reverse")) return true;
-    const departure = departures.begin(held, signal, cause === "balance");
-    if (cause !== "balance") departure.pause.extend(COPIED_DRAIN_MS);
-    onAbort(signal, () => departures.callOff(departure, signal));
-    await departure.done;
-    return departure.state === "ready";
+    const isOptional = cause === "balance";
+    const handOver = this.ranges.handOver(entry, signal, isOptional ? "optional" : "required");
+    if (!isOptional) handOver?.drain.extend(COPIED_DRAIN_MS);
+    onAbort(signal, () => this.ranges.callOff(entry, signal));
+    await handOver?.done;
+    return handOver?.outcome === "ready";
   };
 
   /** A merge raises the epoch of some keys, so an operation that ran across it would run again. */
@@ -167,19 +161,20 @@ export class RangeLife implements RangeUsers {
     const right = span.endKey && this.#reportsOf(rangeId)?.keeper.find(keyspace, span.endKey);
     if (right === undefined) return decision;
     const sides = [rangeId, right.record.descriptor.rangeId].flatMap(
-      (id) => this.ranges.get(id) ?? [],
+      (id) => this.ranges.inUse(id) ?? [],
     );
+    const preparedCount = sides.filter(({ state }) => state.isPrepared).length;
     // The merged range could not be flushed until all of it was loaded.
-    if (this.#parts.hasListeners() && sides.filter(({ isReady }) => isReady).length === 1) {
+    if (this.#parts.participants.canFlush && preparedCount === 1) {
       return { kind: "refused", why: "one of the ranges is still being prepared; try it again" };
     }
     if (right.epoch === epoch) return decision;
-    const pause = new Pause(this.#parts, sides);
-    if (await pause.untilIdle(stopped)) {
-      void sleep(timers, MERGE_MS, stopped).then(() => pause.lift());
+    const drain = new Drain(this.#parts, sides);
+    if (await drain.untilIdle(stopped)) {
+      void sleep(timers, MERGE_MS, stopped).then(() => drain.end());
       return decision;
     }
-    pause.lift();
+    drain.end();
     return { kind: "refused", why: "its requests did not finish in time; try it again" };
   };
 

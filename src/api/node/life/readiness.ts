@@ -6,20 +6,20 @@
  */
 
 import { asCoordinationError } from "../../../client/errors.ts";
+import { DELAYS, Retry } from "../../../client/retry.ts";
 import { sleep, Waker } from "../../../client/wait.ts";
 import type { GroupContext } from "../../../fence/group/group-context.ts";
 import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../wire/api.ts";
-import type { OwnedRanges } from "../owned-ranges.ts";
-import type { Departure } from "./departures.ts";
+import type { HandOver } from "../ranges/hand-over.ts";
+import type { RangeTable } from "../ranges/range-table.ts";
 import { type Lapses, LAPSING } from "./lapses.ts";
 
 const DEADLINE_MS = 2_000;
 /** A node that is lapsing may need this long for a round trip. */
 const LAPSING_LIMITS = { deadlineMs: 12_000, attemptMs: 12_000 };
-const RETRY_MS = 250;
-/** The longest delay after failures, which is how often a cluster that is too old is tried. */
-const RETRY_MS_MAX = 4_000;
+/** A leader that has heard this node will again. Longer delays are for a cluster that is too old. */
+const HEARD_RETRY_MS_MAX = 500;
 /** Changes that come together share a report. */
 const GAP_MS = 10;
 const LEAVING_MS = 50;
@@ -41,14 +41,14 @@ export class ReadinessReports {
   isLeaving = false;
   readonly keeper: LeaseKeeper;
   readonly #with: GroupContext;
-  readonly #ranges: OwnedRanges;
+  readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
-  readonly #asks = new Map<number, Departure | undefined>();
+  readonly #asks = new Map<number, HandOver | undefined>();
   #sequence = 0;
 
-  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: OwnedRanges, lapses: Lapses) {
+  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: RangeTable, lapses: Lapses) {
     this.#lapses = lapses;
     this.#with = context;
     this.keeper = keeper;
@@ -60,18 +60,19 @@ export class ReadinessReports {
   /** Runs until the seat stops. */
   async run(): Promise<void> {
     const { clock, stopped, timers } = this.#with;
-    let [heardMs, failures] = [clock.nowMs(), 0];
+    const retry = new Retry(DELAYS.lasting, { timers }, stopped);
+    let heardMs = clock.nowMs();
     while (!stopped.aborted) {
       // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
       if (answer?.isLeader === false) answer = await this.#send();
       if (answer?.isLeader !== true) {
         if (clock.nowMs() - heardMs > ASK_LIFE_MS) this.#follow([]);
-        const maxMs = this.isHeard ? 2 * RETRY_MS : RETRY_MS_MAX;
-        await sleep(timers, Math.min(RETRY_MS * 2 ** failures++, maxMs), stopped);
+        await retry.wait(undefined, this.isHeard ? HEARD_RETRY_MS_MAX : undefined);
         continue;
       }
-      [this.isHeard, heardMs, failures] = [true, clock.nowMs(), 0];
+      [this.isHeard, heardMs] = [true, clock.nowMs()];
+      retry.reset();
       this.#follow(answer.asks);
       // Counting must not take a noticeable share of the time of a node with very many ranges.
       const gapMs = (this.#asks.size > 0 ? 0 : GAP_MS) + this.#ranges.unsettled.size / 100;
@@ -85,7 +86,7 @@ export class ReadinessReports {
     this.#waker.clear();
     const handOvers = [...this.#asks]
       .slice(0, LIST_MAX)
-      .map(([askId, departure]) => ({ askId, state: departure?.state ?? "ready" }));
+      .map(([askId, handOver]) => ({ askId, state: handOver?.outcome ?? "ready" }));
     const report = { owner, group, sequence: ++this.#sequence, handOvers, ...this.#count() };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
     const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS };
@@ -102,29 +103,29 @@ export class ReadinessReports {
   }
 
   #follow(asks: ReportReadinessAnswer["asks"]): void {
-    const { departures } = this.#ranges;
     for (const { askId, epoch, isOptional, rangeId } of asks) {
-      const held = this.#ranges.get(rangeId);
+      const entry = this.#ranges.inUse(rangeId);
       const [isKnown, known] = [this.#asks.has(askId), this.#asks.get(askId)];
-      if (isOptional && known?.state === "putOff") continue;
+      if (isOptional && known?.outcome === "putOff") continue;
       // This node's view may be behind. Until it has the range, it cannot promise to keep it idle.
       if (this.keeper.hold(rangeId)?.epoch !== epoch) continue;
-      const departure = held && departures.begin(held, askId, isOptional);
-      if (departure !== undefined) departure.wasAsked = true;
-      this.#asks.set(askId, departure);
-      departure?.whenDone(this.wake);
-      if (!isKnown && departure?.isDone !== false) this.wake();
+      const handOver =
+        entry && this.#ranges.handOver(entry, askId, isOptional ? "optional" : "required");
+      if (handOver !== undefined) handOver.wasAsked = true;
+      this.#asks.set(askId, handOver);
+      handOver?.whenDone(this.wake);
+      if (!isKnown && handOver?.isDone !== false) this.wake();
     }
     const standing = new Set(asks.map(({ askId }) => askId));
-    for (const [askId, departure] of this.#asks) {
+    for (const [askId, handOver] of this.#asks) {
       if (standing.has(askId)) continue;
       this.#asks.delete(askId);
-      if (departure === undefined || departures.of(departure.held) !== departure) continue;
+      if (handOver === undefined || handOver.ending.signal.aborted) continue;
       const callOff = (): void => {
-        if (!this.#asks.has(askId)) departures.callOff(departure, askId);
+        if (!this.#asks.has(askId)) this.#ranges.callOff(handOver.entry, askId);
       };
-      if (departure.isDone)
-        void sleep(this.#with.timers, CALL_OFF_MS, departure.ending.signal).then(callOff);
+      if (handOver.isDone)
+        void sleep(this.#with.timers, CALL_OFF_MS, handOver.ending.signal).then(callOff);
       else callOff();
     }
   }
@@ -151,13 +152,13 @@ export class ReadinessReports {
       const counts = hold && byKeyspace.get(hold.record.descriptor.keyspace);
       if (hold === undefined || counts === undefined) continue;
       if (this.#isLapsing(counts.keyspace)) continue;
-      const held = this.#ranges.get(rangeId);
-      const failure = held?.sickness ?? held?.setback?.why;
-      const isRunning = (held?.sickness ?? held?.setback) === undefined;
+      const status = this.#ranges.inUse(rangeId)?.status;
+      const failure = status?.sickness ?? status?.failure?.why;
+      const isRunning = (status?.sickness ?? status?.failure) === undefined;
       const isSlow = isRunning && nowMs - sinceMs >= SLOW_PREPARATION_MS;
       // An `acquired` listener may be a loop that runs for as long as the range is owned. Once one
       // has looked like that, and none has ever returned, the later ones are not waited for.
-      if (isRunning && held?.isWanted !== true && (isSlow || isLooping)) {
+      if (isRunning && status?.isWanted !== true && (isSlow || isLooping)) {
         isLooping = !this.#ranges.hasPrepared;
         continue;
       }

@@ -12,7 +12,7 @@ import { limited } from "../../../client/wait.ts";
 import { IN_FLIGHT_MAX, type Patience } from "../../../fence/guard/request-queue.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { JoinOptions } from "../join-options.ts";
-import type { OwnedRanges } from "../owned-ranges.ts";
+import type { RangeTable } from "../ranges/range-table.ts";
 
 /** Half of the time after which a client takes a node for silent. */
 const WAIT_MS_MAX = 500;
@@ -28,11 +28,11 @@ export interface WaitingRoomParts extends Pick<JoinOptions, "maxInFlight" | "mov
 
 export class WaitingRoom {
   readonly #parts: WaitingRoomParts;
-  readonly #ranges: OwnedRanges;
+  readonly #ranges: RangeTable;
   #count = 0;
   #change: { readonly happened: Promise<void>; readonly signal: () => void } | undefined;
 
-  constructor(parts: WaitingRoomParts, ranges: OwnedRanges) {
+  constructor(parts: WaitingRoomParts, ranges: RangeTable) {
     this.#parts = parts;
     this.#ranges = ranges;
   }

@@ -3,10 +3,10 @@
  * can be very many, and each range that is acquired has to wait for those that it overlaps.
  */
 
-import { type Bytes, compareBytes } from "../../base/bytes.ts";
-import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
-import { joinSpans, type Span, spansOverlap } from "../../base/span.ts";
-import type { KeyspaceSpan } from "../../wire/api.ts";
+import { type Bytes, compareBytes } from "../../../base/bytes.ts";
+import { bytesMap, type OrderedMap } from "../../../base/ordered-map.ts";
+import { joinSpans, type Span, spansOverlap } from "../../../base/span.ts";
+import type { KeyspaceSpan } from "../../../wire/api.ts";
 
 interface Loss {
   readonly span: Span;
