@@ -12,8 +12,8 @@ import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { headersToClaim } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
-import { type Gate, STRAY_WRITE } from "../node/gate.ts";
 import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
+import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
 import { routeOf } from "../operation.ts";
 import { collectBody } from "./body.ts";
 import { isDenial, routedCaller } from "./caller.ts";
@@ -69,7 +69,7 @@ export type HttpForwarder = (
 
 /** What a node gives to its HTTP adapters. */
 export interface HttpNode {
-  readonly gate: Gate;
+  readonly path: RequestPath;
   readonly forward: HttpForwarder;
   readonly measures?: OwnMeasures | undefined;
   readonly warn: (error: Error) => void;
@@ -81,7 +81,7 @@ export function isReadMethod(method: string | undefined): boolean {
 
 /** The returned function never rejects. */
 export function httpResponder<Request extends ServedRequest>(
-  { forward, gate, measures, warn }: HttpNode,
+  { forward, measures, path, warn }: HttpNode,
   handler: HttpHandler<Request, HttpResult>,
   { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
@@ -110,10 +110,10 @@ export function httpResponder<Request extends ServedRequest>(
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
     const { method } = request;
-    return await gate.run(
+    return await path.run(
       claim.value,
       async (context) => {
-        if (scan) Object.assign(context, scanFacts(context, scan, gate.isHashed(context.keyspace)));
+        if (scan) Object.assign(context, scanFacts(context, scan, path.isHashed(context.keyspace)));
         const result = await handler(Object.assign(context, { body }), request);
         const response = await resultToResponse(result, method, warnOnce);
         const bytes = body.length + Buffer.byteLength(response.body);
@@ -138,12 +138,8 @@ export function httpResponder<Request extends ServedRequest>(
   return async (request, stream) => {
     const isAbandoned = (): boolean => request.socket?.destroyed === true;
     const patience = { timeoutMs: timeoutOf(request), isAbandoned };
-    const arrivedAtMs = gate.nowMs();
-    const arrival = { headers: request.headers };
-    const result = await gate.serve(
-      arrival,
-      () => serve(request, stream, patience, arrivedAtMs),
-      patience,
+    const result = await path.serve({ headers: request.headers }, patience, (arrivedAtMs) =>
+      serve(request, stream, patience, arrivedAtMs),
     );
     return result.ok ? result.value : refusalToResponse(result.error);
   };

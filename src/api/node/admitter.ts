@@ -1,6 +1,6 @@
 /**
- * The first step of a request (gate.ts): whether it may start now. The seat judges its lease and
- * epoch, the mover the range's copies, and the range's life whether the application can serve it.
+ * Whether a request may start now (request-path.ts). The seat judges its lease and epoch, the mover
+ * the range's copies, and the range's state whether the application can serve it.
  */
 
 import { randomUUID } from "node:crypto";
@@ -8,22 +8,19 @@ import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToUtf8, shortAscii } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import {
-  type Admission,
-  JoinedAdmissions,
-  type JointAdmission,
-} from "../../fence/guard/admission.ts";
+import { type Admission, JoinedAdmissions } from "../../fence/guard/admission.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
+import { AdmittedRequest } from "./admitted-request.ts";
 import type { HeldRange } from "./life/held-range.ts";
-import { RunningRequest } from "./life/running-requests.ts";
+import type { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
-import type { Occurrence, Operations } from "./operations.ts";
+import type { Operations } from "./operations.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
-import { noteWriter } from "./writer.ts";
+import { WRITERS } from "./writer.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
@@ -46,16 +43,6 @@ const WATCHED_SIGNAL: PropertyDescriptor = {
   },
 };
 
-/** The caller must finish `admission` and end `request`. */
-export interface Admitted extends Occurrence {
-  readonly admission: JointAdmission;
-  readonly request: RunningRequest;
-  readonly contexts: Some<RequestContext>;
-  readonly ranges: readonly HeldRange[];
-  /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
-  readonly isParted: boolean;
-}
-
 export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "seat"> {
   readonly operations: Operations;
   readonly moving?: Moving | undefined;
@@ -69,8 +56,8 @@ export interface Origin {
 }
 
 export interface AdmitOptions extends RunOptions<unknown>, Origin {
-  /** The proxy streams the response, so the request is no operation that another could repeat. */
-  readonly isPassage?: boolean;
+  /** The proxy streams the response, so the request has no result that a repeat could share. */
+  readonly isStreamed?: boolean;
 }
 
 interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | "caller"> {
@@ -92,7 +79,8 @@ export class Admitter {
     return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
   }
 
-  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<Admitted, Refusal> {
+  /** The caller must finish the request. */
+  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<AdmittedRequest, Refusal> {
     const admissions: Admission[] = [];
     const admitted = this.#admit(claims, options, admissions);
     if (admitted.ok) return admitted;
@@ -105,12 +93,16 @@ export class Admitter {
     claims: Some<CheckedClaim>,
     options: AdmitOptions,
     admissions: Admission[],
-  ): Result<Admitted, Refusal> {
+  ): Result<AdmittedRequest, Refusal> {
     const { host, keyspaces, life, moving, seat } = this.#parts;
     const operation = this.#operationOf(claims[0], options);
     const contexts: RequestContext[] = [];
     const ranges: HeldRange[] = [];
-    const request = new RunningRequest(host.clock.nowMs());
+    const signals: AbortSignal[] = [];
+    const admission = new JoinedAdmissions(admissions);
+    const all = contexts as unknown as Some<RequestContext>;
+    const keys = { admission, contexts: all, ranges, signals };
+    const request = new AdmittedRequest(keys, options.caller, host.clock);
     const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
       const { keyspace, nodeId = seat.nodeId } = claim;
       const isKnown = keyspaces.get(keyspace) !== undefined;
@@ -155,21 +147,22 @@ export class Admitter {
       const fenceToken = admitted.value.fenceToken();
       const readOnly = options.readOnly === true || undefined;
       const facts = { position, rangeId, fenceToken, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts, operation, options.isPassage ? undefined : request));
+      contexts.push(contextOf(claim, facts, operation, options.isStreamed ? undefined : request));
       ranges.push(held);
+      signals.push(facts.signal);
       return undefined;
     };
-    const admission = new JoinedAdmissions(admissions);
     for (const claim of claims) {
       const refused = admitOne(claim);
       if (refused === undefined) continue;
       admission.finish();
       return refused;
     }
-    if (options.readOnly !== true) noteWriter(admission, contexts, request.startMs);
-    const isParted = options.readOnly !== true && this.#canFailOverInPart(contexts, admissions);
-    const all = contexts as unknown as Some<RequestContext>;
-    return this.#enter({ admission, request, ranges, contexts: all, isParted }, options);
+    if (options.readOnly !== true) {
+      for (const { fenceToken } of contexts) WRITERS.set(fenceToken, request);
+      request.isParted = this.#canFailOverInPart(contexts, admissions);
+    }
+    return this.#enter(request, options);
   }
 
   /** The age that the claim states, plus the time that the request has waited here. */
@@ -217,21 +210,21 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    { admission, contexts, isParted, ranges, request }: Omit<Admitted, keyof Occurrence>,
-    { caller, isPassage, scope = "" }: AdmitOptions,
-  ): Result<Admitted, Refusal> {
-    const { operations } = this.#parts;
-    const epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
-    const { epochFloor, keyspace, operationId } = contexts[0];
+    request: AdmittedRequest,
+    { isStreamed, scope = "" }: AdmitOptions,
+  ): Result<AdmittedRequest, Refusal> {
+    const { admission, contexts, ranges } = request;
     const keys = contexts.map(({ key }) => key);
-    const id = isPassage ? "" : nameOf({ keyspace, epochFloor, operationId }, scope, keys);
+    request.epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
+    if (isStreamed === true) request.beginStream();
+    else request.name = nameOf(contexts[0], scope, keys);
     const objection = this.objection(ranges);
-    if (objection !== undefined && operations.find({ id, epoch, caller }) === undefined) {
+    if (objection !== undefined && this.#parts.operations.find(request) === undefined) {
       admission.finish();
       return objection;
     }
     for (const { requests } of ranges) requests.add(request);
-    return ok({ admission, request, contexts, id, epoch, caller, ranges, isParted });
+    return ok(request);
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */

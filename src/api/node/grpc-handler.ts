@@ -13,8 +13,8 @@ import { patienceOf } from "../../fence/grpc/unary.ts";
 import { refusalToStatus } from "../../wire/status-details.ts";
 import { headersToClaim } from "../claim.ts";
 import { callTarget, type GrpcTarget } from "../routes.ts";
-import type { Gate } from "./gate.ts";
 import type { Forward, RequestContext, RunOptions } from "./request.ts";
+import type { RequestPath } from "./request-path.ts";
 
 export type GrpcHandler<Request, Answer> = (
   context: RequestContext,
@@ -30,37 +30,32 @@ export interface GrpcOptions<Request, Answer> extends Pick<RunOptions, "readOnly
 }
 
 export function grpcHandler<Request, Answer>(
-  gate: Gate,
+  path: RequestPath,
   handler: GrpcHandler<Request, Answer>,
   { forward: start, readOnly, serial }: GrpcOptions<Request, Answer>,
 ): handleUnaryCall<Request, Answer> {
   return (call, reply) => {
     const headers = call.metadata.getMap();
-    const arrivedAtMs = gate.nowMs();
-    const served = gate.serve(
-      { headers },
-      async () => {
-        const claim = headersToClaim(headers);
-        if (!claim.ok) return claim;
-        const forward: Forward<Answer> | undefined =
-          start &&
-          ((to) =>
-            callTarget(
-              { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
-              (target, done) => start(target, call.request, done),
-            ));
-        const options = {
-          scope: call.getPath(),
-          readOnly,
-          serial,
-          forward,
-          arrivedAtMs,
-          ...patienceOf(call),
-        };
-        return gate.run(claim.value, (context) => handler(context, call), options);
-      },
-      patienceOf(call),
-    );
+    const served = path.serve({ headers }, patienceOf(call), async (arrivedAtMs) => {
+      const claim = headersToClaim(headers);
+      if (!claim.ok) return claim;
+      const forward: Forward<Answer> | undefined =
+        start &&
+        ((to) =>
+          callTarget(
+            { ...to, timeoutMs: patienceOf(call).timeoutMs ?? to.timeoutMs },
+            (target, done) => start(target, call.request, done),
+          ));
+      const options = {
+        scope: call.getPath(),
+        readOnly,
+        serial,
+        forward,
+        arrivedAtMs,
+        ...patienceOf(call),
+      };
+      return path.run(claim.value, (context) => handler(context, call), options);
+    });
     void served.then((result) => {
       if (result.ok) reply(null, result.value);
       else reply(refusalToStatus(result.error));

@@ -1,47 +1,91 @@
 /**
- * The deduplication memory of one storage node: operations that are running, and the results of
- * recent ones. Results are bounded by count and by size, and the oldest go first. Running
- * operations are never evicted; the node's limit on requests in flight bounds them.
+ * The one table of a storage node's operations, running and recent (law 42, and
+ * docs/operation-ids.md). It decides what becomes of a repeat:
+ *
+ *   - for a handler, the repeat shares the result of the first attempt;
+ *   - behind a proxy, which keeps no responses, it passes or is turned away;
+ *   - at a replica, it is told that the read is still running.
+ *
+ * Running operations are never evicted; the node's limit on requests in flight bounds them.
  */
 
 import type { Epoch } from "../../base/brands.ts";
-import type { Clock } from "../../client/ports.ts";
-import { hasSameCredentials } from "../operation.ts";
-import { Attempts } from "./attempts.ts";
+import { failed, ok, type Result } from "../../base/result.ts";
+import { localRefusal } from "../../client/errors.ts";
+import type { Clock, Timers } from "../../client/ports.ts";
+import { STILL_RUNNING } from "../../client/routing/attempts/attempt.ts";
+import type { Refusal } from "../../wire/api.ts";
+import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
+import { type Line, resumeAll } from "./node-queue.ts";
 
-/** What an entry costs beside its id and result, roughly. */
+/** What an entry costs beside its name and result, roughly. */
 const ENTRY_BYTES = 256;
 const SLOT_BYTES = 16;
 /** A read that took this long may have ended between two attempts of a client that times out. */
 const SLOW_READ_MS = 500;
 /** For so long its result waits for the next attempt. It is longer than a client's backoff. */
 const READ_KEPT_MS = 5_000;
+/** A client whose attempt has timed out sends the next one within a second. */
+const COLLECT_MS = 1_500;
+/** This outlasts a repeat that was sent just before the first attempt was answered. */
+const SPENT_MS = 10_000;
+const CALLER_KEPT_MS = 300_000;
+const PROXIED_WRITES_KEPT = 100_000;
+const STILL_RUNNING_RETRY_MS = 20;
+/** An abandoned write holds back its repeats only this long, because it may never be answered. */
+export const UNATTENDED_MS = 60_000;
+export const RUNNING_MESSAGE = "the operation is still running; repeat it later";
 
 /** Which results are kept for repeats. */
 export type Keeping = "all" | "slow" | "none";
 
 /** What identifies an attempt of an operation. */
-export interface Occurrence {
+export interface Attempt {
   /** The operation's full name. */
-  readonly id: string;
+  readonly name: string;
   /** The largest epoch of its keys. */
   readonly epoch: Epoch;
   readonly caller: string | undefined;
 }
 
-export interface Operation {
-  /** The epoch under which the handler was admitted. */
-  readonly epoch: Epoch;
-  readonly caller: string | undefined;
-  readonly result: Promise<unknown>;
+/** One run of a handler. Its epoch and caller are those of the attempt that started it. */
+export interface HandlerOperation extends Attempt {
+  readonly kind: "handler";
+  /** The attempts that are waiting for `outcome`. */
+  readonly line: Line;
+  /** undefined: the handler is running. */
+  outcome: Result<unknown, { readonly error: unknown }> | undefined;
+  /** Called when the handler has ended. */
+  onEnd: (() => void) | undefined;
   /** The result turns the caller's credentials down, so a repeat with others is run. */
-  isDenied?: boolean | undefined;
+  isDenied: boolean;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
   isConfirmed: boolean;
   /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
-  keptUntilMs?: number;
-  readonly attempts: Attempts;
+  keptUntilMs: number | undefined;
+  /** An attempt has ended with the result while its client was still listening. */
+  isDelivered: boolean;
+  onDelivered: (() => void)[] | undefined;
 }
+
+/** One attempt that a proxy has passed to its service. */
+export interface ProxiedOperation extends Omit<Attempt, "epoch"> {
+  readonly kind: "proxied";
+  isAnswered: boolean;
+  /** The state of the application's handler, if it is in this process. It may outlast the call. */
+  handler: "running" | "ended" | undefined;
+  endedAtMs: number;
+  /** The service has had a write of `routes.fetch`. */
+  isSpent: boolean;
+}
+
+export interface ReplicaOperation extends Pick<Attempt, "name"> {
+  readonly kind: "replica";
+  /** Whether the copy that is being read is still complete and recent. */
+  readonly isValid: () => boolean;
+}
+
+type Operation = HandlerOperation | ProxiedOperation | ReplicaOperation;
 
 export interface DeduplicationLimits {
   /** Default: 100,000. */
@@ -51,95 +95,209 @@ export interface DeduplicationLimits {
 }
 
 export class Operations {
-  readonly #maxOperations: number;
   readonly #clock: Clock;
-  readonly #maxBytes: number;
+  readonly #timers: Timers;
   #running = new Map<string, Operation>();
-  /** Oldest first. */
-  readonly #finished = new Map<string, { operation: Operation; bytes: number }>();
-  /** Kept between evictions, because a new iterator would step over every deleted entry again. */
-  readonly #oldest = this.#finished.keys();
-  #bytes = 0;
+  readonly #results: History<HandlerOperation>;
+  /** It has a bound of its own, so that a proxy's writes do not push results out. */
+  readonly #proxiedWrites = new History<ProxiedOperation>(PROXIED_WRITES_KEPT, Infinity);
 
   constructor(
     { maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits,
-    clock: Clock,
+    { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
   ) {
     this.#clock = clock;
-    this.#maxOperations = maxOperations;
-    this.#maxBytes = maxBytes;
+    this.#timers = timers;
+    this.#results = new History(maxOperations, maxBytes);
+  }
+
+  running(name: string): Operation | undefined {
+    return this.#running.get(name);
+  }
+
+  add(operation: Operation): void {
+    this.#running.set(operation.name, operation);
+  }
+
+  remove({ name }: Operation): void {
+    this.#running.delete(name);
+    // V8 would keep replacing the table of an old Map in the old generation.
+    if (this.#running.size === 0) this.#running = new Map();
   }
 
   /** Whether the operation is running here, or has been answered from here. */
-  isKnown(id: string): boolean {
-    return this.#running.has(id) || this.#finished.get(id)?.operation.isConfirmed === true;
+  isKnown(name: string): boolean {
+    return this.#running.has(name) || this.#results.get(name)?.isConfirmed === true;
   }
 
-  /** The operation that a request admitted under `epoch` repeats, if there is one. */
-  find({ caller, epoch, id }: Occurrence): Operation | undefined {
-    const finished = this.#finished.get(id)?.operation;
-    if (finished === undefined) return this.#running.get(id);
-    const { isConfirmed, isDenied, keptUntilMs } = finished;
-    if (isDenied === true && !hasSameCredentials(finished.caller, caller)) {
-      this.#forget(id);
-      return undefined;
+  /** The run of a handler that an attempt repeats, if there is one. */
+  find({ caller, epoch, name }: Attempt): HandlerOperation | undefined {
+    const operation = this.#results.get(name) ?? this.#running.get(name);
+    if (operation?.kind !== "handler") return undefined;
+    const { isConfirmed, isDenied, keptUntilMs, outcome } = operation;
+    if (outcome === undefined) return operation;
+    if (!isDenied || hasSameCredentials(operation.caller, caller)) {
+      if (keptUntilMs === undefined && isConfirmed) return operation;
+      if (operation.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
+        return operation;
     }
-    if (keptUntilMs === undefined && isConfirmed) return finished;
-    if (finished.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
-      return finished;
-    // It is an old read, or it ended without a lease and another owner may have served the key
-    // since. Its result proves nothing, so it has to run again.
-    this.#forget(id);
+    // It denied other credentials, or it is an old read, or it ended without a lease and another
+    // owner may have served the key since. Its result proves nothing, so it has to run again.
+    this.#results.delete(name);
     return undefined;
   }
 
   /** An operation that throws is forgotten, so a repeat runs it again. */
-  start(
-    { caller, epoch, id }: Occurrence,
-    work: () => Promise<unknown>,
-    keeping: Keeping,
-  ): Operation {
+  start(attempt: Attempt, work: () => Promise<unknown>, keeping: Keeping): HandlerOperation {
     const startMs = this.#clock.nowMs();
-    const working = work();
-    const run = async (): Promise<unknown> => {
-      try {
-        const value = await working;
-        const nowMs = this.#clock.nowMs();
-        const isSlow = nowMs - startMs >= SLOW_READ_MS || operation.attempts.isRepeated;
-        if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
-        if (keeping === "all" || (keeping === "slow" && isSlow)) this.#keep(id, operation, value);
-        return value;
-      } finally {
-        this.#running.delete(id);
-        // V8 would keep replacing the table of an old Map in the old generation.
-        if (this.#running.size === 0) this.#running = new Map();
-      }
-    };
-    const result = run();
-    const operation: Operation = {
-      epoch,
-      caller,
-      result,
+    const operation: HandlerOperation = {
+      kind: "handler",
+      name: attempt.name,
+      epoch: attempt.epoch,
+      caller: attempt.caller,
+      line: [],
+      outcome: undefined,
+      onEnd: undefined,
+      isDenied: false,
       isConfirmed: false,
-      attempts: new Attempts(),
+      keptUntilMs: undefined,
+      isDelivered: false,
+      onDelivered: undefined,
     };
-    this.#running.set(id, operation);
+    const end = (outcome: HandlerOperation["outcome"]): void => {
+      const { line, name, onEnd } = operation;
+      const nowMs = this.#clock.nowMs();
+      const isSlow = nowMs - startMs >= SLOW_READ_MS || line.length > 1;
+      operation.outcome = outcome;
+      operation.onEnd = undefined;
+      if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
+      if (outcome?.ok && (keeping === "all" || (keeping === "slow" && isSlow))) {
+        try {
+          this.#results.set(operation, ENTRY_BYTES + name.length + estimateBytes(outcome.value));
+        } catch (error) {
+          // A getter of the result has thrown.
+          operation.outcome = failed({ error });
+        }
+      }
+      this.remove(operation);
+      resumeAll(line);
+      onEnd?.();
+    };
+    work().then(
+      (value) => end(ok(value)),
+      (error: unknown) => end(failed({ error })),
+    );
+    this.add(operation);
     return operation;
   }
 
-  #keep(id: string, operation: Operation, value: unknown): void {
-    const bytes = ENTRY_BYTES + id.length + estimateBytes(value);
-    if (bytes > this.#maxBytes) return;
-    this.#finished.set(id, { operation, bytes });
+  noteDelivered(operation: HandlerOperation): void {
+    operation.isDelivered = true;
+    for (const run of operation.onDelivered?.splice(0) ?? []) run();
+  }
+
+  /** Calls `run` when the result has been delivered, or when no client is coming for it. */
+  whenDelivered(operation: HandlerOperation, run: () => void): void {
+    if (operation.isDelivered) return run();
+    const cancel = this.#timers.after(COLLECT_MS, () => {
+      operation.onDelivered = operation.onDelivered?.filter((one) => one !== deliver);
+      run();
+    });
+    const deliver = (): void => {
+      cancel();
+      run();
+    };
+    (operation.onDelivered ??= []).push(deliver);
+  }
+
+  /**
+   * A repeat never passes beside an earlier attempt, nor with another caller's credentials.
+   * `routes.fetch` sends a repeat beside any attempt that is slow, and expects the node to run the
+   * operation once. So its repeats are also turned away for a while after that attempt has ended.
+   */
+  beginProxied(
+    { caller, name }: Omit<Attempt, "epoch">,
+    isFromRoutes: boolean,
+  ): Result<ProxiedOperation, Refusal> {
+    const earlier = this.#running.get(name) ?? this.#proxiedWrites.get(name);
+    const refusal = earlier?.kind === "proxied" && this.#objection(earlier, caller, isFromRoutes);
+    if (refusal) return failed(refusal);
+    const operation: ProxiedOperation = {
+      kind: "proxied",
+      name,
+      caller,
+      isAnswered: false,
+      handler: undefined,
+      endedAtMs: Infinity,
+      isSpent: false,
+    };
+    this.add(operation);
+    return ok(operation);
+  }
+
+  /** `isKept`: it is a write that its repeats must know of. Further calls do nothing. */
+  endProxied(operation: ProxiedOperation, isKept: boolean, isSpent: boolean): void {
+    if (this.#running.get(operation.name) !== operation) return;
+    operation.endedAtMs = this.#clock.nowMs();
+    operation.isSpent = isSpent;
+    this.remove(operation);
+    if (isKept) this.#proxiedWrites.set(operation, 0);
+  }
+
+  #objection(
+    earlier: ProxiedOperation,
+    caller: string | undefined,
+    isFromRoutes: boolean,
+  ): Refusal | undefined {
+    const agoMs = this.#clock.nowMs() - earlier.endedAtMs;
+    if (agoMs >= CALLER_KEPT_MS) return undefined;
+    if (!isSameCaller(earlier.caller, caller)) return otherCaller();
+    if (isFromRoutes && earlier.isSpent && agoMs < SPENT_MS) {
+      const message = "the service has had this operation, and a proxy keeps no responses";
+      return localRefusal("EXPIRED_ID", message);
+    }
+    if (agoMs >= (earlier.handler === "running" ? UNATTENDED_MS : 0)) return undefined;
+    if (isFromRoutes) return localRefusal("UNCERTAIN", RUNNING_MESSAGE);
+    if (earlier.handler === "ended") return undefined;
+    // The proxy that took the request sends it again, as it does while a range is handed over.
+    const details = { metadata: { cause: STILL_RUNNING }, retryAfterMs: STILL_RUNNING_RETRY_MS };
+    return localRefusal("TRANSIENT", RUNNING_MESSAGE, details);
+  }
+}
+
+/** Operations that have ended. They are bounded by count and by size, and the oldest go first. */
+class History<Ended extends Operation> {
+  readonly #countMax: number;
+  readonly #bytesMax: number;
+  readonly #entries = new Map<string, { readonly operation: Ended; readonly bytes: number }>();
+  /** Kept between evictions, because a new iterator would step over every deleted entry again. */
+  readonly #oldest = this.#entries.keys();
+  #bytes = 0;
+
+  constructor(countMax: number, bytesMax: number) {
+    this.#countMax = countMax;
+    this.#bytesMax = bytesMax;
+  }
+
+  get(name: string): Ended | undefined {
+    return this.#entries.get(name)?.operation;
+  }
+
+  set(operation: Ended, bytes: number): void {
+    if (bytes > this.#bytesMax) return;
+    this.delete(operation.name);
+    this.#entries.set(operation.name, { operation, bytes });
     this.#bytes += bytes;
-    while (this.#finished.size > this.#maxOperations || this.#bytes > this.#maxBytes) {
-      this.#forget(this.#oldest.next().value ?? id);
+    while (this.#entries.size > this.#countMax || this.#bytes > this.#bytesMax) {
+      this.delete(this.#oldest.next().value ?? operation.name);
     }
   }
 
-  #forget(id: string): void {
-    this.#bytes -= this.#finished.get(id)?.bytes ?? 0;
-    this.#finished.delete(id);
+  delete(name: string): void {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) return;
+    this.#bytes -= entry.bytes;
+    this.#entries.delete(name);
   }
 }
 

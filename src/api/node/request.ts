@@ -1,6 +1,6 @@
 /**
  * What a storage node's handlers are given, what they may throw, and the options for running them.
- * gate.ts does the running.
+ * request-path.ts does the running.
  */
 
 import type { Bytes } from "../../base/bytes.ts";

@@ -1,6 +1,6 @@
 /**
  * A storage node: its life cycle from `join` to `leave`, its events, and the wrappers that put
- * a handler behind the lease checks of gate.ts.
+ * a handler behind the lease checks of request-path.ts.
  */
 
 import { EventEmitter } from "node:events";
@@ -11,7 +11,7 @@ import { type Key, keyToBytes } from "../../base/key.ts";
 import type { Result } from "../../base/result.ts";
 import { optionCheck } from "../../base/unknown-options.ts";
 import { limited } from "../../client/wait.ts";
-import { type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
+import type { Patience } from "../../fence/guard/request-queue.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 import { positionOf } from "../../keys/position.ts";
@@ -40,7 +40,6 @@ import type {
   ProxyOptions,
   ShardingOptions,
 } from "../proxy/options.ts";
-import { Gate } from "./gate.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
 import type { OwnedRange } from "./life/held-range.ts";
@@ -48,7 +47,7 @@ import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
 import type { NodeEvents, OwnedRanges } from "./owned-ranges.ts";
 import type { RequestContext, RunOptions, Some } from "./request.ts";
-import { SerialKeys } from "./serial.ts";
+import { RequestPath } from "./request-path.ts";
 
 const warnOfLeaveOptions = optionCheck<NonNullable<Parameters<StorageNode["leave"]>[0]>>("leave", {
   timeoutMs: true,
@@ -70,7 +69,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   /** The handle of `cadastre/fence`, for requests with several keys and for single ranges. */
   readonly seat: Seat;
   readonly #parts: NodeParts;
-  readonly #gate: Gate;
+  readonly #path: RequestPath;
   readonly #http: HttpNode;
   readonly #fronts: NodeFronts;
   readonly #unsubscribe: () => void;
@@ -89,29 +88,13 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.address = options.address;
     this.seat = parts.seat;
     this.#parts = parts;
-    this.#gate = new Gate({
-      ...parts,
-      operations: new Operations(deduplication, host.clock),
-      serialKeys: new SerialKeys(host.clock, options.maxInFlight),
-      moving: parts.attachment?.start(parts.seat, (error) => this.#warn(error)),
-      queue: new RequestQueue({
-        maxInFlight: options.maxInFlight,
-        clock: host.clock,
-        timers: host.timers,
-      }),
-      warn: (error) => this.#warn(error),
-    });
-    this.#http = {
-      gate: this.#gate,
-      forward: httpForwarder(host.agent),
-      measures: parts.measures,
-      warn: (error) => this.#warn(error),
-    };
-    this.#fronts = new NodeFronts({
-      ...parts,
-      gate: this.#gate,
-      warn: (error) => this.#warn(error),
-    });
+    const warn = (error: unknown): void => this.#warn(error);
+    const operations = new Operations(deduplication, host);
+    const moving = parts.attachment?.start(parts.seat, warn);
+    const path = new RequestPath({ ...parts, moving, operations, queue: parts.life.queue, warn });
+    this.#path = path;
+    this.#http = { path, forward: httpForwarder(host.agent), measures: parts.measures, warn };
+    this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
@@ -230,7 +213,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     options: GrpcOptions<Request, Answer> = {},
   ): handleUnaryCall<Request, Answer> {
     warnOfGrpcOptions(options, this.#parts.host.log);
-    return grpcHandler(this.#gate, handler, options);
+    return grpcHandler(this.#path, handler, options);
   }
 
   /**
@@ -243,16 +226,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: (context: RequestContext) => Value | Promise<Value>,
     options: RunOptions<Value> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    const arrivedAtMs = this.#gate.nowMs();
     warnOfRunOptions(options, this.#parts.host.log);
-    return this.#gate.limit(
-      { claim: request },
-      async () => {
-        const claim = checkClaim(request);
-        return claim.ok ? this.#gate.run(claim.value, handler, { arrivedAtMs, ...options }) : claim;
-      },
-      options,
-    );
+    return this.#path.enter({ claim: request }, options, async (arrivedAtMs) => {
+      const claim = checkClaim(request);
+      return claim.ok ? this.#path.run(claim.value, handler, { arrivedAtMs, ...options }) : claim;
+    });
   }
 
   /**
@@ -265,18 +243,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     handler: (contexts: Some<RequestContext>) => Value | Promise<Value>,
     given: Omit<RunOptions, "forward"> & Patience = {},
   ): Promise<Result<Value, Refusal>> {
-    const arrivedAtMs = this.#gate.nowMs();
     warnOfRunAllOptions(given, this.#parts.host.log);
     const { isAbandoned, isPosition, readOnly, scope, serial, timeoutMs } = given;
-    const options = { isPosition, readOnly, scope, serial, arrivedAtMs, timeoutMs, isAbandoned };
-    return this.#gate.limit(
-      { claim: requests[0] },
-      async () => {
-        const claims = checkClaims(requests);
-        return claims.ok ? this.#gate.runAll(claims.value, handler, options) : claims;
-      },
-      options,
-    );
+    const options = { isPosition, readOnly, scope, serial, timeoutMs, isAbandoned };
+    return this.#path.enter({ claim: requests[0] }, options, async (arrivedAtMs) => {
+      const claims = checkClaims(requests);
+      if (!claims.ok) return claims;
+      return this.#path.runAll(claims.value, handler, { arrivedAtMs, ...options });
+    });
   }
 
   /**

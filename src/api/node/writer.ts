@@ -40,12 +40,3 @@ export const WRITERS: {
   get(mark: object): Writer | undefined;
   set(mark: object, writer: Writer): void;
 } = Marked;
-
-export function noteWriter(
-  admission: Writer["admission"],
-  contexts: Writer["contexts"],
-  startMs: number,
-): void {
-  const writer = { admission, contexts, startMs, hasWritten: false };
-  for (const { fenceToken } of contexts) WRITERS.set(fenceToken, writer);
-}

@@ -7,6 +7,7 @@
 import type { Bytes } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
+import { DELAYS } from "../../client/retry.ts";
 import { noteUncertain } from "../../client/routing/attempts/age.ts";
 import { RouteError } from "../../client/routing/route-error.ts";
 import type { AttemptControl, OperationId } from "../../client/routing/types.ts";
@@ -23,14 +24,13 @@ import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import type { Call } from "./caller/call.ts";
 import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
-import { NodeRelay } from "./node-relay.ts";
+import { NodeLeg } from "./node-leg.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
 import type { Owner, Waiter } from "./service/owner.ts";
 
 /** With a limit for attempts, the route cache sends no repeat beside a slow one. */
 const ATTEMPT_MS = 2 ** 30;
 const PAUSE_MS = 50;
-const REOPEN_MS = 1_000;
 
 type Sent = Result<undefined, Refusal | Signal>;
 /** A leg that an owner has accepted. */
@@ -69,7 +69,7 @@ export class Dispatcher {
     Routes.open(this.#host, keyspace, {}).then(
       (routes) => (this.#routes = routes),
       (error: unknown) => {
-        this.#reopenAtMs = clock.nowMs() + REOPEN_MS;
+        this.#reopenAtMs = clock.nowMs() + DELAYS.patient.firstMs;
         log?.write("warn", "route cache task failed", {
           keyspace,
           message: toError(error).message,
@@ -184,7 +184,7 @@ export class Dispatcher {
       return epoch > claim.epoch || (epoch === claim.epoch && ownerId !== nodeId);
     };
     const options = { address, epoch: claim.epoch, isDeposed, onAccepted: waiter.onAccepted };
-    return new NodeRelay(call, outgoing, options).outcome;
+    return new NodeLeg(call, outgoing, options).outcome;
   }
 
   #count(ownerId: string | undefined, change: number): void {

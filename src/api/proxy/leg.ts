@@ -12,7 +12,8 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Signal } from "../../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
-import type { Passage } from "../node/life/passage.ts";
+import type { AdmittedRequest } from "../node/admitted-request.ts";
+import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
 import type { Call, OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
 
@@ -20,24 +21,16 @@ import { LOOK_MS } from "./caller/open-calls.ts";
  * A hand-over waits so long for a write whose caller has left, because the service is still at it.
  */
 const ORPHAN_MS = 10_000;
-/** An abandoned write holds back its repeats only this long, because it may never be answered. */
-export const UNATTENDED_MS = 60_000;
 const DOWN_RETRY_MS = 100;
 const LEFT = "the key's range left its owner during the request";
 
 export type Outcome = Result<undefined, Signal>;
 
-/** What a leg to this node's service records about its operation. */
-export interface RunState {
-  isAnswered: boolean;
-  /** Of the application in this process. Its handler may outlast the leg. */
-  handler: "running" | "ended" | undefined;
-}
-
 export interface LegOptions {
-  readonly run?: RunState | undefined;
-  /** The admission, if the leg goes to this node's service with a key. */
-  readonly passage?: Passage | undefined;
+  /** Set if the leg goes to this node's service with a key. */
+  readonly admitted?: AdmittedRequest | undefined;
+  /** Set if the admitted request has an id that another could repeat. */
+  readonly operation?: ProxiedOperation | undefined;
   readonly onAccepted?: (() => void) | undefined;
 }
 
@@ -63,7 +56,7 @@ export abstract class Leg implements OpenLeg {
     this.outcome = new Promise((resolve) => (this.#resolve = resolve));
     call.leg = this;
     call.passRejection = undefined;
-    if (options.passage) options.passage.onCut = (isPlanned) => this.cut(LEFT, isPlanned);
+    if (options.admitted) options.admitted.onCut = (isPlanned) => this.cut(LEFT, isPlanned);
   }
 
   look(): void {
@@ -75,7 +68,7 @@ export abstract class Leg implements OpenLeg {
   onCallerGone(): void {
     const { method, request } = this.call;
     const isWorking = this.isReached && (!this.isCommitted || this.#isWatched) && request.complete;
-    if (isWorking && this.#options.passage && !isReadMethod(method))
+    if (isWorking && this.#options.admitted && !isReadMethod(method))
       this.#orphanedAtMs = this.ageMs;
     else this.cut("the caller has left");
   }
@@ -99,7 +92,7 @@ export abstract class Leg implements OpenLeg {
 
   /** The still-held check (law 15), which comes before every write in either direction. */
   protected mayWrite(): boolean {
-    if (!this.isOver && this.#options.passage?.isHeld === false) this.cut(LEFT);
+    if (!this.isOver && this.#options.admitted?.mayStream === false) this.cut(LEFT);
     return !this.isOver;
   }
 
@@ -137,10 +130,10 @@ export abstract class Leg implements OpenLeg {
   protected commit(isStream: boolean): void {
     this.isCommitted = true;
     this.isStream = isStream;
-    if (this.#options.run) this.#options.run.isAnswered = true;
+    if (this.#options.operation) this.#options.operation.isAnswered = true;
     this.accept();
     this.call.body?.forget();
-    if (isStream) this.#options.passage?.yieldToHandOver();
+    if (isStream) this.#options.admitted?.yieldToHandOver();
     this.#resolve?.(ok(undefined));
   }
 
@@ -154,18 +147,18 @@ export abstract class Leg implements OpenLeg {
 
   protected end(): void {
     this.isOver = true;
-    this.#options.passage?.end();
+    this.#options.admitted?.finish();
     this.call.onLegEnded();
   }
 
   /** The caller may repeat the request, and only the connection shows when the service is done. */
   get #isWatched(): boolean {
-    return this.call.isIdChosen && this.#options.run?.handler === undefined;
+    return this.call.isIdChosen && this.#options.operation?.handler === undefined;
   }
 
   #lookAtOrphan(): void {
     const isKept = this.#isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS;
-    if (isKept) this.#options.passage?.yieldToHandOver();
+    if (isKept) this.#options.admitted?.yieldToHandOver();
     else this.cut("the caller has left");
   }
 

@@ -4,18 +4,19 @@
  */
 
 import type { Server } from "node:http";
-import type { Gate } from "../node/gate.ts";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
 import { middleware, proxyListener } from "./listeners.ts";
 import type { Middleware, ProxyListener, ProxyOptions, ShardingOptions } from "./options.ts";
 import { applicationService } from "./service/application.ts";
-import { Owner } from "./service/owner.ts";
+import { Owner, type OwnerParts } from "./service/owner.ts";
 import type { Service } from "./service/service.ts";
 import { upstreamService } from "./service/upstream.ts";
 
-interface Parts extends Pick<NodeParts, "host" | "keyspaces" | "options"> {
-  readonly gate: Gate;
+interface Parts
+  extends
+    Pick<NodeParts, "host" | "keyspaces" | "options">,
+    Pick<OwnerParts, "operations" | "path"> {
   readonly warn: (error: unknown) => void;
 }
 
@@ -46,10 +47,11 @@ export class NodeFronts {
 
   #open(options: ShardingOptions, service: Service): Front {
     const {
-      gate,
       host,
       keyspaces,
       options: { id: nodeId, keyspaces: joined = [] },
+      operations,
+      path,
       warn,
     } = this.#parts;
     const { keyspace } = options;
@@ -63,7 +65,7 @@ export class NodeFronts {
         `keyspace ${keyspace} has local data; use node.http, or data "none" or "shared"`,
       );
     }
-    const owner = new Owner({ nodeId, gate, clock: host.clock }, service);
+    const owner = new Owner({ nodeId, operations, path, proxyIndex: this.#fronts.length }, service);
     const front = new Front({ host, owner, warn }, options);
     this.#fronts.push(front);
     return front;

@@ -18,7 +18,7 @@ import { Health, type HealthParts } from "./health.ts";
 import { Pause } from "./pause.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
-import { WaitingRoom, type WaitingRoomParts } from "./waiting-room.ts";
+import { NodeQueue, type NodeQueueParts } from "../node-queue.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
@@ -29,13 +29,13 @@ const COPIED_DRAIN_MS = 20_000;
 const DEPARTURES_PER_TURN = 2_000;
 
 type Parts = Omit<OwnedRangesParts, "probe" | "onReadiness"> &
-  WaitingRoomParts &
+  Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
   readonly ranges: OwnedRanges;
-  readonly waiting: WaitingRoom;
+  readonly queue: NodeQueue;
   readonly health: Health | undefined;
   readonly #parts: Parts;
   readonly #lapses: Lapses;
@@ -49,11 +49,14 @@ export class RangeLife implements RangeUsers {
       ...parts,
       probe: (held) => this.health?.probe(held),
       onReadiness: (rangeId) => {
-        this.waiting.wake();
+        this.queue.wake();
         this.#reportsOf(rangeId)?.wake();
       },
     });
-    this.waiting = new WaitingRoom(parts, this.ranges);
+    this.queue = new NodeQueue({
+      ...parts,
+      preparingSinceMs: (id) => this.ranges.unsettled.get(id),
+    });
     this.health =
       isHealthy &&
       new Health({
@@ -71,7 +74,7 @@ export class RangeLife implements RangeUsers {
   onEvent(event: SeatEvent): void {
     this.#lapses.onEvent(event);
     this.ranges.onEvent(event);
-    this.waiting.wake();
+    this.queue.wake();
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {

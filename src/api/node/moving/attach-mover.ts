@@ -104,7 +104,7 @@ export async function attachMover(
       if (problem !== undefined) warn(new TlsError(problem));
       const { vacate } = life;
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
-      const onReady = (): void => life.waiting.wake();
+      const onReady = (): void => life.queue.wake();
       const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });
       splits = new SplitDrains(mover, { ...world, seat });

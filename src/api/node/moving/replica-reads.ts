@@ -10,10 +10,11 @@ import { randomUUID } from "node:crypto";
 import { failed, ok, type Result } from "../../../base/result.ts";
 import type { Clock, Timers } from "../../../client/ports.ts";
 import { STILL_RUNNING } from "../../../client/routing/attempts/attempt.ts";
-import type { Mover, ReplicaRead, UsedKey } from "../../../mover/mover.ts";
+import type { Mover, UsedKey } from "../../../mover/mover.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CheckedClaim } from "../../claim.ts";
 import { contextOf, notReady } from "../admitter.ts";
+import type { Operations, ReplicaOperation } from "../operations.ts";
 import { Rejection, type RequestContext } from "../request.ts";
 
 /** A repeat can cross a slow read's response, so the read counts as running for so much longer. */
@@ -27,10 +28,10 @@ interface Time {
 export class ReplicaReads {
   readonly #mover: Mover;
   readonly #time: Time;
-  /** By the operation's full name. */
-  readonly #running = new Map<string, ReplicaRead>();
+  readonly #operations: Operations;
 
-  constructor(mover: Mover, time: Time) {
+  constructor(mover: Mover, operations: Operations, time: Time) {
+    this.#operations = operations;
     this.#mover = mover;
     this.#time = time;
   }
@@ -47,14 +48,15 @@ export class ReplicaReads {
     const stale = (): Result<never, Refusal> =>
       notReady(`this node has no copy as recent as ${maxStalenessMs} ms; ask the owner`, {});
     const name = JSON.stringify([keyspace, operationId, scope, claim.key.join()]);
-    const earlier = this.#running.get(name);
-    if (earlier?.isValid() === true) {
+    const earlier = this.#operations.running(name);
+    if (earlier?.kind === "replica" && earlier.isValid()) {
       return notReady("the read is still running here; wait for it", { cause: STILL_RUNNING });
     }
     const read = earlier ? undefined : this.#mover.readReplica(key, maxStalenessMs);
     if (read === undefined) return stale();
     const [{ fenceToken, rangeId }, { position }, startMs] = [read, key, clock.nowMs()];
-    this.#running.set(name, read);
+    const operation: ReplicaOperation = { kind: "replica", name, isValid: () => read.isValid() };
+    this.#operations.add(operation);
     try {
       const { signal } = new AbortController();
       const facts = { position, rangeId, fenceToken, readOnly: true, signal };
@@ -64,8 +66,8 @@ export class ReplicaReads {
       if (error instanceof Rejection) return read.isValid() ? failed(error.refusal) : stale();
       throw error;
     } finally {
-      if (clock.nowMs() - startMs < CROSSING_MS) this.#running.delete(name);
-      else timers.after(CROSSING_MS, () => this.#running.delete(name));
+      if (clock.nowMs() - startMs < CROSSING_MS) this.#operations.remove(operation);
+      else timers.after(CROSSING_MS, () => this.#operations.remove(operation));
     }
   }
 }

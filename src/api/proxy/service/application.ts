@@ -9,8 +9,8 @@ import type { Duplex } from "node:stream";
 import { localRefusal } from "../../../client/errors.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream, pairsOf } from "../headers.ts";
-import { Leg, type LegOptions, type RunState } from "../leg.ts";
-import { Relay } from "../relay.ts";
+import { HttpLeg } from "../http-leg.ts";
+import { Leg, type LegOptions } from "../leg.ts";
 import { requestApp } from "../websocket/app-socket.ts";
 import { presentRequest } from "./app-request.ts";
 import type { Service } from "./service.ts";
@@ -34,7 +34,7 @@ export function applicationService(warn: (error: unknown) => void): Service {
       const { body, next, request } = call;
       call.next = undefined;
       body?.forget();
-      presentRequest(request, options.passage?.context);
+      presentRequest(request, options.admitted?.contexts[0]);
       const run = async (...socket: [Duplex?]): Promise<void> => {
         try {
           await next?.(...socket);
@@ -47,7 +47,7 @@ export function applicationService(warn: (error: unknown) => void): Service {
       const leg: Leg =
         call.socket === undefined
           ? new AppLeg(call, options)
-          : new Relay(
+          : new HttpLeg(
               call,
               requestApp(request.socket, (socket) => void run(socket)),
               options,
@@ -65,7 +65,7 @@ class AppLeg extends Leg {
   #isInWriter = false;
   #isTakenAway = false;
   readonly #socket: Socket;
-  readonly #run: RunState | undefined;
+  readonly #operation: LegOptions["operation"];
 
   constructor(call: Call, options: LegOptions) {
     super(call, options);
@@ -83,8 +83,8 @@ class AppLeg extends Leg {
       Reflect.set(response, name, (...args: unknown[]) => this.#write(name, method, args));
     }
     this.#socket = call.request.socket;
-    this.#run = options.run;
-    if (this.#run) this.#run.handler = "running";
+    this.#operation = options.operation;
+    if (this.#operation) this.#operation.handler = "running";
     this.isReached = true;
     this.accept();
   }
@@ -131,7 +131,7 @@ class AppLeg extends Leg {
   }
 
   #leaveHandler(): void {
-    if (this.#run) this.#run.handler = "ended";
+    if (this.#operation) this.#operation.handler = "ended";
   }
 
   #write(name: (typeof WRITERS)[number], method: Method, args: unknown[]): unknown {

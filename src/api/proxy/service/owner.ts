@@ -1,22 +1,25 @@
 /**
- * A proxy's own node: admits a call and passes it to the service.
+ * The adapter from a proxy to its own node's request path. It passes an admitted call to the
+ * service, and tells the table of operations how the call has ended.
  */
 
 import { failed, type Result } from "../../../base/result.ts";
-import type { Clock } from "../../../client/ports.ts";
 import type { Refusal } from "../../../wire/api.ts";
-import type { CheckedClaim } from "../../claim.ts";
+import { type CheckedClaim, keyToHeader } from "../../claim.ts";
 import { isReadMethod } from "../../http/answer.ts";
-import type { Gate } from "../../node/gate.ts";
-import { routeOf } from "../../operation.ts";
+import { isDenial } from "../../http/caller.ts";
+import type { Operations, ProxiedOperation } from "../../node/operations.ts";
+import type { RequestPath } from "../../node/request-path.ts";
+import { digestOf, routeOf } from "../../operation.ts";
 import type { Call } from "../caller/call.ts";
-import { type ServiceRun, ServiceRuns } from "./runs.ts";
 import type { Service } from "./service.ts";
 
 export interface OwnerParts {
   readonly nodeId: string;
-  readonly gate: Gate;
-  readonly clock: Clock;
+  readonly path: RequestPath;
+  readonly operations: Operations;
+  /** Each proxy of a node has a service of its own, so they do not share operations. */
+  readonly proxyIndex: number;
 }
 
 export interface Waiter {
@@ -28,13 +31,11 @@ export class Owner {
   readonly nodeId: string;
   readonly service: Service;
   readonly #parts: OwnerParts;
-  readonly #runs: ServiceRuns;
 
   constructor(parts: OwnerParts, service: Service) {
     this.nodeId = parts.nodeId;
     this.service = service;
     this.#parts = parts;
-    this.#runs = new ServiceRuns(parts.clock);
   }
 
   /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
@@ -44,59 +45,47 @@ export class Owner {
     waiter?: Waiter,
     mayWait = true,
   ): Promise<Result<undefined, Refusal>> {
-    const begun = this.#runs.begin(call, claim);
-    if (!begun.ok) return Promise.resolve(begun);
-    const run = begun.value;
-    const passing = this.#pass(call, claim, { mayWait, run, waiter });
-    if (run === undefined) return passing;
-    return passing.finally(() => {
+    const { operations, path, proxyIndex } = this.#parts;
+    const { caller, method, request } = call;
+    const { key, keyspace, operationId } = claim;
+    const scope = routeOf(call);
+    let operation: ProxiedOperation | undefined;
+    if (operationId !== undefined && call.isOperation) {
+      const name = digestOf(`${proxyIndex} ${operationId} ${scope} ${keyToHeader(key)}`);
+      const begun = operations.beginProxied({ name, caller }, call.from === "routes");
+      if (!begun.ok) return Promise.resolve(begun);
+      operation = begun.value;
+    }
+    const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
+    const readOnly = isReadMethod(method);
+    const arrival = { headers: request.headers, claim: { keyspace, key } };
+    const served = path.enter(arrival, { isAbandoned }, (arrivedAtMs) =>
+      path.stream(
+        claim,
+        { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
+        async (admitted) => {
+          call.ownerId = this.nodeId;
+          const options = { admitted, operation, onAccepted: waiter?.onAccepted };
+          const outcome = await this.service.send(call, options).outcome;
+          return outcome.ok ? outcome : failed(outcome.error.refusal);
+        },
+      ),
+    );
+    if (operation === undefined) return served;
+    return served.finally(() => {
       // A stream that only reads may stay open for ever, and its caller may open it again.
-      const isOpen = call.leg !== undefined && !(call.leg.isStream && isReadMethod(call.method));
-      if (run.isAnswered && isOpen) call.afterLeg = () => this.#runs.end(call, run);
-      else this.#runs.end(call, run);
+      const isOpen = call.leg !== undefined && !(call.leg.isStream && readOnly);
+      if (operation.isAnswered && isOpen) call.afterLeg = () => this.#end(call, operation);
+      else this.#end(call, operation);
     });
   }
 
-  #pass(
-    call: Call,
-    claim: CheckedClaim,
-    {
-      mayWait,
-      run,
-      waiter,
-    }: { mayWait: boolean; run: ServiceRun | undefined; waiter: Waiter | undefined },
-  ): Promise<Result<undefined, Refusal>> {
-    const { gate } = this.#parts;
-    const patience = { isAbandoned: () => call.isClosed || waiter?.isAbandoned === true };
-    const options = {
-      readOnly: isReadMethod(call.method),
-      scope: routeOf(call),
-      caller: call.caller,
-      arrivedAtMs: gate.nowMs(),
-    };
-    const start = async (): Promise<Result<undefined, Refusal>> => {
-      const admit = () => gate.openPassage(claim, options);
-      let admitted = admit();
-      if (!admitted.ok && mayWait) admitted = await gate.waiting.retry(admitted, admit, patience);
-      if (!admitted.ok) return admitted;
-      const passage = admitted.value;
-      call.ownerId = this.nodeId;
-      try {
-        const outcome = await this.service.send(call, {
-          passage,
-          run,
-          onAccepted: waiter?.onAccepted,
-        }).outcome;
-        return outcome.ok ? outcome : failed(outcome.error.refusal);
-      } catch (error) {
-        passage.end();
-        throw error;
-      }
-    };
-    const arrival = {
-      headers: call.request.headers,
-      claim: { keyspace: claim.keyspace, key: claim.key },
-    };
-    return gate.limit(arrival, start, patience);
+  #end(call: Call, operation: ProxiedOperation): void {
+    const { from, isIdChosen, isIdempotent, mayHaveRun, method, reply } = call;
+    const { handler, isAnswered } = operation;
+    const isWrite = !isReadMethod(method) && !(isAnswered && isDenial(reply.response.statusCode));
+    const isKept = handler === "running" || (isIdChosen && (isAnswered || mayHaveRun));
+    const isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
+    this.#parts.operations.endProxied(operation, isWrite && isKept, isSpent);
   }
 }

@@ -9,6 +9,6 @@ import type { Leg, LegOptions } from "../leg.ts";
 export interface Service {
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
-  /** The leg ends the passage. */
+  /** The leg finishes the admitted request. */
   send(call: Call, options: LegOptions): Leg;
 }

@@ -8,8 +8,8 @@ import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
 import { Pool } from "../../http/pool.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
+import { HttpLeg } from "../http-leg.ts";
 import type { ProxyOptions } from "../options.ts";
-import { Relay } from "../relay.ts";
 import type { Service } from "./service.ts";
 
 /**
@@ -29,11 +29,11 @@ export function upstreamService(options: ProxyOptions): Service {
   const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   return {
     canTake: () => true,
-    send: (call, { onAccepted, passage, run }) => {
+    send: (call, { admitted, onAccepted, operation }) => {
       const { method, request, socket, url: path } = call;
       const headers = requestHeaders(
         request,
-        Object.assign(passage ? contextHeaders(passage.context) : {}, traceHeaders()),
+        Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
         socket !== undefined,
       );
       const outgoing = openRequest({
@@ -46,7 +46,7 @@ export function upstreamService(options: ProxyOptions): Service {
         maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
       });
       if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
-      return new Relay(call, outgoing, { onAccepted, onError, passage, run });
+      return new HttpLeg(call, outgoing, { admitted, onAccepted, onError, operation });
     },
   };
 }

@@ -14,7 +14,7 @@ import { ANSWERED_HEADER } from "../http/response.ts";
 import type { Call } from "./caller/call.ts";
 import { responseHeaders } from "./headers.ts";
 import type { LegOptions } from "./leg.ts";
-import { Relay } from "./relay.ts";
+import { HttpLeg } from "./http-leg.ts";
 
 const PROCESSING = 102;
 /** A mesh or a rate limiter gives these statuses for a node that it has not reached. */
@@ -27,21 +27,21 @@ const ACCEPT_WAIT_MS = 2_000;
 /** A former owner is left after one whole period of this length in which nothing came from it. */
 const QUIET_MS = 500;
 
-export interface NodeRelayOptions extends LegOptions {
+export interface NodeLegOptions extends LegOptions {
   readonly address: string;
   readonly epoch: number;
   /** Whether the map shows that the node has lost the key. */
   readonly isDeposed: () => boolean;
 }
 
-export class NodeRelay extends Relay {
-  readonly #options: NodeRelayOptions;
+export class NodeLeg extends HttpLeg {
+  readonly #options: NodeLegOptions;
   /** What had been read at the last check, if the node had lost the key by then. */
   #bytesAtLoss: number | undefined;
   /** A response without our mark has begun. Its body may yet show that it is a node's rejection. */
   #mayBeStray = false;
 
-  constructor(call: Call, outgoing: ClientRequest, options: NodeRelayOptions) {
+  constructor(call: Call, outgoing: ClientRequest, options: NodeLegOptions) {
     super(call, outgoing, options);
     this.#options = options;
     outgoing.on("information", ({ statusCode }) => {

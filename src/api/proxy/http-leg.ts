@@ -18,18 +18,18 @@ import { Tunnel } from "./websocket/tunnel.ts";
 /** It leaves room for two lost SYN packets, or for one lost answer of a name server. */
 const CONNECT_MS = 7_000;
 
-export interface RelayOptions extends LegOptions {
+export interface HttpLegOptions extends LegOptions {
   readonly onError?: ((error: Error) => void) | undefined;
 }
 
-export class Relay extends Leg {
+export class HttpLeg extends Leg {
   protected readonly outgoing: ClientRequest;
-  readonly #onError: RelayOptions["onError"];
+  readonly #onError: HttpLegOptions["onError"];
   #incoming: IncomingMessage | undefined;
   #tunnel: Tunnel | undefined;
 
   /** Nothing must have been written to `outgoing`. */
-  constructor(call: Call, outgoing: ClientRequest, options: RelayOptions) {
+  constructor(call: Call, outgoing: ClientRequest, options: HttpLegOptions) {
     super(call, options);
     this.outgoing = outgoing;
     this.#onError = options.onError;

@@ -1,19 +1,21 @@
 /**
  * The path of every request through a storage node, whatever its transport:
  *
- *   1. admit it: this node holds the key's range, under the epoch that the client used;
- *   2. run the handler, or take the result of an earlier attempt of the same operation;
- *   3. on a node with a mover, wait until the range's in-sync copies have what the store has;
- *   4. check that the lease has held without a break, and only then release the result.
+ *   1. take a place in the node's queue (node-queue.ts);
+ *   2. admit it: this node holds the key's range, under the epoch that the client used;
+ *   3. run the handler, or take the result of an earlier attempt of the same operation;
+ *   4. on a node with a mover, wait until the range's in-sync copies have what the store has;
+ *   5. check that the lease has held without a break, and only then release the result.
  *
  * A repeated operation skips only the handler. It is admitted and checked like any other request,
- * so a former owner never answers from its memory.
+ * so a former owner never answers from its memory. A response that a proxy streams leaves the path
+ * after step 2, and the proxy makes the check of step 5 before each of its writes.
  */
 
 import { bytesToHex } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import type { Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
+import type { Patience } from "../../fence/guard/request-queue.ts";
 import { isHashed } from "../../keys/position.ts";
 import { StrayWrite } from "../../mover/handlers.ts";
 import { StoreError } from "../../mover/store/watched-store.ts";
@@ -22,55 +24,51 @@ import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts"
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
-import {
-  type AdmitOptions,
-  type Admitted,
-  Admitter,
-  type AdmitterParts,
-  type Origin,
-} from "./admitter.ts";
-import { Passage } from "./life/passage.ts";
-import type { WaitingRoom } from "./life/waiting-room.ts";
+import type { AdmittedRequest } from "./admitted-request.ts";
+import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
-import type { Keeping, Operation } from "./operations.ts";
+import type { NodeQueue } from "./node-queue.ts";
+import { type HandlerOperation, type Keeping, RUNNING_MESSAGE } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
-import type { SerialKeys } from "./serial.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
 /** The `cause` of the error for a change that left its request's ranges. */
 export const STRAY_WRITE = "stray";
 
-export interface GateOptions<Value> extends RunOptions<Value>, Patience, Origin {
+export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Origin {
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
   readonly replay?: ((result: unknown) => Value) | undefined;
 }
 
-export interface GateParts extends AdmitterParts {
-  readonly serialKeys: SerialKeys;
+export interface StreamOptions extends AdmitOptions, Patience {
+  readonly isStreamed: true;
+  /** Whether the request may wait for a range that is changing hands. */
+  readonly mayWait: boolean;
+}
+
+export interface RequestPathParts extends AdmitterParts {
   readonly observer: NodeObserver;
-  readonly queue: RequestQueue;
+  readonly queue: NodeQueue;
   readonly warn: (error: unknown) => void;
 }
 
-export class Gate {
-  readonly waiting: WaitingRoom;
-  readonly #parts: GateParts;
+/** A transport's part of a request: it reads the claim, and calls `run`, `runAll` or `stream`. */
+type Start<T> = (arrivedAtMs: number) => Promise<Result<T, Refusal>>;
+
+export class RequestPath {
+  readonly #parts: RequestPathParts;
   readonly #admitter: Admitter;
   readonly #replicaReads: ReplicaReads | undefined;
 
-  constructor(parts: GateParts) {
+  constructor(parts: RequestPathParts) {
+    const { host, moving, operations } = parts;
     this.#parts = parts;
-    this.waiting = parts.life.waiting;
     this.#admitter = new Admitter(parts);
-    this.#replicaReads = parts.moving && new ReplicaReads(parts.moving.mover, parts.host);
-  }
-
-  nowMs(): number {
-    return this.#parts.host.clock.nowMs();
+    this.#replicaReads = moving && new ReplicaReads(moving.mover, operations, host);
   }
 
   /** undefined: the node does not know the keyspace. */
@@ -79,26 +77,20 @@ export class Gate {
     return record && isHashed(record.hashFunction);
   }
 
-  /** Runs a request in its turn, or rejects it with OVERLOADED. */
-  limit<T>(
-    arrival: Arrival,
-    request: () => Promise<Result<T, Refusal>>,
-    patience?: Patience,
-  ): Promise<Result<T, Refusal>> {
-    const { observer, queue } = this.#parts;
-    const operation = operationOf(arrival);
-    return observer.request(arrival, request, (observed) =>
-      queue.run(observed, patience, operation),
+  /** Starts a request in its turn, or rejects it with OVERLOADED. */
+  enter<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
+    const { host, observer, queue } = this.#parts;
+    const [operation, arrivedAtMs] = [operationOf(arrival), host.clock.nowMs()];
+    return observer.request(
+      arrival,
+      () => start(arrivedAtMs),
+      (observed) => queue.run(observed, patience, operation),
     );
   }
 
-  /** As `limit`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
-  serve<T>(
-    arrival: Arrival,
-    request: () => Promise<Result<T, Refusal>>,
-    patience: Patience,
-  ): Promise<Result<T, Refusal>> {
-    return this.limit(arrival, request, patience).catch((error: unknown) => {
+  /** As `enter`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
+  serve<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
+    return this.enter(arrival, patience, start).catch((error: unknown) => {
       this.#parts.warn(error);
       return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
     });
@@ -108,7 +100,7 @@ export class Gate {
   run<T>(
     claim: CheckedClaim,
     handler: (context: RequestContext) => T | Promise<T>,
-    options: GateOptions<T>,
+    options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { host, seat } = this.#parts;
     if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
@@ -124,18 +116,18 @@ export class Gate {
   async runAll<T>(
     claims: Some<CheckedClaim>,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-    options: GateOptions<T>,
+    options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { host, moving } = this.#parts;
+    const { host, moving, queue } = this.#parts;
     for (const one of claims) {
       const refusal = foreignClaim(one, host.client);
       if (refusal !== undefined) return failed(refusal);
     }
     const claim = claims[0];
-    const admit = (): Result<Admitted, Refusal> => this.#admitter.admit(claims, options);
+    const admit = (): Result<AdmittedRequest, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
     const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
-    if (!admitted.ok) admitted = await this.waiting.retry(admitted, admit, options);
+    if (!admitted.ok) admitted = await queue.waitForRange(admitted, admit, options);
     if (!admitted.ok) {
       if (moving === undefined || options.forward === undefined) return admitted;
       // Its client may have the result already, and may have written the key again since.
@@ -147,52 +139,60 @@ export class Gate {
     return await this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
   }
 
-  /** Admits a request whose response is streamed, and so can be neither repeated nor replicated. */
-  openPassage(claim: CheckedClaim, options: AdmitOptions): Result<Passage, Refusal> {
-    const { host, keyspaces } = this.#parts;
+  /**
+   * Admits a request whose response is streamed, and so can be neither repeated nor replicated.
+   * `send` resolves when the response has begun, and must finish the request unless it throws.
+   */
+  async stream<T>(
+    claim: CheckedClaim,
+    options: StreamOptions,
+    send: (request: AdmittedRequest) => Promise<Result<T, Refusal>>,
+  ): Promise<Result<T, Refusal>> {
+    const { host, keyspaces, queue } = this.#parts;
     const refusal = foreignClaim(claim, host.client);
     if (refusal !== undefined) return failed(refusal);
     if (keyspaces.get(claim.keyspace)?.dataKind === "local") {
-      return failed(
-        localRefusal(
-          "INVALID",
-          `keyspace ${claim.keyspace} has local data; serve it with node.http`,
-        ),
-      );
+      const message = `keyspace ${claim.keyspace} has local data; serve it with node.http`;
+      return failed(localRefusal("INVALID", message));
     }
-    const admitted = this.#admitter.admit([claim], { isPassage: true, ...options });
+    const admit = (): Result<AdmittedRequest, Refusal> => this.#admitter.admit([claim], options);
+    let admitted = admit();
+    if (!admitted.ok && options.mayWait)
+      admitted = await queue.waitForRange(admitted, admit, options);
     if (!admitted.ok) return admitted;
-    const { admission, contexts, request } = admitted.value;
-    return ok(new Passage(contexts[0], admission, request, host.clock));
+    try {
+      return await send(admitted.value);
+    } catch (error) {
+      admitted.value.finish();
+      throw error;
+    }
   }
 
   async #work<T>(
-    { admission, contexts, id, isParted, ranges, request }: Admitted,
+    request: AdmittedRequest,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-    { replay = (result) => result as T, serial }: GateOptions<T>,
+    { replay = (result) => result as T, serial }: HandlerOptions<T>,
     keeping: Keeping,
   ): Promise<T> {
-    const { moving, serialKeys } = this.#parts;
+    const { moving, queue } = this.#parts;
+    const { admission, contexts, isParted, name, ranges } = request;
     const run = (): T | Promise<T> => {
-      const [first, repeat] = isParted ? [refuseParted, doubtParted] : [handler, replay];
+      const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [handler, replay];
       if (moving === undefined) return first(contexts);
-      const operation = keeping === "all" ? id : undefined;
+      const operation = keeping === "all" ? name : undefined;
       return runWithReceipt(moving.mover, operation, contexts, first, repeat);
     };
-    const signals = ranges.map(({ signal }) => signal);
-    const isInterrupted = (): boolean =>
-      request.isCutOff || (request.isWatching && signals.some(({ aborted }) => aborted));
     const mayStart = (): boolean =>
       !request.isCutOff &&
       admission.assertStillHeld().ok &&
       this.#admitter.objection(ranges) === undefined;
     try {
-      const value = await (serial === true ? serialKeys.run(contexts, mayStart, run) : run());
-      if (!isInterrupted()) return value;
+      const value = await (serial === true ? queue.withKeys(contexts, mayStart, run) : run());
+      if (!request.isInterrupted) return value;
     } catch (error) {
       // A handler that was aborted, or whose resources were closed under it, has not failed for
       // good.
-      if (!isInterrupted()) throw error;
+      if (!request.isInterrupted) throw error;
       const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
       if (!isExpected) this.#parts.warn(error);
     }
@@ -200,57 +200,53 @@ export class Gate {
   }
 
   async #runOnce<T>(
-    admitted: Admitted,
+    request: AdmittedRequest,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
-    options: GateOptions<T>,
+    options: HandlerOptions<T>,
     hasId: boolean,
   ): Promise<Result<T, Refusal>> {
     const { host, operations } = this.#parts;
-    const { admission, caller, request } = admitted;
     const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
-    const work = (): Promise<T> => this.#work(admitted, handler, options, keeping);
-    const end = (): void => request.end(host.clock.nowMs());
-    const known = operations.find(admitted);
-    if (!isSameCaller(known?.caller, caller)) {
-      end();
-      admission.finish();
+    const work = (): Promise<T> => this.#work(request, handler, options, keeping);
+    const known = operations.find(request);
+    if (!isSameCaller(known?.caller, request.caller)) {
+      request.finish();
       return failed(otherCaller());
     }
-    const operation = known ?? operations.start(admitted, work, keeping);
+    const operation = known ?? operations.start(request, work, keeping);
     const untilMs = request.startMs + timeoutMs;
     let isUnheard = false;
     try {
-      const result = await this.#resultOf<T>(operation, admitted, untilMs, readOnly);
+      const result = await this.#resultOf<T>(operation, request, untilMs, readOnly);
       if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
       isUnheard =
         result.ok &&
         hasId &&
         (host.clock.nowMs() > untilMs - TRANSIT_MS || isAbandoned?.() === true);
-      if (result.ok && !isUnheard) operation.attempts.onDelivered();
+      if (result.ok && !isUnheard) operations.noteDelivered(operation);
       return result;
     } finally {
+      const finish = (): void => request.finish();
       // If the range left before the client's next attempt, the new owner would run it again.
-      if (isUnheard) operation.attempts.whenDelivered(host.timers, end);
+      if (isUnheard) operations.whenDelivered(operation, finish);
       // The first attempt stands for the handler, even if it has made room for repeats.
-      else if (known === undefined && operation.attempts.areWaiting)
-        operation.result.then(end, end);
-      else end();
-      admission.finish();
+      else if (known === undefined && operation.outcome === undefined) operation.onEnd = finish;
+      else finish();
+      request.admission.finish();
     }
   }
 
   async #resultOf<T>(
-    operation: Operation,
-    { admission, contexts, epoch }: Admitted,
+    operation: HandlerOperation,
+    { admission, contexts, epoch }: AdmittedRequest,
     untilMs: number,
     readOnly: boolean | undefined,
   ): Promise<Result<T, Refusal>> {
-    const { moving, warn } = this.#parts;
-    const outcome = await operation.attempts.wait(operation.result, untilMs);
-    if (outcome === undefined) {
-      return failed(localRefusal("UNCERTAIN", "the operation is still running; repeat it later"));
-    }
+    const { moving, queue, warn } = this.#parts;
+    if (operation.outcome === undefined) await queue.waitForResult(operation.line, untilMs);
+    const { outcome } = operation;
+    if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
     if (
       moving !== undefined &&
@@ -302,7 +298,7 @@ function refuseParted(): never {
 }
 
 /** The receipt lies in one of the ranges, and cannot vouch for the others. */
-function doubtParted(): never {
+function refusePartedRepeat(): never {
   const message =
     "an earlier attempt wrote before a split came between the keys; read the data to check it";
   throw new Rejection("EXPIRED_ID", message);
