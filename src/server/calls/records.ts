@@ -91,7 +91,7 @@ export const ROUTES_KEPT = 8_192;
  * Routes to ranges. The same range has the same object while nothing about its route has changed,
  * so that its bytes are made once, too (wire/rpcs/lookups.ts).
  */
-export class Routes {
+export class RouteMemo {
   readonly #kept = new Recent<MachineRange, Route>(ROUTES_KEPT);
 
   to(state: ShardState, range: MachineRange): Route {

@@ -13,7 +13,7 @@ import type { BackupDuties } from "./backups/duties.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
 import type { Vitals } from "./problems/vitals.ts";
-import type { Routes } from "../calls/records.ts";
+import type { RouteMemo } from "../calls/records.ts";
 import type { Watches } from "./watch/watches.ts";
 
 export interface Serving extends CallHost {
@@ -21,7 +21,7 @@ export interface Serving extends CallHost {
   readonly backups: BackupDuties;
   /** By their secret, oldest first. */
   readonly dataPasses: Map<string, api.IssueDataPassRequest & { readonly untilMs: number }>;
-  readonly routes: Routes;
+  readonly routes: RouteMemo;
   readonly watches: Watches;
   readonly facts: ClusterFacts;
   readonly pace: PaceGauge;

@@ -34,7 +34,7 @@ import { placements } from "../features/placement/placements.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
 import { accessesOf } from "../features/cluster/operated-group.ts";
 import { RenewalBatcher } from "../features/leases/renewal-batcher.ts";
-import { Routes } from "../calls/records.ts";
+import { RouteMemo } from "../calls/records.ts";
 import type { ClusterFacts, Serving } from "../features/serving.ts";
 import { ERROR_TEXTS, HANDLERS } from "../features/services.ts";
 
@@ -116,7 +116,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     logger,
     abstention,
     meters: [],
-    routes: new Routes(),
+    routes: new RouteMemo(),
     errors: ERROR_TEXTS,
     services: (entrance = "fromHandler") => pipelines[entrance],
   };

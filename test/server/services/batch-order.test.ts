@@ -5,7 +5,7 @@ import { bytesMap, compareStrings } from "../../../src/base/ordered-map.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import type { RangeRecord, RangeSlot } from "../../../src/machine/shard/types.ts";
-import { Routes } from "../../../src/server/calls/records.ts";
+import { RouteMemo } from "../../../src/server/calls/records.ts";
 import { answerBatch } from "../../../src/server/features/directory/lookups.ts";
 import type { ReadAnswer } from "../../../src/wire/api.ts";
 import { ShardHarness } from "../../machine/shard/harness.ts";
@@ -29,7 +29,7 @@ test("each key gets its range, and each range is listed once, in key order", () 
   const keys = ["2", ...randomKeys(997), "", "0"].map(utf8ToBytes);
   const ofKey = keys.map((key) => records.findLast((one) => compareBytes(one.startKey, key) <= 0));
   const listed = records.filter((one) => ofKey.includes(one));
-  const toRoute = (record: RangeRecord) => new Routes().to(state, record);
+  const toRoute = (record: RangeRecord) => new RouteMemo().to(state, record);
   const held = { span: WHOLE_SPAN, handedOn: [] };
   for (const ranges of [ofServer, ofRouter]) {
     const source = { stamp: {} as ReadAnswer, hashFunction: undefined, ranges, held, toRoute };
