@@ -46,6 +46,8 @@ export interface Handler {
   readonly ranges: readonly KeyRange[];
   readonly isWrite: boolean;
   readonly receiptId: string | undefined;
+  /** Set for one write of the store. It resolves when the tail has seen the write. */
+  seen?: Promise<void>;
 }
 
 export class Handlers {
@@ -119,13 +121,21 @@ export class Handlers {
     }
   }
 
-  /** As `run`, for one write of the store, which may outlast its handler. It never rejects. */
-  async track(ranges: readonly KeyRange[], synced: Promise<unknown>): Promise<void> {
-    const handler = { ranges, isWrite: true, receiptId: undefined };
-    this.#running.add(handler);
-    await synced.catch(() => {});
-    await this.#tail?.pull().catch(this.#onUnseenWrites);
-    this.#running.delete(handler);
+  /** As `run`, for one write of the store, which may outlast its handler. */
+  track(ranges: readonly KeyRange[], synced: Promise<unknown>): void {
+    const write: Handler = { ranges, isWrite: true, receiptId: undefined };
+    this.#running.add(write);
+    write.seen = (async () => {
+      await synced.catch(() => {});
+      await this.#tail?.pull().catch(this.#onUnseenWrites);
+      this.#running.delete(write);
+    })();
+  }
+
+  /** Set while writes to the range are being synced. It never rejects. */
+  syncing(range: KeyRange): Promise<unknown> | undefined {
+    const writes = [...this.#running].flatMap((one) => (uses(one, range) && one.seen) || []);
+    return writes.length === 0 ? undefined : Promise.all(writes);
   }
 
   /** Tries once more, and never throws: the operation would be forgotten, and could run twice. */

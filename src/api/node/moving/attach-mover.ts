@@ -69,7 +69,6 @@ export async function attachMover(
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let splits: SplitDrains | undefined;
-  let fence: WriteFence | undefined;
   let groups: readonly GroupId[] = [];
   const endpoint = await host.openTransfer(
     advertised,
@@ -88,7 +87,7 @@ export async function attachMover(
         provenEpoch: (record) => provenEpoch(opened, record),
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {
-          const syncing = fence?.pending(record.descriptor);
+          const syncing = mover?.handlers.syncing(record.descriptor);
           if (syncing !== undefined) await limited(syncing, timers, copyTimeoutMs, stopped);
           return defined(mover, "no range is held yet").handOver(record, ask);
         },
@@ -108,7 +107,7 @@ export async function attachMover(
       const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });
       splits = new SplitDrains(mover, { ...world, seat });
-      fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
+      const fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
       WRITE_FENCES.set(store, fence);
       mover.start(groups);
       return { mover, ranges, splits };

@@ -10,7 +10,6 @@ import type { Bytes } from "../../../base/bytes.ts";
 import { spanContains } from "../../../base/span.ts";
 import type { Clock } from "../../../client/ports.ts";
 import { StrayWrite, strayKeyOf } from "../../../mover/handlers.ts";
-import { overlap } from "../../../mover/holding.ts";
 import type { Holdings } from "../../../mover/holdings.ts";
 import type { Mover } from "../../../mover/mover.ts";
 import type { Tenure } from "../../../mover/owner/tenure.ts";
@@ -44,7 +43,6 @@ export interface WriteFenceParts {
 
 export class WriteFence {
   readonly #with: WriteFenceParts;
-  readonly #syncing = new Set<{ ranges: readonly KeyRange[]; done: Promise<void> }>();
   /** When the last write without a writer was let through. Any running handler may have made it. */
   #anonymousAtMs = -Infinity;
 
@@ -77,17 +75,7 @@ export class WriteFence {
     }
     const ranges = this.#rangesOf(write);
     if (writers.length === 0) this.#anonymousAtMs = clock.nowMs();
-    const syncing = { ranges, done: mover.handlers.track(ranges, synced) };
-    this.#syncing.add(syncing);
-    void syncing.done.then(() => this.#syncing.delete(syncing));
-  }
-
-  /** Set while writes to the range are being synced. It never rejects. */
-  pending(range: KeyRange): Promise<unknown> | undefined {
-    const writes = [...this.#syncing].filter(({ ranges }) =>
-      ranges.some((one) => overlap(one, range)),
-    );
-    return writes.length === 0 ? undefined : Promise.all(writes.map(({ done }) => done));
+    mover.handlers.track(ranges, synced);
   }
 
   /** The owned ranges that the write goes to. */
