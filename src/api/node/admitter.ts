@@ -13,13 +13,12 @@ import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
-import { AdmittedRequest } from "./admitted-request.ts";
 import type { HeldRange } from "./life/held-range.ts";
-import type { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import { RunningRequest } from "./running-request.ts";
 import { WRITERS } from "./writer.ts";
 
 const NOT_READY_RETRY_MS = 20;
@@ -80,7 +79,7 @@ export class Admitter {
   }
 
   /** The caller must finish the request. */
-  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<AdmittedRequest, Refusal> {
+  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<RunningRequest, Refusal> {
     const admissions: Admission[] = [];
     const admitted = this.#admit(claims, options, admissions);
     if (admitted.ok) return admitted;
@@ -93,16 +92,15 @@ export class Admitter {
     claims: Some<CheckedClaim>,
     options: AdmitOptions,
     admissions: Admission[],
-  ): Result<AdmittedRequest, Refusal> {
+  ): Result<RunningRequest, Refusal> {
     const { host, keyspaces, life, moving, seat } = this.#parts;
     const operation = this.#operationOf(claims[0], options);
-    const contexts: RequestContext[] = [];
-    const ranges: HeldRange[] = [];
-    const signals: AbortSignal[] = [];
-    const admission = new JoinedAdmissions(admissions);
-    const all = contexts as unknown as Some<RequestContext>;
-    const keys = { admission, contexts: all, ranges, signals };
-    const request = new AdmittedRequest(keys, options.caller, host.clock);
+    const request = new RunningRequest(
+      new JoinedAdmissions(admissions),
+      options.caller,
+      host.clock,
+    );
+    const { admission, contexts, ranges, signals } = request;
     const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
       const { keyspace, nodeId = seat.nodeId } = claim;
       const isKnown = keyspaces.get(keyspace) !== undefined;
@@ -210,13 +208,13 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    request: AdmittedRequest,
+    request: RunningRequest,
     { isStreamed, scope = "" }: AdmitOptions,
-  ): Result<AdmittedRequest, Refusal> {
+  ): Result<RunningRequest, Refusal> {
     const { admission, contexts, ranges } = request;
     const keys = contexts.map(({ key }) => key);
     request.epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
-    if (isStreamed === true) request.beginStream();
+    if (isStreamed === true) request.streamOwner = ranges[0]?.requests;
     else request.name = nameOf(contexts[0], scope, keys);
     const objection = this.objection(ranges);
     if (objection !== undefined && this.#parts.operations.find(request) === undefined) {

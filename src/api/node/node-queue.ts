@@ -6,7 +6,7 @@
  *   - its keys, if its handler has the option `serial`;
  *   - the result of its operation, which all attempts share.
  *
- * Every line is bounded, so that one range, key or operation cannot take all the places.
+ * These lines are bounded, so that one range, key or operation cannot take all the places.
  */
 
 import type { Result } from "../../base/result.ts";
@@ -80,17 +80,11 @@ export class NodeQueue extends RequestQueue {
     admit: () => Result<T, Refusal>,
     { isAbandoned, timeoutMs = Infinity }: Patience,
   ): Promise<Result<T, Refusal>> {
-    const { clock, timers } = this.#parts;
-    const line = this.#forRanges;
+    const { clock } = this.#parts;
     const endMs = clock.nowMs() + Math.min(RANGE_WAIT_MS_MAX, timeoutMs / 2);
     let admitted = failure;
     while (!admitted.ok && clock.nowMs() < endMs && this.#mayWaitForRange(admitted.error)) {
-      const resumed = join(line);
-      const waiter = line.at(-1);
-      const pollMs = Math.min(RANGE_POLL_MS, endMs - clock.nowMs());
-      const cancel = timers.after(pollMs, () => dismiss(line, waiter));
-      await resumed;
-      cancel();
+      await this.waitIn(this.#forRanges, Math.min(RANGE_POLL_MS, endMs - clock.nowMs()));
       if (isAbandoned?.() === true) break;
       admitted = admit();
     }
@@ -147,6 +141,14 @@ export class NodeQueue extends RequestQueue {
       dismiss(line, first);
     }
     return join(line, untilMs);
+  }
+
+  /** Resolves when the line is resumed, or after `limitMs`. */
+  waitIn(line: Line, limitMs: number): Promise<void> {
+    const resumed = join(line);
+    const waiter = line.at(-1);
+    const cancel = this.#parts.timers.after(limitMs, () => dismiss(line, waiter));
+    return resumed.then(cancel);
   }
 
   #mayWaitForRange({ metadata: { cause, rangeId = "" }, reason }: Refusal): boolean {

@@ -12,7 +12,7 @@
 import type { Epoch } from "../../base/brands.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import type { Clock, Timers } from "../../client/ports.ts";
+import type { Clock } from "../../client/ports.ts";
 import { STILL_RUNNING } from "../../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
@@ -25,8 +25,6 @@ const SLOT_BYTES = 16;
 const SLOW_READ_MS = 500;
 /** For so long its result waits for the next attempt. It is longer than a client's backoff. */
 const READ_KEPT_MS = 5_000;
-/** A client whose attempt has timed out sends the next one within a second. */
-const COLLECT_MS = 1_500;
 /** This outlasts a repeat that was sent just before the first attempt was answered. */
 const SPENT_MS = 10_000;
 const CALLER_KEPT_MS = 300_000;
@@ -49,38 +47,45 @@ export interface Attempt {
 }
 
 /** One run of a handler. Its epoch and caller are those of the attempt that started it. */
-export interface HandlerOperation extends Attempt {
-  readonly kind: "handler";
+export class HandlerOperation {
+  readonly name: string;
+  readonly epoch: Epoch;
+  readonly caller: string | undefined;
   /** The attempts that are waiting for `outcome`. */
-  readonly line: Line;
+  readonly forOutcome: Line = [];
+  /** The attempts whose client has not heard the result, until a later one delivers it. */
+  forDelivery: Line | undefined;
   /** undefined: the handler is running. */
   outcome: Result<unknown, { readonly error: unknown }> | undefined;
   /** Called when the handler has ended. */
   onEnd: (() => void) | undefined;
+  /** An attempt has ended with the result while its client was still listening. */
+  isDelivered = false;
   /** The result turns the caller's credentials down, so a repeat with others is run. */
-  isDenied: boolean;
+  isDenied = false;
   /** The lease was checked after the handler had finished, and still held under `epoch`. */
-  isConfirmed: boolean;
+  isConfirmed = false;
   /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
   keptUntilMs: number | undefined;
-  /** An attempt has ended with the result while its client was still listening. */
-  isDelivered: boolean;
-  onDelivered: (() => void)[] | undefined;
+
+  constructor({ caller, epoch, name }: Attempt) {
+    this.name = name;
+    this.epoch = epoch;
+    this.caller = caller;
+  }
 }
 
 /** One attempt that a proxy has passed to its service. */
 export interface ProxiedOperation extends Omit<Attempt, "epoch"> {
-  readonly kind: "proxied";
-  isAnswered: boolean;
+  isAnswered?: boolean;
   /** The state of the application's handler, if it is in this process. It may outlast the call. */
-  handler: "running" | "ended" | undefined;
-  endedAtMs: number;
+  handler?: "running" | "ended";
   /** The service has had a write of `routes.fetch`. */
-  isSpent: boolean;
+  isSpent?: boolean;
+  endedAtMs: number;
 }
 
 export interface ReplicaOperation extends Pick<Attempt, "name"> {
-  readonly kind: "replica";
   /** Whether the copy that is being read is still complete and recent. */
   readonly isValid: () => boolean;
 }
@@ -96,7 +101,6 @@ export interface DeduplicationLimits {
 
 export class Operations {
   readonly #clock: Clock;
-  readonly #timers: Timers;
   #running = new Map<string, Operation>();
   readonly #results: History<HandlerOperation>;
   /** It has a bound of its own, so that a proxy's writes do not push results out. */
@@ -104,10 +108,9 @@ export class Operations {
 
   constructor(
     { maxOperations = 100_000, maxBytes = 64 * 1024 * 1024 }: DeduplicationLimits,
-    { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
+    clock: Clock,
   ) {
     this.#clock = clock;
-    this.#timers = timers;
     this.#results = new History(maxOperations, maxBytes);
   }
 
@@ -133,7 +136,7 @@ export class Operations {
   /** The run of a handler that an attempt repeats, if there is one. */
   find({ caller, epoch, name }: Attempt): HandlerOperation | undefined {
     const operation = this.#results.get(name) ?? this.#running.get(name);
-    if (operation?.kind !== "handler") return undefined;
+    if (!(operation instanceof HandlerOperation)) return undefined;
     const { isConfirmed, isDenied, keptUntilMs, outcome } = operation;
     if (outcome === undefined) return operation;
     if (!isDenied || hasSameCredentials(operation.caller, caller)) {
@@ -149,65 +152,34 @@ export class Operations {
 
   /** An operation that throws is forgotten, so a repeat runs it again. */
   start(attempt: Attempt, work: () => Promise<unknown>, keeping: Keeping): HandlerOperation {
-    const startMs = this.#clock.nowMs();
-    const operation: HandlerOperation = {
-      kind: "handler",
-      name: attempt.name,
-      epoch: attempt.epoch,
-      caller: attempt.caller,
-      line: [],
-      outcome: undefined,
-      onEnd: undefined,
-      isDenied: false,
-      isConfirmed: false,
-      keptUntilMs: undefined,
-      isDelivered: false,
-      onDelivered: undefined,
-    };
-    const end = (outcome: HandlerOperation["outcome"]): void => {
-      const { line, name, onEnd } = operation;
-      const nowMs = this.#clock.nowMs();
-      const isSlow = nowMs - startMs >= SLOW_READ_MS || line.length > 1;
-      operation.outcome = outcome;
-      operation.onEnd = undefined;
-      if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
-      if (outcome?.ok && (keeping === "all" || (keeping === "slow" && isSlow))) {
-        try {
-          this.#results.set(operation, ENTRY_BYTES + name.length + estimateBytes(outcome.value));
-        } catch (error) {
-          // A getter of the result has thrown.
-          operation.outcome = failed({ error });
-        }
-      }
-      this.remove(operation);
-      resumeAll(line);
-      onEnd?.();
-    };
-    work().then(
-      (value) => end(ok(value)),
-      (error: unknown) => end(failed({ error })),
-    );
+    const operation = new HandlerOperation(attempt);
+    void this.#run(operation, work, keeping);
     this.add(operation);
     return operation;
   }
 
-  noteDelivered(operation: HandlerOperation): void {
-    operation.isDelivered = true;
-    for (const run of operation.onDelivered?.splice(0) ?? []) run();
-  }
-
-  /** Calls `run` when the result has been delivered, or when no client is coming for it. */
-  whenDelivered(operation: HandlerOperation, run: () => void): void {
-    if (operation.isDelivered) return run();
-    const cancel = this.#timers.after(COLLECT_MS, () => {
-      operation.onDelivered = operation.onDelivered?.filter((one) => one !== deliver);
-      run();
-    });
-    const deliver = (): void => {
-      cancel();
-      run();
-    };
-    (operation.onDelivered ??= []).push(deliver);
+  async #run(
+    operation: HandlerOperation,
+    work: () => Promise<unknown>,
+    keeping: Keeping,
+  ): Promise<void> {
+    const { forOutcome, name } = operation;
+    const startMs = this.#clock.nowMs();
+    try {
+      const value = await work();
+      const nowMs = this.#clock.nowMs();
+      const isSlow = nowMs - startMs >= SLOW_READ_MS || forOutcome.length > 1;
+      if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
+      if (keeping === "all" || (keeping === "slow" && isSlow))
+        this.#results.set(operation, ENTRY_BYTES + name.length + estimateBytes(value));
+      operation.outcome = ok(value);
+    } catch (error) {
+      operation.outcome = failed({ error });
+    }
+    this.remove(operation);
+    resumeAll(forOutcome);
+    operation.onEnd?.();
+    operation.onEnd = undefined;
   }
 
   /**
@@ -220,26 +192,18 @@ export class Operations {
     isFromRoutes: boolean,
   ): Result<ProxiedOperation, Refusal> {
     const earlier = this.#running.get(name) ?? this.#proxiedWrites.get(name);
-    const refusal = earlier?.kind === "proxied" && this.#objection(earlier, caller, isFromRoutes);
+    const refusal =
+      earlier && "endedAtMs" in earlier && this.#objection(earlier, caller, isFromRoutes);
     if (refusal) return failed(refusal);
-    const operation: ProxiedOperation = {
-      kind: "proxied",
-      name,
-      caller,
-      isAnswered: false,
-      handler: undefined,
-      endedAtMs: Infinity,
-      isSpent: false,
-    };
+    const operation = { name, caller, endedAtMs: Infinity };
     this.add(operation);
     return ok(operation);
   }
 
   /** `isKept`: it is a write that its repeats must know of. Further calls do nothing. */
-  endProxied(operation: ProxiedOperation, isKept: boolean, isSpent: boolean): void {
+  endProxied(operation: ProxiedOperation, isKept: boolean): void {
     if (this.#running.get(operation.name) !== operation) return;
     operation.endedAtMs = this.#clock.nowMs();
-    operation.isSpent = isSpent;
     this.remove(operation);
     if (isKept) this.#proxiedWrites.set(operation, 0);
   }
@@ -252,7 +216,7 @@ export class Operations {
     const agoMs = this.#clock.nowMs() - earlier.endedAtMs;
     if (agoMs >= CALLER_KEPT_MS) return undefined;
     if (!isSameCaller(earlier.caller, caller)) return otherCaller();
-    if (isFromRoutes && earlier.isSpent && agoMs < SPENT_MS) {
+    if (isFromRoutes && earlier.isSpent === true && agoMs < SPENT_MS) {
       const message = "the service has had this operation, and a proxy keeps no responses";
       return localRefusal("EXPIRED_ID", message);
     }

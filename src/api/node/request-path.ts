@@ -24,16 +24,18 @@ import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts"
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
-import type { AdmittedRequest } from "./admitted-request.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
-import type { NodeQueue } from "./node-queue.ts";
+import { type NodeQueue, resumeAll } from "./node-queue.ts";
 import { type HandlerOperation, type Keeping, RUNNING_MESSAGE } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
+import type { RunningRequest } from "./running-request.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
+/** A client whose attempt has timed out sends the next one within a second. */
+const COLLECT_MS = 1_500;
 /** The `cause` of the error for a change that left its request's ranges. */
 export const STRAY_WRITE = "stray";
 
@@ -124,7 +126,7 @@ export class RequestPath {
       if (refusal !== undefined) return failed(refusal);
     }
     const claim = claims[0];
-    const admit = (): Result<AdmittedRequest, Refusal> => this.#admitter.admit(claims, options);
+    const admit = (): Result<RunningRequest, Refusal> => this.#admitter.admit(claims, options);
     let admitted = admit();
     const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
     if (!admitted.ok) admitted = await queue.waitForRange(admitted, admit, options);
@@ -146,7 +148,7 @@ export class RequestPath {
   async stream<T>(
     claim: CheckedClaim,
     options: StreamOptions,
-    send: (request: AdmittedRequest) => Promise<Result<T, Refusal>>,
+    send: (request: RunningRequest) => Promise<Result<T, Refusal>>,
   ): Promise<Result<T, Refusal>> {
     const { host, keyspaces, queue } = this.#parts;
     const refusal = foreignClaim(claim, host.client);
@@ -155,7 +157,7 @@ export class RequestPath {
       const message = `keyspace ${claim.keyspace} has local data; serve it with node.http`;
       return failed(localRefusal("INVALID", message));
     }
-    const admit = (): Result<AdmittedRequest, Refusal> => this.#admitter.admit([claim], options);
+    const admit = (): Result<RunningRequest, Refusal> => this.#admitter.admit([claim], options);
     let admitted = admit();
     if (!admitted.ok && options.mayWait)
       admitted = await queue.waitForRange(admitted, admit, options);
@@ -169,7 +171,7 @@ export class RequestPath {
   }
 
   async #work<T>(
-    request: AdmittedRequest,
+    request: RunningRequest,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     { replay = (result) => result as T, serial }: HandlerOptions<T>,
     keeping: Keeping,
@@ -200,12 +202,12 @@ export class RequestPath {
   }
 
   async #runOnce<T>(
-    request: AdmittedRequest,
+    request: RunningRequest,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     options: HandlerOptions<T>,
     hasId: boolean,
   ): Promise<Result<T, Refusal>> {
-    const { host, operations } = this.#parts;
+    const { host, operations, queue } = this.#parts;
     const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
     const work = (): Promise<T> => this.#work(request, handler, options, keeping);
@@ -224,12 +226,14 @@ export class RequestPath {
         result.ok &&
         hasId &&
         (host.clock.nowMs() > untilMs - TRANSIT_MS || isAbandoned?.() === true);
-      if (result.ok && !isUnheard) operations.noteDelivered(operation);
+      operation.isDelivered ||= result.ok && !isUnheard;
+      if (operation.isDelivered && operation.forDelivery) resumeAll(operation.forDelivery);
       return result;
     } finally {
       const finish = (): void => request.finish();
       // If the range left before the client's next attempt, the new owner would run it again.
-      if (isUnheard) operations.whenDelivered(operation, finish);
+      if (isUnheard && !operation.isDelivered)
+        void queue.waitIn((operation.forDelivery ??= []), COLLECT_MS).then(finish);
       // The first attempt stands for the handler, even if it has made room for repeats.
       else if (known === undefined && operation.outcome === undefined) operation.onEnd = finish;
       else finish();
@@ -239,12 +243,12 @@ export class RequestPath {
 
   async #resultOf<T>(
     operation: HandlerOperation,
-    { admission, contexts, epoch }: AdmittedRequest,
+    { admission, contexts, epoch }: RunningRequest,
     untilMs: number,
     readOnly: boolean | undefined,
   ): Promise<Result<T, Refusal>> {
     const { moving, queue, warn } = this.#parts;
-    if (operation.outcome === undefined) await queue.waitForResult(operation.line, untilMs);
+    if (operation.outcome === undefined) await queue.waitForResult(operation.forOutcome, untilMs);
     const { outcome } = operation;
     if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();

@@ -89,7 +89,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.seat = parts.seat;
     this.#parts = parts;
     const warn = (error: unknown): void => this.#warn(error);
-    const operations = new Operations(deduplication, host);
+    const operations = new Operations(deduplication, host.clock);
     const moving = parts.attachment?.start(parts.seat, warn);
     const path = new RequestPath({ ...parts, moving, operations, queue: parts.life.queue, warn });
     this.#path = path;

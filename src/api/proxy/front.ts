@@ -111,7 +111,7 @@ export class Front {
   }
 
   stats(): ProxyStats {
-    const { all } = this.calls;
+    const all = this.calls.all.toArray();
     return {
       isReady: this.#dispatcher.routes() !== undefined,
       open: all.length,

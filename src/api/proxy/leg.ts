@@ -12,7 +12,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Signal } from "../../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
-import type { AdmittedRequest } from "../node/admitted-request.ts";
+import type { RunningRequest } from "../node/running-request.ts";
 import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
 import type { Call, OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
@@ -28,7 +28,7 @@ export type Outcome = Result<undefined, Signal>;
 
 export interface LegOptions {
   /** Set if the leg goes to this node's service with a key. */
-  readonly admitted?: AdmittedRequest | undefined;
+  readonly admitted?: RunningRequest | undefined;
   /** Set if the admitted request has an id that another could repeat. */
   readonly operation?: ProxiedOperation | undefined;
   readonly onAccepted?: (() => void) | undefined;

@@ -6,47 +6,12 @@
  * once it has become an open-ended stream, a hand-over no longer waits for it.
  */
 
-import type { Bytes } from "../../../base/bytes.ts";
-import { type Link, LinkedList } from "../../../base/linked-list.ts";
+import { LinkedList } from "../../../base/linked-list.ts";
 import { type Span, spanContains } from "../../../base/span.ts";
+import type { RunningRequest } from "../running-request.ts";
 
 /** For so long the slowest request stands for those to come. */
 const MEMORY_MS = 60_000;
-
-export interface Stream {
-  readonly position: Bytes;
-  /** The list of the range that contains `position` now. Only that range cuts the stream. */
-  owner: RunningRequests | undefined;
-  cut(): void;
-}
-
-export class RunningRequest {
-  readonly startMs: number;
-  /** A hand-over waits for this request. */
-  isAwaited = true;
-  /** The application has begun to release the range, so the result may miss its last flush. */
-  isCutOff = false;
-  /** The handler has read its signal, so it may have returned early because of it. */
-  isWatching = false;
-  stream: Stream | undefined;
-  /** A request with several keys, or one whose range was split, runs on several ranges. */
-  readonly places: { readonly list: RunningRequests; readonly link: Link }[] = [];
-
-  constructor(startMs: number) {
-    this.startMs = startMs;
-  }
-
-  stopAwaiting(nowMs: number): void {
-    if (!this.isAwaited) return;
-    this.isAwaited = false;
-    for (const { list } of this.places) list.noteEnd(this, nowMs);
-  }
-
-  end(nowMs: number): void {
-    for (const { link } of this.places) link.remove();
-    this.stopAwaiting(nowMs);
-  }
-}
 
 export class RunningRequests {
   /** Called whenever the last awaited request ends. */
@@ -61,9 +26,9 @@ export class RunningRequests {
   adopt(earlier: readonly RunningRequests[], span: Span): void {
     const running = earlier.flatMap((list) => list.#running.toArray());
     for (const request of running.toSorted((a, b) => a.startMs - b.startMs)) {
-      const { stream } = request;
-      if (stream?.owner !== undefined && spanContains(span, stream.position)) stream.owner = this;
-      if (request.isAwaited || stream?.owner === this) this.add(request);
+      if (request.streamOwner !== undefined && spanContains(span, request.contexts[0].position))
+        request.streamOwner = this;
+      if (request.isAwaited || request.streamOwner === this) this.add(request);
     }
   }
 
@@ -73,7 +38,7 @@ export class RunningRequests {
   }
 
   get hasStreams(): boolean {
-    return this.#running.toArray().some(({ stream }) => stream?.owner === this);
+    return this.#running.toArray().some(({ streamOwner }) => streamOwner === this);
   }
 
   /** The age of the oldest awaited request, or 0. */
@@ -107,6 +72,6 @@ export class RunningRequests {
   }
 
   cutStreams(): void {
-    for (const { stream } of this.#running.toArray()) if (stream?.owner === this) stream.cut();
+    for (const one of this.#running.toArray()) if (one.streamOwner === this) one.cutStream();
   }
 }

@@ -14,7 +14,7 @@ import type { Mover, UsedKey } from "../../../mover/mover.ts";
 import type { Refusal } from "../../../wire/api.ts";
 import type { CheckedClaim } from "../../claim.ts";
 import { contextOf, notReady } from "../admitter.ts";
-import type { Operations, ReplicaOperation } from "../operations.ts";
+import type { Operations } from "../operations.ts";
 import { Rejection, type RequestContext } from "../request.ts";
 
 /** A repeat can cross a slow read's response, so the read counts as running for so much longer. */
@@ -49,13 +49,13 @@ export class ReplicaReads {
       notReady(`this node has no copy as recent as ${maxStalenessMs} ms; ask the owner`, {});
     const name = JSON.stringify([keyspace, operationId, scope, claim.key.join()]);
     const earlier = this.#operations.running(name);
-    if (earlier?.kind === "replica" && earlier.isValid()) {
+    if (earlier !== undefined && "isValid" in earlier && earlier.isValid()) {
       return notReady("the read is still running here; wait for it", { cause: STILL_RUNNING });
     }
     const read = earlier ? undefined : this.#mover.readReplica(key, maxStalenessMs);
     if (read === undefined) return stale();
     const [{ fenceToken, rangeId }, { position }, startMs] = [read, key, clock.nowMs()];
-    const operation: ReplicaOperation = { kind: "replica", name, isValid: () => read.isValid() };
+    const operation = { name, isValid: () => read.isValid() };
     this.#operations.add(operation);
     try {
       const { signal } = new AbortController();

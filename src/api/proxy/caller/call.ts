@@ -68,8 +68,6 @@ export class Call {
   hasMetEarlier = false;
   /** The node that the present leg goes to, if the request has a key. */
   ownerId: string | undefined;
-  /** Its index in the list of open calls. */
-  slot = -1;
   leg: OpenLeg | undefined;
   /** Called when the present leg ends. */
   afterLeg: (() => void) | undefined;
@@ -80,7 +78,7 @@ export class Call {
   failure: Signal | undefined;
   /** Sends the rejection with which middleware in front of the owner has answered the last leg. */
   passRejection: (() => void) | undefined;
-  readonly #onEnded: (call: Call) => void;
+  readonly #onEnded: () => void;
   #brokenRuns = 0;
   /** How often the owner of this epoch has answered without a node's mark. */
   #strays: { readonly epoch: number; readonly count: number } | undefined;
@@ -89,7 +87,7 @@ export class Call {
   constructor(
     { next, request, response, socket }: Incoming,
     budget: ReplayBudget,
-    onEnded: (call: Call) => void,
+    onEnded: () => void,
   ) {
     this.request = request;
     this.reply = new Reply(response);
@@ -180,7 +178,7 @@ export class Call {
 
   #end(): void {
     this.body?.discard();
-    this.#onEnded(this);
+    this.#onEnded();
   }
 }
 

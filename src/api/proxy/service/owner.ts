@@ -82,10 +82,10 @@ export class Owner {
 
   #end(call: Call, operation: ProxiedOperation): void {
     const { from, isIdChosen, isIdempotent, mayHaveRun, method, reply } = call;
-    const { handler, isAnswered } = operation;
+    const { handler, isAnswered = false } = operation;
     const isWrite = !isReadMethod(method) && !(isAnswered && isDenial(reply.response.statusCode));
     const isKept = handler === "running" || (isIdChosen && (isAnswered || mayHaveRun));
-    const isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
-    this.#parts.operations.endProxied(operation, isWrite && isKept, isSpent);
+    operation.isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
+    this.#parts.operations.endProxied(operation, isWrite && isKept);
   }
 }
