@@ -13,10 +13,10 @@ import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
-import type { HeldRange } from "./life/held-range.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
+import type { RangeEntry } from "./ranges/range-entry.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
 import { RunningRequest } from "./running-request.ts";
 import { WRITERS } from "./writer.ts";
@@ -78,89 +78,75 @@ export class Admitter {
     return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
   }
 
-  /** The caller must finish the request. */
+  /** Admits all of the claims or none. The caller must finish the request. */
   admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<RunningRequest, Refusal> {
     const admissions: Admission[] = [];
-    const admitted = this.#admit(claims, options, admissions);
-    if (admitted.ok) return admitted;
+    const admission = new JoinedAdmissions(admissions);
+    const request = new RunningRequest(admission, options.caller, this.#parts.host.clock);
+    const operation = this.#operationOf(claims[0], options);
+    let refused: Result<never, Refusal> | undefined;
+    for (const claim of claims)
+      refused ??= this.#addKey(request, admissions, claim, { operation, options });
+    refused ??= this.#enter(request, options);
+    if (refused === undefined) return ok(request);
+    admission.finish();
     for (const claim of claims.slice(0, admissions.length)) this.#counted.add(claim);
-    return admitted;
+    return refused;
   }
 
-  /** Fills `admissions` with those of the claims that pass the guard. */
-  #admit(
-    claims: Some<CheckedClaim>,
-    options: AdmitOptions,
+  /** Adds to `admissions` as soon as the claim has passed the guard, even if it is then refused. */
+  #addKey(
+    request: RunningRequest,
     admissions: Admission[],
-  ): Result<RunningRequest, Refusal> {
-    const { host, keyspaces, life, moving, seat } = this.#parts;
-    const operation = this.#operationOf(claims[0], options);
-    const request = new RunningRequest(
-      new JoinedAdmissions(admissions),
-      options.caller,
-      host.clock,
-    );
-    const { admission, contexts, ranges, signals } = request;
-    const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
-      const { keyspace, nodeId = seat.nodeId } = claim;
-      const isKnown = keyspaces.get(keyspace) !== undefined;
-      // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
-      if (!isKnown && nodeId === seat.nodeId) {
-        const message = `this node was never granted a range of ${keyspace}; ask the directory`;
-        return notReady(message, { cause: "behind" });
-      }
-      const { position } = this.keyOf(claim, options);
-      const admitted = seat.guard({
-        keyspace,
-        key: position,
-        name: claim.key,
-        epoch: claim.epoch as Epoch,
-        nodeId,
-        isGated: true,
-        isCounted: this.#counted.has(claim),
-      });
-      if (!admitted.ok) return admitted;
-      admissions.push(admitted.value);
-      const { rangeId } = admitted.value.descriptor;
-      const isWrite = options.readOnly !== true;
-      const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
-      const obstacle = moving?.mover.obstacle(servedId, isWrite);
-      if (obstacle !== undefined) {
-        const metadata = { rangeId, cause: "copies" };
-        return notReady(
-          `range ${rangeId} ${obstacle}; see \`cadastre status\``,
-          metadata,
-          FAULT_RETRY_MS,
-        );
-      }
-      const held = life.ranges.get(rangeId);
-      if (held?.isReady === false) held.isWanted = true;
-      if (
-        !isKnown ||
-        held?.isReady !== true ||
-        moving?.mover.isReady(servedId, isWrite) === false
-      ) {
-        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
-      }
-      const fenceToken = admitted.value.fenceToken();
-      const readOnly = options.readOnly === true || undefined;
-      const facts = { position, rangeId, fenceToken, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts, operation, options.isStreamed ? undefined : request));
-      ranges.push(held);
-      signals.push(facts.signal);
-      return undefined;
-    };
-    for (const claim of claims) {
-      const refused = admitOne(claim);
-      if (refused === undefined) continue;
-      admission.finish();
-      return refused;
+    claim: CheckedClaim,
+    { operation, options }: { operation: OperationFacts; options: AdmitOptions },
+  ): Result<never, Refusal> | undefined {
+    const { keyspaces, life, moving, seat } = this.#parts;
+    const { keyspace, nodeId = seat.nodeId } = claim;
+    const isKnown = keyspaces.get(keyspace) !== undefined;
+    // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
+    if (!isKnown && nodeId === seat.nodeId) {
+      const message = `this node was never granted a range of ${keyspace}; ask the directory`;
+      return notReady(message, { cause: "behind" });
     }
-    if (options.readOnly !== true) {
-      for (const { fenceToken } of contexts) WRITERS.set(fenceToken, request);
-      request.isParted = this.#canFailOverInPart(contexts, admissions);
+    const { position } = this.keyOf(claim, options);
+    const admitted = seat.guard({
+      keyspace,
+      key: position,
+      name: claim.key,
+      epoch: claim.epoch as Epoch,
+      nodeId,
+      isGated: true,
+      isCounted: this.#counted.has(claim),
+    });
+    if (!admitted.ok) return admitted;
+    admissions.push(admitted.value);
+    const { rangeId } = admitted.value.descriptor;
+    const isWrite = options.readOnly !== true;
+    const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
+    const obstacle = moving?.mover.obstacle(servedId, isWrite);
+    if (obstacle !== undefined) {
+      const message = `range ${rangeId} ${obstacle}; see \`cadastre status\``;
+      return notReady(message, { rangeId, cause: "copies" }, FAULT_RETRY_MS);
     }
-    return this.#enter(request, options);
+    const entry = life.ranges.inUse(rangeId);
+    if (entry?.state.isPrepared === false) entry.update({ isWanted: true });
+    if (
+      !isKnown ||
+      entry?.state.isPrepared !== true ||
+      moving?.mover.isReady(servedId, isWrite) === false
+    ) {
+      return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
+    }
+    const [fenceToken, { signal }] = [admitted.value.fenceToken(), entry];
+    const facts = { position, rangeId, fenceToken, readOnly: !isWrite || undefined, signal };
+    const watcher = options.isStreamed === true ? undefined : request;
+    request.contexts.push(contextOf(claim, facts, operation, watcher));
+    request.ranges.push(entry);
+    request.signals.push(signal);
+    request.epoch = Math.max(request.epoch, fenceToken.epoch) as Epoch;
+    if (isWrite) WRITERS.set(fenceToken, request);
+    return undefined;
   }
 
   /** The age that the claim states, plus the time that the request has waited here. */
@@ -182,7 +168,7 @@ export class Admitter {
     scope = "",
   ): boolean {
     const { life, operations } = this.#parts;
-    const epochFloor = life.ranges.get(metadata["rangeId"] ?? "")?.range.epochFloor;
+    const epochFloor = life.ranges.inUse(metadata["rangeId"] ?? "")?.range.epochFloor;
     if (epochFloor === undefined) return false;
     return operations.isKnown(
       nameOf({ keyspace, epochFloor, operationId }, scope, [keyToText(key)]),
@@ -190,16 +176,16 @@ export class Admitter {
   }
 
   /** Why the application may start no operation on the ranges now. undefined: it may. */
-  objection(ranges: readonly HeldRange[]): Result<never, Refusal> | undefined {
+  objection(ranges: readonly RangeEntry[]): Result<never, Refusal> | undefined {
     const { life } = this.#parts;
-    for (const held of ranges) {
-      const { rangeId } = held.range;
-      if (held.pauseCount > 0 || life.ranges.isClosing) {
+    for (const entry of ranges) {
+      const { rangeId } = entry.range;
+      if (entry.status.closedCount > 0 || life.ranges.isClosing) {
         const message = `range ${rangeId} is being handed over or merged; try it again`;
         return notReady(message, { rangeId, cause: "behind" });
       }
-      if (held.sickness !== undefined) life.health?.probe(held);
-      if (held.sickness === undefined) continue;
+      if (entry.status.sickness !== undefined) life.health?.probe(entry);
+      if (entry.status.sickness === undefined) continue;
       const message = `range ${rangeId} fails its owner's health check; see \`cadastre status\``;
       return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
     }
@@ -209,27 +195,25 @@ export class Admitter {
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
     request: RunningRequest,
-    { isStreamed, scope = "" }: AdmitOptions,
-  ): Result<RunningRequest, Refusal> {
-    const { admission, contexts, ranges } = request;
+    { isStreamed, readOnly, scope = "" }: AdmitOptions,
+  ): Result<never, Refusal> | undefined {
+    const { contexts, ranges } = request;
     const keys = contexts.map(({ key }) => key);
-    request.epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
     if (isStreamed === true) request.streamOwner = ranges[0]?.requests;
     else request.name = nameOf(contexts[0], scope, keys);
+    request.isParted = readOnly !== true && this.#canFailOverInPart(request);
     const objection = this.objection(ranges);
-    if (objection !== undefined && this.#parts.operations.find(request) === undefined) {
-      admission.finish();
+    if (objection !== undefined && this.#parts.operations.find(request) === undefined)
       return objection;
-    }
     for (const { requests } of ranges) requests.add(request);
-    return ok(request);
+    return undefined;
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
-  #canFailOverInPart(contexts: readonly RequestContext[], admitted: readonly Admission[]): boolean {
-    if (contexts.every(({ rangeId }) => rangeId === contexts[0]?.rangeId)) return false;
+  #canFailOverInPart({ admission, contexts }: RunningRequest): boolean {
+    if (contexts.every(({ rangeId }) => rangeId === contexts[0].rangeId)) return false;
     // While the number of replicas changes, the copies may be ahead of the record or behind it.
-    return admitted.some(
+    return admission.parts.some(
       ({ descriptor: { keyspace, replicas } }) =>
         (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1 ||
         replicas.filter(({ inSync }) => inSync).length > 1,

@@ -7,9 +7,9 @@ import type { Epoch } from "../../base/brands.ts";
 import type { Link } from "../../base/linked-list.ts";
 import type { Clock } from "../../client/ports.ts";
 import type { JointAdmission } from "../../fence/guard/admission.ts";
-import type { HeldRange } from "./life/held-range.ts";
 import type { RunningRequests } from "./life/running-requests.ts";
 import type { Attempt } from "./operations.ts";
+import type { RangeEntry } from "./ranges/range-entry.ts";
 import type { RequestContext, Some } from "./request.ts";
 import type { Writer } from "./writer.ts";
 
@@ -19,7 +19,7 @@ export class RunningRequest implements Attempt, Writer {
   readonly startMs: number;
   /** The admitter adds a context, a range and a signal for each key. */
   readonly contexts = [] as unknown as Some<RequestContext> & RequestContext[];
-  readonly ranges: HeldRange[] = [];
+  readonly ranges: RangeEntry[] = [];
   /** The signals of the leases. A handler may replace those in its contexts. */
   readonly signals: AbortSignal[] = [];
   /** A request with several keys, or one whose range was split, is listed by several ranges. */
