@@ -1,6 +1,6 @@
 /**
- * The first step of a request (gate.ts): whether it may start now. The seat judges its lease and
- * epoch, the mover the range's copies, and the range's life whether the application can serve it.
+ * Whether a request may start now (request-path.ts). The seat judges its lease and epoch, the mover
+ * the range's copies, and the range's state whether the application can serve it.
  */
 
 import { randomUUID } from "node:crypto";
@@ -8,22 +8,18 @@ import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToUtf8, shortAscii } from "../../base/bytes.ts";
 import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
-import {
-  type Admission,
-  JoinedAdmissions,
-  type JointAdmission,
-} from "../../fence/guard/admission.ts";
+import { type Admission, JoinedAdmissions } from "../../fence/guard/admission.ts";
 import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
-import type { RangeEntry } from "./ranges/range-entry.ts";
-import { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
-import type { Occurrence, Operations } from "./operations.ts";
+import type { Operations } from "./operations.ts";
+import type { RangeEntry } from "./ranges/range-entry.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
-import { noteWriter } from "./writer.ts";
+import { RunningRequest } from "./running-request.ts";
+import { WRITERS } from "./writer.ts";
 
 const NOT_READY_RETRY_MS = 20;
 const FAULT_RETRY_MS = 100;
@@ -46,16 +42,6 @@ const WATCHED_SIGNAL: PropertyDescriptor = {
   },
 };
 
-/** The caller must finish `admission` and end `request`. */
-export interface Admitted extends Occurrence {
-  readonly admission: JointAdmission;
-  readonly request: RunningRequest;
-  readonly contexts: Some<RequestContext>;
-  readonly ranges: readonly RangeEntry[];
-  /** It would write to several ranges with replicas, so only an earlier attempt can answer it. */
-  readonly isParted: boolean;
-}
-
 export interface AdmitterParts extends Pick<NodeParts, "host" | "keyspaces" | "life" | "seat"> {
   readonly operations: Operations;
   readonly moving?: Moving | undefined;
@@ -69,8 +55,8 @@ export interface Origin {
 }
 
 export interface AdmitOptions extends RunOptions<unknown>, Origin {
-  /** The proxy streams the response, so the request is no operation that another could repeat. */
-  readonly isPassage?: boolean;
+  /** The proxy streams the response, so the request has no result that a repeat could share. */
+  readonly isStreamed?: boolean;
 }
 
 interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | "caller"> {
@@ -92,84 +78,75 @@ export class Admitter {
     return { keyspace, position: isPosition === true ? key : positionOf(hashFunction, key) };
   }
 
-  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<Admitted, Refusal> {
+  /** Admits all of the claims or none. The caller must finish the request. */
+  admit(claims: Some<CheckedClaim>, options: AdmitOptions): Result<RunningRequest, Refusal> {
     const admissions: Admission[] = [];
-    const admitted = this.#admit(claims, options, admissions);
-    if (admitted.ok) return admitted;
+    const admission = new JoinedAdmissions(admissions);
+    const request = new RunningRequest(admission, options.caller, this.#parts.host.clock);
+    const operation = this.#operationOf(claims[0], options);
+    let refused: Result<never, Refusal> | undefined;
+    for (const claim of claims)
+      refused ??= this.#addKey(request, admissions, claim, { operation, options });
+    refused ??= this.#enter(request, options);
+    if (refused === undefined) return ok(request);
+    admission.finish();
     for (const claim of claims.slice(0, admissions.length)) this.#counted.add(claim);
-    return admitted;
+    return refused;
   }
 
-  /** Fills `admissions` with those of the claims that pass the guard. */
-  #admit(
-    claims: Some<CheckedClaim>,
-    options: AdmitOptions,
+  /** Adds to `admissions` as soon as the claim has passed the guard, even if it is then refused. */
+  #addKey(
+    request: RunningRequest,
     admissions: Admission[],
-  ): Result<Admitted, Refusal> {
-    const { host, keyspaces, life, moving, seat } = this.#parts;
-    const operation = this.#operationOf(claims[0], options);
-    const contexts: RequestContext[] = [];
-    const ranges: RangeEntry[] = [];
-    const request = new RunningRequest(host.clock.nowMs());
-    const admitOne = (claim: CheckedClaim): Result<never, Refusal> | undefined => {
-      const { keyspace, nodeId = seat.nodeId } = claim;
-      const isKnown = keyspaces.get(keyspace) !== undefined;
-      // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
-      if (!isKnown && nodeId === seat.nodeId) {
-        const message = `this node was never granted a range of ${keyspace}; ask the directory`;
-        return notReady(message, { cause: "behind" });
-      }
-      const { position } = this.keyOf(claim, options);
-      const admitted = seat.guard({
-        keyspace,
-        key: position,
-        name: claim.key,
-        epoch: claim.epoch as Epoch,
-        nodeId,
-        isGated: true,
-        isCounted: this.#counted.has(claim),
-      });
-      if (!admitted.ok) return admitted;
-      admissions.push(admitted.value);
-      const { rangeId } = admitted.value.descriptor;
-      const isWrite = options.readOnly !== true;
-      const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
-      const obstacle = moving?.mover.obstacle(servedId, isWrite);
-      if (obstacle !== undefined) {
-        const metadata = { rangeId, cause: "copies" };
-        return notReady(
-          `range ${rangeId} ${obstacle}; see \`cadastre status\``,
-          metadata,
-          FAULT_RETRY_MS,
-        );
-      }
-      const held = life.ranges.inUse(rangeId);
-      if (held?.state.isPrepared === false) held.update({ isWanted: true });
-      if (
-        !isKnown ||
-        held?.state.isPrepared !== true ||
-        moving?.mover.isReady(servedId, isWrite) === false
-      ) {
-        return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
-      }
-      const fenceToken = admitted.value.fenceToken();
-      const readOnly = options.readOnly === true || undefined;
-      const facts = { position, rangeId, fenceToken, readOnly, signal: held.signal };
-      contexts.push(contextOf(claim, facts, operation, options.isPassage ? undefined : request));
-      ranges.push(held);
-      return undefined;
-    };
-    const admission = new JoinedAdmissions(admissions);
-    for (const claim of claims) {
-      const refused = admitOne(claim);
-      if (refused === undefined) continue;
-      admission.finish();
-      return refused;
+    claim: CheckedClaim,
+    { operation, options }: { operation: OperationFacts; options: AdmitOptions },
+  ): Result<never, Refusal> | undefined {
+    const { keyspaces, life, moving, seat } = this.#parts;
+    const { keyspace, nodeId = seat.nodeId } = claim;
+    const isKnown = keyspaces.get(keyspace) !== undefined;
+    // Without the record we cannot hash the key. WRONG_NODE does not depend on the key.
+    if (!isKnown && nodeId === seat.nodeId) {
+      const message = `this node was never granted a range of ${keyspace}; ask the directory`;
+      return notReady(message, { cause: "behind" });
     }
-    if (options.readOnly !== true) noteWriter(admission, contexts, request.startMs);
-    const isParted = options.readOnly !== true && this.#canFailOverInPart(contexts, admissions);
-    const all = contexts as unknown as Some<RequestContext>;
-    return this.#enter({ admission, request, ranges, contexts: all, isParted }, options);
+    const { position } = this.keyOf(claim, options);
+    const admitted = seat.guard({
+      keyspace,
+      key: position,
+      name: claim.key,
+      epoch: claim.epoch as Epoch,
+      nodeId,
+      isGated: true,
+      isCounted: this.#counted.has(claim),
+    });
+    if (!admitted.ok) return admitted;
+    admissions.push(admitted.value);
+    const { rangeId } = admitted.value.descriptor;
+    const isWrite = options.readOnly !== true;
+    const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
+    const obstacle = moving?.mover.obstacle(servedId, isWrite);
+    if (obstacle !== undefined) {
+      const message = `range ${rangeId} ${obstacle}; see \`cadastre status\``;
+      return notReady(message, { rangeId, cause: "copies" }, FAULT_RETRY_MS);
+    }
+    const entry = life.ranges.inUse(rangeId);
+    if (entry?.state.isPrepared === false) entry.update({ isWanted: true });
+    if (
+      !isKnown ||
+      entry?.state.isPrepared !== true ||
+      moving?.mover.isReady(servedId, isWrite) === false
+    ) {
+      return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
+    }
+    const [fenceToken, { signal }] = [admitted.value.fenceToken(), entry];
+    const facts = { position, rangeId, fenceToken, readOnly: !isWrite || undefined, signal };
+    const watcher = options.isStreamed === true ? undefined : request;
+    request.contexts.push(contextOf(claim, facts, operation, watcher));
+    request.ranges.push(entry);
+    request.signals.push(signal);
+    request.epoch = Math.max(request.epoch, fenceToken.epoch) as Epoch;
+    if (isWrite) WRITERS.set(fenceToken, request);
+    return undefined;
   }
 
   /** The age that the claim states, plus the time that the request has waited here. */
@@ -201,14 +178,14 @@ export class Admitter {
   /** Why the application may start no operation on the ranges now. undefined: it may. */
   objection(ranges: readonly RangeEntry[]): Result<never, Refusal> | undefined {
     const { life } = this.#parts;
-    for (const held of ranges) {
-      const { rangeId } = held.range;
-      if (held.status.closedCount > 0 || life.ranges.isClosing) {
+    for (const entry of ranges) {
+      const { rangeId } = entry.range;
+      if (entry.status.closedCount > 0 || life.ranges.isClosing) {
         const message = `range ${rangeId} is being handed over or merged; try it again`;
         return notReady(message, { rangeId, cause: "behind" });
       }
-      if (held.status.sickness !== undefined) life.health?.probe(held);
-      if (held.status.sickness === undefined) continue;
+      if (entry.status.sickness !== undefined) life.health?.probe(entry);
+      if (entry.status.sickness === undefined) continue;
       const message = `range ${rangeId} fails its owner's health check; see \`cadastre status\``;
       return notReady(message, { rangeId, cause: "unready" }, FAULT_RETRY_MS);
     }
@@ -217,28 +194,26 @@ export class Admitter {
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
   #enter(
-    { admission, contexts, isParted, ranges, request }: Omit<Admitted, keyof Occurrence>,
-    { caller, isPassage, scope = "" }: AdmitOptions,
-  ): Result<Admitted, Refusal> {
-    const { operations } = this.#parts;
-    const epoch = contexts.reduce((max, one) => Math.max(max, one.fenceToken.epoch), 0) as Epoch;
-    const { epochFloor, keyspace, operationId } = contexts[0];
+    request: RunningRequest,
+    { isStreamed, readOnly, scope = "" }: AdmitOptions,
+  ): Result<never, Refusal> | undefined {
+    const { contexts, ranges } = request;
     const keys = contexts.map(({ key }) => key);
-    const id = isPassage ? "" : nameOf({ keyspace, epochFloor, operationId }, scope, keys);
+    if (isStreamed === true) request.streamOwner = ranges[0]?.requests;
+    else request.name = nameOf(contexts[0], scope, keys);
+    request.isParted = readOnly !== true && this.#canFailOverInPart(request);
     const objection = this.objection(ranges);
-    if (objection !== undefined && operations.find({ id, epoch, caller }) === undefined) {
-      admission.finish();
+    if (objection !== undefined && this.#parts.operations.find(request) === undefined)
       return objection;
-    }
     for (const { requests } of ranges) requests.add(request);
-    return ok({ admission, request, contexts, id, epoch, caller, ranges, isParted });
+    return undefined;
   }
 
   /** Ranges replicate separately, and a receipt in one would vouch for a half that was lost. */
-  #canFailOverInPart(contexts: readonly RequestContext[], admitted: readonly Admission[]): boolean {
-    if (contexts.every(({ rangeId }) => rangeId === contexts[0]?.rangeId)) return false;
+  #canFailOverInPart({ admission, contexts }: RunningRequest): boolean {
+    if (contexts.every(({ rangeId }) => rangeId === contexts[0].rangeId)) return false;
     // While the number of replicas changes, the copies may be ahead of the record or behind it.
-    return admitted.some(
+    return admission.parts.some(
       ({ descriptor: { keyspace, replicas } }) =>
         (this.#parts.keyspaces.get(keyspace)?.replicas ?? 1) > 1 ||
         replicas.filter(({ inSync }) => inSync).length > 1,

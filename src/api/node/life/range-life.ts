@@ -13,6 +13,7 @@ import type { LeaseKeeper } from "../../../fence/leases/lease.ts";
 import { DRAIN_MS } from "../../../fence/seat.ts";
 import type { SeatEvent } from "../../../fence/seat-events.ts";
 import type { JoinOptions } from "../join-options.ts";
+import { NodeQueue, type NodeQueueParts } from "../node-queue.ts";
 import { Drain } from "../ranges/drain.ts";
 import { isInUse } from "../ranges/lifecycle.ts";
 import { entryOf } from "../ranges/range-index.ts";
@@ -20,7 +21,6 @@ import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
 import { Health, type HealthParts } from "./health.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
-import { WaitingRoom, type WaitingRoomParts } from "./waiting-room.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
@@ -31,13 +31,13 @@ const COPIED_DRAIN_MS = 20_000;
 const HAND_OVERS_PER_TURN = 2_000;
 
 type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
-  WaitingRoomParts &
+  Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
   readonly ranges: RangeTable;
-  readonly waiting: WaitingRoom;
+  readonly queue: NodeQueue;
   readonly health: Health | undefined;
   readonly #parts: Parts;
   readonly #lapses: Lapses;
@@ -51,11 +51,14 @@ export class RangeLife implements RangeUsers {
       ...parts,
       probe: (entry) => this.health?.probe(entry),
       onReadiness: (rangeId) => {
-        this.waiting.wake();
+        this.queue.wake();
         this.#reportsOf(rangeId)?.wake();
       },
     });
-    this.waiting = new WaitingRoom(parts, this.ranges);
+    this.queue = new NodeQueue({
+      ...parts,
+      preparingSinceMs: (id) => this.ranges.unsettled.get(id),
+    });
     this.health =
       isHealthy &&
       new Health({
@@ -73,7 +76,7 @@ export class RangeLife implements RangeUsers {
   onEvent(event: SeatEvent): void {
     this.#lapses.onEvent(event);
     if (event.kind === "stopped") this.ranges.stop();
-    this.waiting.wake();
+    this.queue.wake();
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {

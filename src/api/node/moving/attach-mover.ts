@@ -69,7 +69,6 @@ export async function attachMover(
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let splits: SplitDrains | undefined;
-  let fence: WriteFence | undefined;
   let groups: readonly GroupId[] = [];
   const endpoint = await host.openTransfer(
     advertised,
@@ -88,7 +87,7 @@ export async function attachMover(
         provenEpoch: (record) => provenEpoch(opened, record),
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {
-          const syncing = fence?.pending(record.descriptor);
+          const syncing = mover?.handlers.syncing(record.descriptor);
           if (syncing !== undefined) await limited(syncing, timers, copyTimeoutMs, stopped);
           return defined(mover, "no range is held yet").handOver(record, ask);
         },
@@ -104,11 +103,11 @@ export async function attachMover(
       if (problem !== undefined) warn(new TlsError(problem));
       const { vacate } = life;
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
-      const onReady = (): void => life.waiting.wake();
+      const onReady = (): void => life.queue.wake();
       const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
       mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });
       splits = new SplitDrains(mover, { ...world, seat });
-      fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
+      const fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
       WRITE_FENCES.set(store, fence);
       mover.start(groups);
       return { mover, ranges, splits };
