@@ -14,6 +14,7 @@ import { type Holding, isComplete } from "./holding.ts";
 import type { OwnerContext } from "./owner/context.ts";
 import { checkCopy } from "./owner/data-check.ts";
 import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
+import type { ReplicationParticipant } from "./owner/participant.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { ignoreRefusal, type Peer } from "./ports.ts";
@@ -27,7 +28,7 @@ const FINDINGS_MAX = 100;
 type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
 
 export interface CheckInParts extends DeletionParts, OwnerContext {
-  readonly owned: () => Iterable<ReplicatedRange>;
+  readonly owned: ReplicationParticipant;
   /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
   readonly loss: () => string | undefined;
   readonly refreshKeyspaces: () => void;
@@ -115,7 +116,7 @@ export class CheckIns {
     };
     const empty = emptyRangeIds(
       this.#with,
-      this.#emptyIds.size > 0 ? this.#with.owned() : [],
+      this.#emptyIds.size > 0 ? this.#with.owned.all() : [],
       group,
     );
     this.#emptyIds = new Set(empty);
@@ -167,7 +168,7 @@ export class CheckIns {
 
   async #checkData(checkId: number): Promise<Finding[]> {
     const findings: Finding[] = [];
-    for (const replicated of Array.from(this.#with.owned())) {
+    for (const replicated of this.#with.owned.all()) {
       if (this.#last?.checkId !== checkId) break;
       if (replicated.members.group !== this.#group) continue;
       const { epoch, keyspace, rangeId, span } = replicated.descriptor;

@@ -46,7 +46,7 @@ export class DamageWatch {
     const { tail, owned } = this.#with;
     this.warn();
     let loss: string | undefined;
-    for (const replicated of owned()) {
+    for (const replicated of owned.all()) {
       const damage = replicated.isReady ? damageIn(this.#with, replicated.range) : undefined;
       if (damage === undefined) continue;
       if (replicated.members.fellows.length > 0) yield replicated.stepDown("its store is damaged");

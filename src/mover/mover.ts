@@ -1,17 +1,18 @@
 /**
- * The mover: a storage node's part in moves and replication (SPEC.md). It follows the seat's
- * events, replicates each owned range, keeps a session for each received one, and tells the
- * request path when a handler may run and when its result may leave.
+ * The mover: a storage node's part in moves and replication (SPEC.md). It replicates each owned
+ * range, keeps a session for each received one, and tells the request path when a handler may run
+ * and when its result may leave.
  */
 
 import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { gapsIn, spansEqual } from "../base/span.ts";
-import { limited, sleep } from "../client/wait.ts";
+import { sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
+import type { OwnMeasures } from "../fence/load/own-measures.ts";
+import type { RangeLookup } from "../fence/participant.ts";
 import type { Seat } from "../fence/seat.ts";
-import type { EventRange, SeatEvent } from "../fence/seat-events.ts";
+import type { SeatEvent } from "../fence/seat-events.ts";
 import type { KeyspaceRecord, RangeRecord } from "../wire/api.ts";
 import { ArchiveService } from "./archive/archive-service.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
@@ -21,6 +22,7 @@ import { Handlers } from "./handlers.ts";
 import { overlap } from "./holding.ts";
 import type { Frame } from "./messages.ts";
 import { Links } from "./owner/links.ts";
+import { isOf, ReplicationParticipant } from "./owner/participant.ts";
 import { Reports } from "./owner/reports.ts";
 import {
   type HandOverAsk,
@@ -28,24 +30,23 @@ import {
   KEPT,
   ReplicatedRange,
 } from "./owner/replicated-range.ts";
+import { prepareSplit } from "./owner/splits.ts";
 import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
 import { serveFrame, type Serving } from "./serving.ts";
-import type { RangeSizes } from "./sizes.ts";
+import { RangeSizes } from "./sizes.ts";
 import { Delays } from "./slow/delays.ts";
-import { SpanIndex } from "./span-index.ts";
 import { swappedWarning } from "./store/emptied.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
 import { Trails } from "./store/trail.ts";
 
-const DRAIN_LOOK_MS = 2;
-
 export interface MoverParts
   extends Omit<MoverContext, "owner" | "isBusy" | "trails" | "delays">, OpenStore {
   readonly seat: Seat;
+  readonly ranges: RangeLookup;
   readonly keyspaces: {
     get(name: string): KeyspaceRecord | undefined;
     refresh(): void;
@@ -53,7 +54,10 @@ export interface MoverParts
   };
   /** A range has become ready for requests. */
   readonly onReady: () => void;
-  readonly sizes?: RangeSizes | undefined;
+  /** undefined: the node does not report its load. */
+  readonly measures: OwnMeasures | undefined;
+  /** The store as the application gave it. `store` also watches for its faults. */
+  readonly ownStore: MoverContext["store"];
 }
 
 /** A key that a request uses, as spans see it. */
@@ -73,25 +77,22 @@ export interface ReplicaRead {
 export class Mover implements RangeCopies {
   readonly handlers: Handlers;
   readonly archives: ArchiveService;
-  /** Is called before the owned ranges in a span end because of a later owner. */
-  beforeSuperseded: (range: KeyRange) => void = () => {};
+  /** The owned ranges, which lie in the node's table. */
+  readonly owned: ReplicationParticipant;
   readonly #parts: MoverParts;
   readonly #context: CheckInParts;
   readonly #receiver: Receiver;
   readonly #owners: Owners;
   readonly #damage: DamageWatch;
   readonly #serving: Serving;
-  readonly #owned = new Map<string, ReplicatedRange>();
-  readonly #byKey = new SpanIndex<ReplicatedRange>();
-  /** The ranges that are being accepted under a grant that asks for no data. */
-  readonly #needNoData = new Set<string>();
+  readonly #sizes: RangeSizes | undefined;
   /** By group. A shard split adds one. */
   readonly #checkIns = new Map<GroupId, CheckIns>();
   #storeError: string | undefined;
   #isSteppingDown = false;
 
   constructor(parts: MoverParts) {
-    const { keyspaces, seat, tail } = parts;
+    const { keyspaces, measures, ownStore, seat, tail } = parts;
     const { incarnation, nodeId } = seat;
     const pace = new CopyPace(parts.clock);
     this.handlers = new Handlers(tail, pace);
@@ -99,6 +100,14 @@ export class Mover implements RangeCopies {
     const trails = new Trails(parts.limits.trailBytes);
     const delays = new Delays(parts.clock, parts.copyTimeoutMs, parts.probes);
     const context = { ...parts, owner: { nodeId, incarnation }, isBusy, trails, delays };
+    const owned = new ReplicationParticipant({
+      ...parts,
+      handlers: this.handlers,
+      start: (record, needsNoData) => this.#startRange(record, needsNoData),
+      onEnded: (replicated) => this.#sizes?.end(replicated),
+    });
+    this.owned = owned;
+    this.#sizes = measures && new RangeSizes(measures, { ...parts, owned, store: ownStore });
     this.#parts = parts;
     this.#context = {
       ...context,
@@ -109,28 +118,27 @@ export class Mover implements RangeCopies {
       minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
       storeError: () => this.#storeError,
       loss: () => this.#damage.loss,
-      owned: () => this.#owned.values(),
+      owned,
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
         seat.holds().some((hold) => hold.epoch > revision && overlap(hold, range)),
       endCopies: (range, revision) => this.#receiver.endBefore(range, revision),
       retire: (range, revision) => {
         this.#receiver.end(range, range.namespace);
-        this.#endBefore(range, revision + 1, range.namespace);
+        owned.endBefore(range, revision + 1, range.namespace);
       },
     };
-    const replicatedOf = (rangeId: string): ReplicatedRange | undefined => this.#owned.get(rangeId);
-    this.archives = new ArchiveService({ ...context, handlers: this.handlers, replicatedOf });
+    this.archives = new ArchiveService({ ...context, handlers: this.handlers, owned });
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Set<string>();
     this.#receiver = new Receiver(context, (range, epoch) => {
-      this.#endBefore(range, epoch);
+      owned.endBefore(range, epoch);
       if (!received.has(range.namespace)) keyspaces.refresh();
       received.add(range.namespace);
     });
     const ends = { receiver: this.#receiver, owners: this.#owners, archives: this.archives };
-    this.#serving = { ...this.#context, ...ends, byKey: this.#byKey };
+    this.#serving = { ...this.#context, ...ends };
     this.#damage = new DamageWatch(this.#serving, () => this.#tellShards());
   }
 
@@ -151,8 +159,7 @@ export class Mover implements RangeCopies {
       .catch(warn);
     probeRegularly(this.#context, {
       probes,
-      isInUse: (namespace) =>
-        [...this.#owned.values()].some(({ range }) => range.namespace === namespace),
+      isInUse: (namespace) => this.owned.all().some(({ range }) => range.namespace === namespace),
       onVerdict: (error) => this.#onStoreVerdict(error),
       onProbed: () => this.#damage.look(),
       onApplied: (holding) => this.#receiver.end(holding),
@@ -164,9 +171,7 @@ export class Mover implements RangeCopies {
   }
 
   async prepare(group: GroupId, records: readonly RangeRecord[]): Promise<void> {
-    for (const { descriptor, mustHoldEpoch } of records) {
-      if (mustHoldEpoch === 0) this.#needNoData.add(descriptor.rangeId);
-    }
+    for (const record of records) this.owned.onAccepting(record);
     if (this.#checkInsOf(group).isAnnounced) return;
     const { keyspaces } = this.#parts;
     await keyspaces.whenFresh();
@@ -186,26 +191,12 @@ export class Mover implements RangeCopies {
   }
 
   onEvent(event: SeatEvent): void {
-    const { kind } = event;
-    if (kind === "held" || kind === "expired" || kind === "affine" || kind === "handingOver") {
-      this.#owned.get(event.rangeId)?.onLease(kind === "held");
-    }
-    if (kind === "accepted" || kind === "held") this.#begin(event);
-    else if (kind === "renewed") this.#checkInsOf(event.group);
-    else if (kind === "sessionOpened") this.#checkInsOf(event.group).wake();
-    else if (kind === "ended") this.#end(event.rangeId);
-    else if (kind === "stopped") for (const id of this.#owned.keys()) this.#end(id);
-    else if (kind === "reshaped") {
-      const unserved = event.before.filter((old) => this.#owned.get(old.rangeId)?.hasEnded ?? true);
-      for (const { rangeId } of event.before) this.#end(rangeId);
-      // A range with keys that were not being served begins when it has been accepted.
-      const heirs = event.after.filter((heir) => !unserved.some((old) => overlap(old, heir)));
-      for (const heir of heirs) this.#begin(heir);
-    }
+    if (event.kind === "renewed") this.#checkInsOf(event.group);
+    else if (event.kind === "sessionOpened") this.#checkInsOf(event.group).wake();
   }
 
   onRecord({ descriptor }: RangeRecord): void {
-    const replicated = this.#owned.get(descriptor.rangeId);
+    const replicated = this.owned.get(descriptor.rangeId);
     if (replicated === undefined || !isOf(replicated, descriptor)) return;
     replicated.update(descriptor);
     this.#checkIns.get(descriptor.group)?.onRange(replicated);
@@ -213,21 +204,7 @@ export class Mover implements RangeCopies {
 
   async handOver(record: RangeRecord, ask: HandOverAsk): Promise<HandOverEnd> {
     this.onRecord(record);
-    return (await this.#owned.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
-  }
-
-  isReady(rangeId: string, isWrite: boolean): boolean {
-    const replicated = this.#owned.get(rangeId);
-    return replicated?.isReady === true && !(isWrite && replicated.isSplitting());
-  }
-
-  replicatedAt(keyspace: string, position: Bytes): ReplicatedRange | undefined {
-    return this.#byKey.at(keyspace, position);
-  }
-
-  /** See `ReplicatedRange.obstacle`. */
-  obstacle(rangeId: string, isWrite: boolean): string | undefined {
-    return this.#owned.get(rangeId)?.obstacle(isWrite);
+    return (await this.owned.get(record.descriptor.rangeId)?.handOver(record, ask)) ?? KEPT;
   }
 
   /** A handler has thrown, which may be the first sign of a failing store. */
@@ -240,16 +217,11 @@ export class Mover implements RangeCopies {
    * may have seen a write that a failover would lose.
    */
   async replicate(ranges: readonly KeyRange[], isWrite: boolean): Promise<boolean> {
-    for (const { keyspace, span } of ranges) {
+    for (const range of ranges) {
       // A split or merge ends a range, and the next ones take over the wait.
       for (let failed: ReplicatedRange | undefined; ;) {
-        const owned = this.#byKey.overlapping(keyspace, span);
-        const isOwned =
-          gapsIn(
-            span,
-            owned.map((one) => one.span),
-          ).length === 0;
-        if (!isOwned || (failed !== undefined && owned.includes(failed))) return false;
+        const owned = this.owned.covering(range);
+        if (owned === undefined || (failed !== undefined && owned.includes(failed))) return false;
         failed = undefined;
         for (const replicated of owned)
           if (!failed && !(await replicated.replicate(isWrite))) failed = replicated;
@@ -259,26 +231,10 @@ export class Mover implements RangeCopies {
     return true;
   }
 
-  /**
-   * Holds back a replicated range's writes until its split is decided, and returns whether the
-   * running ones have reached every copy. The halves replicate separately, so a failover could keep
-   * part of a write that was still under way.
-   */
-  async drainForSplit(rangeId: string, drainMs: number): Promise<boolean> {
-    const { clock, seat, stopped, timers } = this.#parts;
-    const replicated = this.#owned.get(rangeId);
-    if (replicated === undefined || replicated.members.fellows.length === 0) return true;
-    replicated.isSplitting = () => {
-      const wish = seat.recordOf(rangeId)?.wish;
-      return wish !== undefined && wish.refusal === undefined;
-    };
-    const endMs = clock.nowMs() + drainMs;
-    while (this.handlers.areWriting(replicated.range)) {
-      if (clock.nowMs() >= endMs || stopped.aborted) return false;
-      await sleep(timers, DRAIN_LOOK_MS, stopped);
-    }
-    const ended = await limited(replicated.replicate(false), timers, drainMs, stopped);
-    return ended.kind === "answered" && ended.value;
+  /** Whether the range's running writes have reached every copy in time, so that it may split. */
+  async prepareSplit(rangeId: string, limitMs: number): Promise<boolean> {
+    const [whole, context] = [this.owned.get(rangeId), { ...this.#parts, handlers: this.handlers }];
+    return whole === undefined || prepareSplit(context, whole, limitMs);
   }
 
   /** undefined: there is no complete copy here that is known to be so recent. */
@@ -322,52 +278,21 @@ export class Mover implements RangeCopies {
   #stepDown(leave: (replicated: ReplicatedRange) => Promise<unknown>): void {
     if (this.#isSteppingDown) return;
     this.#isSteppingDown = true;
-    Promise.all([...this.#owned.values()].filter(({ hasEnded }) => !hasEnded).map(leave))
+    Promise.all(this.owned.all().flatMap((one) => (one.hasEnded ? [] : leave(one))))
       .finally(() => (this.#isSteppingDown = false))
       .catch(this.#parts.warn);
   }
 
-  #begin(range: EventRange): void {
+  #startRange(record: RangeRecord, needsNoData: boolean): ReplicatedRange {
     const { keyspaces, onReady, seat, warn } = this.#parts;
-    const { keyspace, rangeId, span } = range;
-    const known = this.#owned.get(rangeId);
-    const record = seat.recordOf(rangeId);
-    if (record === undefined || (known !== undefined && isOf(known, range))) return;
-    const needsNoData = this.#needNoData.has(rangeId);
-    this.#end(rangeId);
-    for (const old of this.#byKey.overlapping(keyspace, span)) this.#end(old.descriptor.rangeId);
-    this.#receiver.end(range);
-    const replicated = new ReplicatedRange(this.#context, record, () =>
-      seat.isHeld(keyspace, span.startKey),
-    );
-    this.#owned.set(rangeId, replicated);
-    this.#byKey.add(keyspace, replicated);
+    const { keyspace, span } = record.descriptor;
+    this.#receiver.end({ keyspace, span });
+    const isHeld = (): boolean => seat.isHeld(keyspace, span.startKey);
+    const replicated = new ReplicatedRange(this.#context, record, isHeld);
     const isLocal = keyspaces.whenFresh().then(() => keyspaces.get(keyspace)?.dataKind === "local");
     const tell = (): void => this.#checkIns.get(replicated.members.group)?.onRange(replicated);
     replicated.start(isLocal, needsNoData).then(onReady).then(tell, warn);
-    this.#parts.sizes?.begin(replicated, () => keyspaces.get(keyspace));
+    this.#sizes?.begin(replicated);
+    return replicated;
   }
-
-  #end(rangeId: string): void {
-    const replicated = this.#owned.get(rangeId);
-    this.#needNoData.delete(rangeId);
-    if (replicated === undefined) return;
-    replicated.end();
-    this.#parts.sizes?.end(rangeId);
-    this.#owned.delete(rangeId);
-    this.#byKey.delete(replicated.range.keyspace, replicated);
-  }
-
-  /** The seat may not know yet. The range stays listed, so that it is not begun again. */
-  #endBefore({ keyspace, span }: KeyRange, epoch: number, namespace?: string): void {
-    this.beforeSuperseded({ keyspace, span });
-    for (const replicated of this.#byKey.overlapping(keyspace, span)) {
-      const isMeant = namespace === undefined || namespace === replicated.range.namespace;
-      if (isMeant && replicated.descriptor.epoch < epoch) replicated.end();
-    }
-  }
-}
-
-function isOf({ descriptor }: ReplicatedRange, range: Pick<EventRange, "epoch" | "span">): boolean {
-  return descriptor.epoch === range.epoch && spansEqual(descriptor.span, range.span);
 }

@@ -16,19 +16,15 @@ import {
   TIMED_SUFFIX,
   toFrame,
 } from "./messages.ts";
-import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { messageOf } from "./ports.ts";
 import type { DataRange } from "./range-mover.ts";
 import type { Owners } from "./replica/owners.ts";
 import type { Receiver } from "./replica/receiver.ts";
-import type { SpanIndex } from "./span-index.ts";
 
 export interface Serving extends CheckInParts {
   readonly receiver: Receiver;
   readonly owners: Owners;
   readonly archives: ArchiveService;
-  /** The owned ranges, by keyspace. */
-  readonly byKey: SpanIndex<ReplicatedRange>;
 }
 
 /** Never rejects. */
@@ -71,7 +67,7 @@ function answer(
   }
   if (request.kind === "damaged") {
     const sessions = new Set<string | undefined>(request.sessions);
-    for (const one of [...owned()].flatMap(({ members }) => members.followers))
+    for (const one of owned.all().flatMap(({ members }) => members.followers))
       if (one.name.nodeId === senderId && sessions.has(one.liveSession?.id)) one.onProcess(0);
     return { kind: "done", hasReaders: false };
   }
@@ -86,9 +82,9 @@ function answer(
 }
 
 /** An owner knows its forks only once it has claimed the range. */
-function forksOf({ byKey, holdings }: Serving, range: DataRange): Reply {
+function forksOf({ holdings, owned }: Serving, range: DataRange): Reply {
   const held = holdings.overlapping(range).filter(isComplete);
-  const replicated = held[0] && byKey.at(held[0].keyspace, range.span.startKey);
+  const replicated = held[0] && owned.at(held[0].keyspace, range.span.startKey);
   if (replicated?.isReady !== true) throw new Error("this node does not serve the range");
   return { kind: "forks", forks: held.flatMap(({ forks }) => forks ?? []) };
 }

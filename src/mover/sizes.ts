@@ -7,6 +7,7 @@ import type { Bytes } from "../base/bytes.ts";
 import { AMOUNT_MAX, isAmount, SAMPLED_KEY_BYTES_MAX } from "../base/usage.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
+import type { ReplicationParticipant } from "./owner/participant.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import { changeBytes, isRangeMover } from "./range-mover.ts";
@@ -22,10 +23,8 @@ const TIME_SHARE = 0.05;
 /** In a hash keyspace, every stored key begins with a position of this length. */
 const POSITION_BYTES = 8;
 
-interface Watched {
-  readonly replicated: Pick<ReplicatedRange, "descriptor" | "range" | "observers" | "isReady">;
-  /** Up to date once the range is ready. */
-  readonly record: () => Pick<KeyspaceRecord, "kind" | "dataKind"> | undefined;
+/** What is kept in an owned range while it is being measured. */
+export interface Sizing {
   writtenBytes: number;
   measuredAtMs: number;
   /** The search for its middle has been made since the last write. */
@@ -34,56 +33,57 @@ interface Watched {
   middle?: { readonly key: Bytes | undefined; readonly bytes: number };
 }
 
+interface SizesParts extends Pick<MoverContext, "clock" | "stopped" | "store"> {
+  readonly owned: Pick<ReplicationParticipant, "get">;
+  /** A keyspace's record is up to date once one of its ranges is ready. */
+  readonly keyspaces: { get(name: string): KeyspaceRecord | undefined };
+}
+
 export class RangeSizes {
   readonly #measures: OwnMeasures;
-  readonly #with: Pick<MoverContext, "clock" | "stopped">;
+  readonly #with: SizesParts;
   readonly #store: SizedStore | undefined;
-  readonly #watched = new Map<string, Watched>();
-  readonly #changed = new Set<Watched>();
-  readonly #asked = new Set<Watched>();
+  readonly #changed = new Set<ReplicatedRange>();
+  readonly #asked = new Set<ReplicatedRange>();
   #restsUntilMs = -Infinity;
 
   /** `store` is the application's own, so that a failed estimate does not count as a fault. */
-  constructor(measures: OwnMeasures, parts: Pick<MoverContext, "clock" | "stopped" | "store">) {
-    const { store } = parts;
+  constructor(measures: OwnMeasures, parts: SizesParts) {
+    const { owned, store } = parts;
     this.#measures = measures;
     this.#with = parts;
     this.#store = isRangeMover(store) && store.sizeBytes ? (store as SizedStore) : undefined;
     measures.onReported = () => void this.#runRound();
     measures.onMiddleWanted = (rangeId) => {
-      const watched = this.#watched.get(rangeId);
-      if (watched?.isSearched === false) this.#asked.add(watched);
+      const replicated = owned.get(rangeId);
+      if (replicated?.sizing?.isSearched === false) this.#asked.add(replicated);
     };
   }
 
-  begin(replicated: Watched["replicated"], record: Watched["record"]): void {
-    const { rangeId } = replicated.descriptor;
-    const watched = {
-      replicated,
-      record,
-      writtenBytes: 0,
-      measuredAtMs: -Infinity,
-      isSearched: false,
-    };
+  begin(replicated: ReplicatedRange): void {
     replicated.observers.add((change) => {
       const bytes = change === undefined ? 0 : changeBytes(change);
-      this.#measures.add(rangeId, "logBytes", bytes);
-      watched.writtenBytes += bytes;
-      watched.isSearched = false;
-      if (this.#isCurrent(watched)) this.#changed.add(watched);
+      this.#measures.add(replicated.descriptor.rangeId, "logBytes", bytes);
+      this.#noteChange(replicated, bytes);
     });
     if (this.#store === undefined) return;
-    this.#watched.set(rangeId, watched);
-    this.#changed.add(watched);
+    replicated.sizing = { writtenBytes: 0, measuredAtMs: -Infinity, isSearched: false };
+    this.#changed.add(replicated);
   }
 
-  end(rangeId: string): void {
-    const watched = this.#watched.get(rangeId);
-    if (watched === undefined) return;
-    this.#watched.delete(rangeId);
-    this.#changed.delete(watched);
-    this.#asked.delete(watched);
-    this.#measures.deleteSize(rangeId);
+  end(replicated: ReplicatedRange): void {
+    if (replicated.sizing === undefined) return;
+    replicated.sizing = undefined;
+    this.#changed.delete(replicated);
+    this.#asked.delete(replicated);
+    this.#measures.deleteSize(replicated.descriptor.rangeId);
+  }
+
+  #noteChange(replicated: ReplicatedRange, bytes: number): void {
+    if (replicated.sizing === undefined) return;
+    replicated.sizing.writtenBytes += bytes;
+    replicated.sizing.isSearched = false;
+    this.#changed.add(replicated);
   }
 
   async #runRound(): Promise<void> {
@@ -92,47 +92,42 @@ export class RangeSizes {
     if (store === undefined || startMs < this.#restsUntilMs) return;
     this.#restsUntilMs = Infinity;
     const changed = [...this.#changed].filter((one) => this.#isDue(one, startMs));
-    for (const watched of new Set([...this.#asked, ...changed.slice(0, ROUND_RANGES)])) {
+    for (const one of new Set([...this.#asked, ...changed.slice(0, ROUND_RANGES)])) {
       if (stopped.aborted || clock.nowMs() - startMs > ROUND_MS) break;
-      if (this.#isCurrent(watched)) await this.#measure(store, watched);
+      if (one.sizing !== undefined) await this.#measure(store, one, one.sizing);
     }
     this.#restsUntilMs = startMs + Math.min(LATER_MS, (clock.nowMs() - startMs) / TIME_SHARE);
   }
 
-  #isDue({ measuredAtMs, replicated, writtenBytes }: Watched, nowMs: number): boolean {
-    const { bytes = AMOUNT_MAX } = this.#measures.sizes.get(replicated.descriptor.rangeId) ?? {};
-    if (!replicated.isReady) return false;
-    return nowMs - measuredAtMs >= LATER_MS || writtenBytes >= CHANGED_SHARE * bytes;
+  #isDue({ descriptor, isReady, sizing }: ReplicatedRange, nowMs: number): boolean {
+    const { bytes = AMOUNT_MAX } = this.#measures.sizes.get(descriptor.rangeId) ?? {};
+    if (!isReady || sizing === undefined) return false;
+    return nowMs - sizing.measuredAtMs >= LATER_MS || sizing.writtenBytes >= CHANGED_SHARE * bytes;
   }
 
-  #isCurrent(watched: Watched): boolean {
-    return this.#watched.get(watched.replicated.descriptor.rangeId) === watched;
-  }
-
-  async #measure(store: SizedStore, watched: Watched): Promise<void> {
-    const { descriptor, range } = watched.replicated;
-    const { keyspace, namespace, span } = range;
-    if (watched.record()?.dataKind !== "local") return this.end(descriptor.rangeId);
-    const isAsked = this.#asked.delete(watched);
-    this.#changed.delete(watched);
-    watched.writtenBytes = 0;
-    watched.measuredAtMs = this.#with.clock.nowMs();
-    watched.isSearched = isAsked;
+  async #measure(store: SizedStore, replicated: ReplicatedRange, sizing: Sizing): Promise<void> {
+    const { keyspace, namespace, span } = replicated.range;
+    const record = this.#with.keyspaces.get(keyspace);
+    if (record?.dataKind !== "local") return this.end(replicated);
+    const isAsked = this.#asked.delete(replicated);
+    this.#changed.delete(replicated);
+    sizing.writtenBytes = 0;
+    sizing.measuredAtMs = this.#with.clock.nowMs();
+    sizing.isSearched = isAsked;
     try {
       // The entries of one position belong to one request's key, so they must stay together.
-      const lengthMax = watched.record()?.kind === "hash" ? POSITION_BYTES : SAMPLED_KEY_BYTES_MAX;
+      const lengthMax = record.kind === "hash" ? POSITION_BYTES : SAMPLED_KEY_BYTES_MAX;
       const key = isAsked ? await middleKey(store, { namespace, span }, lengthMax) : undefined;
       const bytes = await store.sizeBytes({ namespace, span });
-      if (!isAmount(bytes) || !this.#isCurrent(watched)) return;
+      if (!isAmount(bytes) || replicated.sizing === undefined) return;
       const size = { keyspace, startKey: span.startKey, bytes: Math.max(1, Math.round(bytes)) };
-      if (isAsked) watched.middle = { key, bytes };
-      const isKept = Math.abs(bytes - (watched.middle?.bytes ?? 0)) <= CHANGED_SHARE * bytes;
-      const middle = isKept ? watched.middle?.key : undefined;
-      this.#measures.setSize(descriptor.rangeId, { ...size, middleKey: middle });
+      if (isAsked) sizing.middle = { key, bytes };
+      const isKept = Math.abs(bytes - (sizing.middle?.bytes ?? 0)) <= CHANGED_SHARE * bytes;
+      const middle = isKept ? sizing.middle?.key : undefined;
+      this.#measures.setSize(replicated.descriptor.rangeId, { ...size, middleKey: middle });
     } catch {
       // The store's probe reports its faults. The last size stands until the next attempt.
-      watched.isSearched = false;
-      if (this.#isCurrent(watched)) this.#changed.add(watched);
+      this.#noteChange(replicated, 0);
     }
   }
 }

@@ -123,19 +123,16 @@ export class Admitter {
     admissions.push(admitted.value);
     const { rangeId } = admitted.value.descriptor;
     const isWrite = options.readOnly !== true;
-    const servedId = moving?.splits.servedAs(rangeId) ?? rangeId;
-    const obstacle = moving?.mover.obstacle(servedId, isWrite);
+    const replicated = moving?.mover.owned.serving(rangeId);
+    const obstacle = replicated?.obstacle(isWrite);
     if (obstacle !== undefined) {
       const message = `range ${rangeId} ${obstacle}; see \`cadastre status\``;
       return notReady(message, { rangeId, cause: "copies" }, FAULT_RETRY_MS);
     }
     const entry = life.ranges.inUse(rangeId);
     if (entry?.state.isPrepared === false) entry.update({ isWanted: true });
-    if (
-      !isKnown ||
-      entry?.state.isPrepared !== true ||
-      moving?.mover.isReady(servedId, isWrite) === false
-    ) {
+    const isDataReady = moving === undefined || replicated?.admits(isWrite) === true;
+    if (!isKnown || entry?.state.isPrepared !== true || !isDataReady) {
       return notReady(`range ${rangeId} is still being prepared here; try it again`, { rangeId });
     }
     const [fenceToken, { signal }] = [admitted.value.fenceToken(), entry];

@@ -10,6 +10,7 @@ import { spanContains, spanCovers } from "../../base/span.ts";
 import type { Admission } from "../../fence/guard/admission.ts";
 import type { Seat } from "../../fence/seat.ts";
 import type { Handlers } from "../handlers.ts";
+import type { ReplicationParticipant } from "../owner/participant.ts";
 import type { ReplicatedRange } from "../owner/replicated-range.ts";
 import type { MoverContext } from "../ports.ts";
 import { pagesOf } from "../store/reading.ts";
@@ -31,7 +32,7 @@ const READER_IDLE_MS = 30_000;
 export interface ArchiveParts extends MoverContext {
   readonly seat: Seat;
   readonly handlers: Handlers;
-  readonly replicatedOf: (rangeId: string) => ReplicatedRange | undefined;
+  readonly owned: Pick<ReplicationParticipant, "get">;
 }
 
 interface Reader {
@@ -61,7 +62,7 @@ export class ArchiveService {
   /** Throws to refuse the request for now. */
   async serve(request: ArchiveRequest): Promise<ArchiveReply> {
     const { keyspace, kind, pass, span } = request;
-    const { seat, tail, replicatedOf } = this.#with;
+    const { owned, seat, tail } = this.#with;
     const terms = await this.passes.termsOf(pass);
     if (terms.keyspace !== keyspace || (kind === "importBatch" && !terms.mayImport)) {
       throw new Error("the pass does not allow this request");
@@ -73,7 +74,7 @@ export class ArchiveService {
     if (!admitted.ok) throw new Error(admitted.error.message);
     const admission = admitted.value;
     try {
-      const replicated = replicatedOf(admission.descriptor.rangeId);
+      const replicated = owned.get(admission.descriptor.rangeId);
       if (replicated === undefined || !spanCovers(replicated.span, span)) {
         throw new Error("the range has other bounds here");
       }

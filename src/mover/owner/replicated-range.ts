@@ -4,13 +4,22 @@
  */
 
 import type { Revision } from "../../base/brands.ts";
-import { type Span, spanCovers } from "../../base/span.ts";
+import type { Bytes } from "../../base/bytes.ts";
+import { type Span, spanContains, spanCovers } from "../../base/span.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { limited } from "../../client/wait.ts";
 import type { RangeCopies } from "../../fence/group/hand-over.ts";
+import type { ParticipantEntry } from "../../fence/participant.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 import type { HeldRange, Holding, SharedHolding } from "../holding.ts";
-import { isRangeMover, type LoggedChange, namespaceOf, voidReceipt } from "../range-mover.ts";
+import {
+  isRangeMover,
+  type KeyRange,
+  type LoggedChange,
+  namespaceOf,
+  voidReceipt,
+} from "../range-mover.ts";
+import type { Sizing } from "../sizes.ts";
 import { damageIn } from "../store/damage.ts";
 import type { Quiet } from "../store/trail.ts";
 import { StoreError } from "../store/watched-store.ts";
@@ -27,6 +36,14 @@ export type HandOverEnd = Awaited<ReturnType<RangeCopies["handOver"]>>;
 
 export const KEPT: HandOverEnd = { became: "kept", revision: 0 as Revision };
 
+/** A split that the unsplit range has yet to follow (splits.ts). */
+export interface DelayedSplit {
+  /** They tile the range, and it is the `replication` of each. */
+  parts: readonly ParticipantEntry[];
+  /** The last write across the parts has been made. */
+  isSealed: boolean;
+}
+
 export class ReplicatedRange implements FollowedRange<Follower> {
   descriptor: Descriptor;
   readonly range: HeldRange;
@@ -37,6 +54,8 @@ export class ReplicatedRange implements FollowedRange<Follower> {
   hasLease: boolean;
   /** Writes wait while this is true. */
   isSplitting: () => boolean = () => false;
+  split: DelayedSplit | undefined;
+  sizing: Sizing | undefined;
   /** These see every write to the range. */
   readonly observers: Set<(change: LoggedChange | undefined) => void> = new Set();
   readonly #with: OwnerContext;
@@ -108,6 +127,17 @@ export class ReplicatedRange implements FollowedRange<Follower> {
   onLease(hasLease: boolean): void {
     this.hasLease = hasLease;
     for (const follower of this.members.followers) follower.updateVouch();
+  }
+
+  /** Whether a request may start now. */
+  admits(isWrite: boolean): boolean {
+    return this.isReady && !(isWrite && this.isSplitting());
+  }
+
+  /** The keys around `key` that a new write may span. */
+  writableAround(key: Bytes): KeyRange {
+    const parts = this.split?.isSealed === true ? this.split.parts : [];
+    return parts.find(({ range }) => spanContains(range.span, key))?.range ?? this.range;
   }
 
   /** Completes "range R ...", with a fault that keeps the handler from running, if there is one. */

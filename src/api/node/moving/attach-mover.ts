@@ -15,8 +15,6 @@ import { limited } from "../../../client/wait.ts";
 import { REPLY, toFrame } from "../../../mover/messages.ts";
 import { Mover } from "../../../mover/mover.ts";
 import type { StoreWitness } from "../../../mover/store/emptied.ts";
-import { RangeSizes } from "../../../mover/sizes.ts";
-import { SplitDrains } from "../../../mover/split-drains.ts";
 import { openStore } from "../../../mover/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../../mover/store/vouching.ts";
 import { TlsError } from "../../../tls/read-text.ts";
@@ -34,7 +32,6 @@ const COPY_TIMEOUT_MS = 2_000;
 export interface Moving {
   readonly mover: Mover;
   readonly ranges: MovingRanges;
-  readonly splits: SplitDrains;
 }
 
 export interface MoverAttachment {
@@ -68,7 +65,6 @@ export async function attachMover(
   const opened = await openStore(store, options.epochs ?? data, id, clock, host.moverLimits, data);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
-  let splits: SplitDrains | undefined;
   let groups: readonly GroupId[] = [];
   const endpoint = await host.openTransfer(
     advertised,
@@ -95,7 +91,7 @@ export async function attachMover(
     },
     onEvent: (event) => {
       if (event.kind === "registered") groups = event.groups;
-      splits?.onEvent(event);
+      mover?.onEvent(event);
       ranges.onEvent(event);
     },
     start: (seat, warn) => {
@@ -104,13 +100,12 @@ export async function attachMover(
       const { vacate } = life;
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
       const onReady = (): void => life.queue.wake();
-      const sizes = measures && new RangeSizes(measures, { clock, stopped, store });
-      mover = new Mover({ ...world, ...opened, seat, keyspaces, onReady, sizes });
-      splits = new SplitDrains(mover, { ...world, seat });
-      const fence = new WriteFence({ ...world, ...opened, mover, splits, life, keyspaces });
-      WRITE_FENCES.set(store, fence);
+      const node = { seat, ranges: life.ranges, keyspaces, onReady, measures, ownStore: store };
+      mover = new Mover({ ...world, ...opened, ...node });
+      life.ranges.add(mover.owned);
+      WRITE_FENCES.set(store, new WriteFence({ ...world, ...opened, mover, life, keyspaces }));
       mover.start(groups);
-      return { mover, ranges, splits };
+      return { mover, ranges };
     },
     sayLeaving: async () => mover?.sayLeaving(),
     close: async () => {
@@ -128,7 +123,7 @@ async function decideBounds(
 ): Promise<BoundsDecision> {
   const decision = await life.decideBounds(wished);
   if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
-  const isDrained = await mover?.drainForSplit(wished.range.rangeId, drainMs);
+  const isPrepared = await mover?.prepareSplit(wished.range.rangeId, drainMs);
   const why = "its writes did not finish and reach the replicas in time; try it again";
-  return isDrained === false ? { kind: "refused", why } : decision;
+  return isPrepared === false ? { kind: "refused", why } : decision;
 }

@@ -14,7 +14,6 @@ import type { Holdings } from "../../../mover/holdings.ts";
 import type { Mover } from "../../../mover/mover.ts";
 import type { ReplicatedRange } from "../../../mover/owner/replicated-range.ts";
 import type { KeyRange } from "../../../mover/range-mover.ts";
-import type { SplitDrains } from "../../../mover/split-drains.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import type { RangeLife } from "../life/range-life.ts";
 import { Rejection } from "../request.ts";
@@ -32,9 +31,8 @@ export interface Write {
 }
 
 export interface WriteFenceParts {
-  readonly mover: Pick<Mover, "handlers" | "replicatedAt">;
+  readonly mover: Pick<Mover, "handlers" | "owned">;
   readonly holdings: Holdings;
-  readonly splits: SplitDrains;
   readonly life: Pick<RangeLife, "owns">;
   readonly keyspaces: Pick<KnownKeyspaces, "get">;
   readonly clock: Clock;
@@ -80,7 +78,7 @@ export class WriteFence {
 
   /** The owned ranges that the write goes to. */
   #rangesOf({ keys, namespace, writers }: Write): KeyRange[] {
-    const { keyspaces, splits } = this.#with;
+    const { keyspaces } = this.#with;
     const admitted = writers.flatMap(({ contexts }) => contexts.map((one) => one.fenceToken));
     const stray = writers.length === 0 ? undefined : strayKeyOf(keys, admitted);
     if (stray !== undefined) {
@@ -96,8 +94,8 @@ export class WriteFence {
     for (const key of keys) {
       if (ranges.some(({ span }) => spanContains(span, key))) continue;
       const replicated = this.#replicatedAt(namespace, key);
-      const range = replicated && splits.rangeAt(replicated, key);
-      if (range && this.#isWritable(replicated, key, writers)) ranges.push(range);
+      const range = replicated?.writableAround(key);
+      if (replicated && range && this.#isWritable(replicated, key, writers)) ranges.push(range);
       else unowned = key;
       hasFellows ||= (replicated?.members.fellows.length ?? 0) > 0;
     }
@@ -136,7 +134,7 @@ export class WriteFence {
   }
 
   #replicatedAt(namespace: string, key: Bytes): ReplicatedRange | undefined {
-    const replicated = this.#with.mover.replicatedAt(namespace.replace(/@.*/, ""), key);
+    const replicated = this.#with.mover.owned.at(namespace.replace(/@.*/, ""), key);
     return replicated?.hasEnded === false && replicated.range.namespace === namespace
       ? replicated
       : undefined;
