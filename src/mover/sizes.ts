@@ -3,12 +3,11 @@
  * and after writes, within a bounded share of the time. An idle one costs nothing.
  */
 
-import type { Bytes } from "../base/bytes.ts";
 import { AMOUNT_MAX, isAmount, SAMPLED_KEY_BYTES_MAX } from "../base/usage.ts";
 import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
 import type { ReplicationParticipant } from "./owner/participant.ts";
-import type { ReplicatedRange } from "./owner/replicated-range.ts";
+import type { ReplicatedRange, Sizing } from "./owner/replicated-range.ts";
 import type { MoverContext } from "./ports.ts";
 import { changeBytes, isRangeMover } from "./range-mover.ts";
 import { middleKey, type SizedStore } from "./store/middle.ts";
@@ -22,16 +21,6 @@ const ROUND_MS = 250;
 const TIME_SHARE = 0.05;
 /** In a hash keyspace, every stored key begins with a position of this length. */
 const POSITION_BYTES = 8;
-
-/** What is kept in an owned range while it is being measured. */
-export interface Sizing {
-  writtenBytes: number;
-  measuredAtMs: number;
-  /** The search for its middle has been made since the last write. */
-  isSearched: boolean;
-  /** The last middle that was found, and the size that the range had then. */
-  middle?: { readonly key: Bytes | undefined; readonly bytes: number };
-}
 
 interface SizesParts extends Pick<MoverContext, "clock" | "stopped" | "store"> {
   readonly owned: Pick<ReplicationParticipant, "get">;

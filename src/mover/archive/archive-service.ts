@@ -176,10 +176,9 @@ export class ArchiveService {
 
 function checkReady(replicated: ReplicatedRange, admission: Admission, isWrite: boolean): void {
   checkHeld(admission);
-  const isReady = replicated.isReady && !(isWrite && replicated.isSplitting());
-  const obstacle =
-    replicated.obstacle(isWrite) ?? (isReady ? undefined : "is being prepared or split");
+  const obstacle = replicated.obstacle(isWrite);
   if (obstacle !== undefined) throw new Error(`the range ${obstacle}`);
+  if (!replicated.admits(isWrite)) throw new Error("the range is being prepared or split");
 }
 
 function checkHeld(admission: Admission): void {

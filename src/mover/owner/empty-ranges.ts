@@ -16,9 +16,8 @@ export const EMPTY_RANGES_MAX = 1_000;
  */
 export function wantsEmptyCopy(
   { holdings, replicas }: OwnerContext,
-  replicated: ReplicatedRange,
+  { isReady, members, range }: ReplicatedRange,
 ): boolean {
-  const { isReady, members, range } = replicated;
   if (members.fellows.length + 1 >= replicas(range.keyspace)) return false;
   // The planner learns from the failure of a single move, and tries another node.
   if (!isReady || members.hasGivenUpCopy) return false;

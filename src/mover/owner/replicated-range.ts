@@ -19,7 +19,6 @@ import {
   namespaceOf,
   voidReceipt,
 } from "../range-mover.ts";
-import type { Sizing } from "../sizes.ts";
 import { damageIn } from "../store/damage.ts";
 import type { Quiet } from "../store/trail.ts";
 import { StoreError } from "../store/watched-store.ts";
@@ -42,6 +41,16 @@ export interface DelayedSplit {
   parts: readonly ParticipantEntry[];
   /** The last write across the parts has been made. */
   isSealed: boolean;
+}
+
+/** What is kept while the range is being measured (sizes.ts). */
+export interface Sizing {
+  writtenBytes: number;
+  measuredAtMs: number;
+  /** The search for its middle has been made since the last write. */
+  isSearched: boolean;
+  /** The last middle that was found, and the size that the range had then. */
+  middle?: { readonly key: Bytes | undefined; readonly bytes: number };
 }
 
 export class ReplicatedRange implements FollowedRange<Follower> {
