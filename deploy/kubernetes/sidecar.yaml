@@ -38,7 +38,7 @@ spec:
     metadata:
       labels: { app: tenants }
     spec:
-      # With the default --drain, the slowest stop takes about 40 s.
+      # With the default --drain, a stop takes at most about 40 s, plus the queue of releasing hooks.
       terminationGracePeriodSeconds: 60
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
