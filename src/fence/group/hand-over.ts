@@ -18,7 +18,14 @@ import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeRecord } from "../../wire/api.ts";
 import { ITEMS_MAX } from "../../wire/limits.ts";
-import { type AskedHold, type AskedRange, type Hold, holdKindAt, isAsked } from "../leases/hold.ts";
+import {
+  type AskedHandOver,
+  type AskedHold,
+  type AskedRange,
+  type Hold,
+  holdKindAt,
+  isAsked,
+} from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import { refusedEvent } from "../seat-events.ts";
 import type { GroupContext, GroupSteps } from "./group-context.ts";
@@ -71,8 +78,8 @@ export class HandOvers {
   readonly #draining = new Waker();
   readonly #releasing = new Waker();
   readonly #onIdle = (): void => this.#draining.wake();
-  /** When each range's time to drain is up, by range id. */
-  readonly #drainUntil = new Map<string, { revision: Revision; atMs: number }>();
+  /** When the time to drain is up, for each request to hand a range over. */
+  readonly #drainUntilMs = new WeakMap<AskedHandOver, number>();
   /** The ids of the ranges for which `copies.handOver` is running. */
   readonly #withCopies = new Set<string>();
 
@@ -94,10 +101,13 @@ export class HandOvers {
   }
 
   async #drain(): Promise<void> {
-    const { stopped, timers } = this.#with;
+    const { clock, drainMs, stopped, timers } = this.#with;
     while (!stopped.aborted) {
       const open = this.#keeper.queued("draining").filter(isAsked);
-      this.#noteTimes(open);
+      const untilMs = clock.nowMs() + drainMs;
+      for (const { handOver } of open) {
+        if (!this.#drainUntilMs.has(handOver)) this.#drainUntilMs.set(handOver, untilMs);
+      }
       const drained = open.filter((hold) => this.#isDrained(hold));
       if (drained.length > 0) {
         this.#on.step({ kind: "drained", ranges: drained.map(toAskedRange) });
@@ -192,20 +202,6 @@ export class HandOvers {
     return handedOver.length + over.length + kept.length === asked.length;
   }
 
-  #noteTimes(open: readonly AskedHold[]): void {
-    const ids = new Set(open.map(({ record }) => record.descriptor.rangeId));
-    for (const rangeId of this.#drainUntil.keys()) {
-      if (!ids.has(rangeId)) this.#drainUntil.delete(rangeId);
-    }
-    const atMs = this.#with.clock.nowMs() + this.#with.drainMs;
-    for (const { handOver, record } of open) {
-      const { rangeId } = record.descriptor;
-      const { revision } = handOver;
-      if (this.#drainUntil.get(rangeId)?.revision === revision) continue;
-      this.#drainUntil.set(rangeId, { revision, atMs });
-    }
-  }
-
   #isDrained(hold: AskedHold): boolean {
     const nowMs = this.#with.clock.nowMs();
     if (holdKindAt(hold, nowMs) !== "draining") return true;
@@ -227,8 +223,8 @@ export class HandOvers {
   #untilMs(hold: AskedHold): number {
     const [progress, deadlineMs] = [this.#progressOf(hold), hold.lease.deadlineMs ?? 0];
     if (progress?.isDone === false) return deadlineMs;
-    const until = this.#drainUntil.get(hold.record.descriptor.rangeId);
-    return Math.min(until?.atMs ?? 0, progress?.requestsUntilMs ?? Infinity, deadlineMs);
+    const untilMs = this.#drainUntilMs.get(hold.handOver) ?? 0;
+    return Math.min(untilMs, progress?.requestsUntilMs ?? Infinity, deadlineMs);
   }
 }
 

@@ -83,6 +83,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       this.#parts.keyspaces.refresh();
       this.#unsettle(entry);
     } else if (kind === "held") {
+      // The record may have changed since the grant.
       if (!isInUse(entry.state)) entry.range = this.#rangeOf(hold.record);
       this.#input(entry, { kind, isUnbroken: LeasedRange.regain(entry.range) });
     } else if (isAsked) this.#input(entry, { kind: "successorRecorded" });
