@@ -13,12 +13,12 @@ import { positionOf } from "../../keys/position.ts";
 import type { UsedKey } from "../../mover/mover.ts";
 import type { Refusal } from "../../wire/api.ts";
 import type { CheckedClaim } from "../claim.ts";
+import { RunningRequest } from "./life/running-requests.ts";
 import type { Moving } from "./moving/attach-mover.ts";
 import type { NodeParts } from "./open-node.ts";
 import type { Operations } from "./operations.ts";
 import type { RangeEntry } from "./ranges/range-entry.ts";
 import { overwrite, type RequestContext, type RunOptions, type Some } from "./request.ts";
-import { RunningRequest } from "./running-request.ts";
 import { WRITERS } from "./writer.ts";
 
 const NOT_READY_RETRY_MS = 20;
@@ -64,6 +64,16 @@ interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | 
   readonly ageMs?: (() => number | undefined) | undefined;
 }
 
+/** What the admitter collects for one request, key by key. */
+interface Candidate {
+  readonly request: RunningRequest;
+  readonly operation: OperationFacts;
+  readonly options: AdmitOptions;
+  /** One for each claim that has passed the guard, even if it was then refused. */
+  readonly admissions: Admission[];
+  readonly ranges: RangeEntry[];
+}
+
 export class Admitter {
   readonly #parts: AdmitterParts;
   /** Claims that were rejected after the guard had counted them. They may wait and come again. */
@@ -84,22 +94,19 @@ export class Admitter {
     const admission = new JoinedAdmissions(admissions);
     const request = new RunningRequest(admission, options.caller, this.#parts.host.clock);
     const operation = this.#operationOf(claims[0], options);
+    const candidate = { request, operation, options, admissions, ranges: [] };
     let refused: Result<never, Refusal> | undefined;
-    for (const claim of claims)
-      refused ??= this.#addKey(request, admissions, claim, { operation, options });
-    refused ??= this.#enter(request, options);
+    for (const claim of claims) refused ??= this.#addKey(candidate, claim);
+    refused ??= this.#enter(candidate);
     if (refused === undefined) return ok(request);
     admission.finish();
     for (const claim of claims.slice(0, admissions.length)) this.#counted.add(claim);
     return refused;
   }
 
-  /** Adds to `admissions` as soon as the claim has passed the guard, even if it is then refused. */
   #addKey(
-    request: RunningRequest,
-    admissions: Admission[],
+    { admissions, operation, options, ranges, request }: Candidate,
     claim: CheckedClaim,
-    { operation, options }: { operation: OperationFacts; options: AdmitOptions },
   ): Result<never, Refusal> | undefined {
     const { keyspaces, life, moving, seat } = this.#parts;
     const { keyspace, nodeId = seat.nodeId } = claim;
@@ -142,7 +149,7 @@ export class Admitter {
     const facts = { position, rangeId, fenceToken, readOnly: !isWrite || undefined, signal };
     const watcher = options.isStreamed === true ? undefined : request;
     request.contexts.push(contextOf(claim, facts, operation, watcher));
-    request.ranges.push(entry);
+    ranges.push(entry);
     request.signals.push(signal);
     request.epoch = Math.max(request.epoch, fenceToken.epoch) as Epoch;
     if (isWrite) WRITERS.set(fenceToken, request);
@@ -176,7 +183,7 @@ export class Admitter {
   }
 
   /** Why the application may start no operation on the ranges now. undefined: it may. */
-  objection(ranges: readonly RangeEntry[]): Result<never, Refusal> | undefined {
+  #objection(ranges: readonly RangeEntry[]): Result<never, Refusal> | undefined {
     const { life } = this.#parts;
     for (const entry of ranges) {
       const { rangeId } = entry.range;
@@ -193,18 +200,16 @@ export class Admitter {
   }
 
   /** A repeat starts nothing, and must get its result before the range leaves. */
-  #enter(
-    request: RunningRequest,
-    { isStreamed, readOnly, scope = "" }: AdmitOptions,
-  ): Result<never, Refusal> | undefined {
-    const { contexts, ranges } = request;
+  #enter({ options, ranges, request }: Candidate): Result<never, Refusal> | undefined {
+    const [{ isStreamed, readOnly, scope = "", serial }, { contexts }] = [options, request];
     const keys = contexts.map(({ key }) => key);
     if (isStreamed === true) request.streamOwner = ranges[0]?.requests;
     else request.name = nameOf(contexts[0], scope, keys);
     request.isParted = readOnly !== true && this.#canFailOverInPart(request);
-    const objection = this.objection(ranges);
+    const objection = this.#objection(ranges);
     if (objection !== undefined && this.#parts.operations.find(request) === undefined)
       return objection;
+    if (serial === true) request.areRangesOpen = () => this.#objection(ranges) === undefined;
     for (const { requests } of ranges) requests.add(request);
     return undefined;
   }

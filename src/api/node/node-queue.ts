@@ -13,8 +13,8 @@ import type { Result } from "../../base/result.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import { IN_FLIGHT_MAX, type Patience, RequestQueue } from "../../fence/guard/request-queue.ts";
 import type { Refusal } from "../../wire/api.ts";
-import type { JoinOptions } from "./join-options.ts";
-import { Rejection, type RequestContext } from "./request.ts";
+import type { RunningRequest } from "./life/running-requests.ts";
+import { Rejection } from "./request.ts";
 
 /** The share of the places that the line for ranges, or that for one key, may take. */
 const LINE_SHARE = 1 / 4;
@@ -37,7 +37,9 @@ interface Waiter {
 /** Oldest first. */
 export type Line = Waiter[];
 
-export interface NodeQueueParts extends Pick<JoinOptions, "maxInFlight" | "mover"> {
+export interface NodeQueueParts {
+  readonly maxInFlight?: number | undefined;
+  readonly mover?: object | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   /** Since when the range has been on its way to being served. undefined: it is not. */
@@ -93,16 +95,12 @@ export class NodeQueue extends RequestQueue {
 
   /**
    * Runs one request at a time per key, in the order of admission. A request with several keys
-   * joins all their lines at once, so none can deadlock. `mayStart` is asked after a wait. Throws a
-   * Rejection if `work` was not started.
+   * joins all their lines at once, so none can deadlock. Throws a Rejection if `work` was not
+   * started.
    */
-  async withKeys<T>(
-    contexts: readonly RequestContext[],
-    mayStart: () => boolean,
-    work: () => T | Promise<T>,
-  ): Promise<T> {
+  async withKeys<T>(request: RunningRequest, work: () => T | Promise<T>): Promise<T> {
     const { clock } = this.#parts;
-    const names = new Set(contexts.map(({ key, keyspace }) => `${keyspace}/${key}`));
+    const names = new Set(request.contexts.map(({ key, keyspace }) => `${keyspace}/${key}`));
     const lines = [...names].map((name) => ({ name, line: this.#forKeys.get(name) ?? [] }));
     const waitingMax = Math.ceil(this.#lineMax);
     if (lines.some(({ line }) => line.length > waitingMax)) {
@@ -119,7 +117,7 @@ export class NodeQueue extends RequestQueue {
       if (turns.length === 0) return await work();
       const sinceMs = clock.nowMs();
       await Promise.all(turns);
-      if (mayStart() && clock.nowMs() - sinceMs < KEY_WAIT_MS_MAX) return await work();
+      if (request.mayStart && clock.nowMs() - sinceMs < KEY_WAIT_MS_MAX) return await work();
       const message = "the request waited for others on its key and was not started; try it again";
       throw new Rejection("TRANSIENT", message, { retryAfterMs: 1 });
     } finally {

@@ -8,8 +8,7 @@
  *   5. check that the lease has held without a break, and only then release the result.
  *
  * A repeated operation skips only the handler. It is admitted and checked like any other request,
- * so a former owner never answers from its memory. A response that a proxy streams leaves the path
- * after step 2, and the proxy makes the check of step 5 before each of its writes.
+ * so a former owner never answers from its memory. A proxy streams, and does step 5 at each write.
  */
 
 import { bytesToHex } from "../../base/bytes.ts";
@@ -25,12 +24,12 @@ import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
+import type { RunningRequest } from "./life/running-requests.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
 import { type NodeQueue, resumeAll } from "./node-queue.ts";
 import { type HandlerOperation, type Keeping, RUNNING_MESSAGE } from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
-import type { RunningRequest } from "./running-request.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
@@ -177,19 +176,15 @@ export class RequestPath {
     keeping: Keeping,
   ): Promise<T> {
     const { moving, queue } = this.#parts;
-    const { admission, contexts, isParted, name, ranges } = request;
+    const { contexts, isParted, name } = request;
     const run = (): T | Promise<T> => {
       const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [handler, replay];
       if (moving === undefined) return first(contexts);
       const operation = keeping === "all" ? name : undefined;
       return runWithReceipt(moving.mover, operation, contexts, first, repeat);
     };
-    const mayStart = (): boolean =>
-      !request.isCutOff &&
-      admission.assertStillHeld().ok &&
-      this.#admitter.objection(ranges) === undefined;
     try {
-      const value = await (serial === true ? queue.withKeys(contexts, mayStart, run) : run());
+      const value = await (serial === true ? queue.withKeys(request, run) : run());
       if (!request.isInterrupted) return value;
     } catch (error) {
       // A handler that was aborted, or whose resources were closed under it, has not failed for

@@ -12,7 +12,7 @@ import { failed, ok, type Result } from "../../base/result.ts";
 import { localRefusal } from "../../client/errors.ts";
 import type { Signal } from "../../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
-import type { RunningRequest } from "../node/running-request.ts";
+import type { RunningRequest } from "../node/life/running-requests.ts";
 import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
 import type { Call, OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
