@@ -26,7 +26,6 @@ export interface NodeParts {
   readonly seat: Seat;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
-  readonly participants: Participants;
   readonly observer: NodeObserver;
   readonly attachment: MoverAttachment | undefined;
   /** undefined: the node does not report its load. */
@@ -65,8 +64,8 @@ export async function openNode<Node>(
     hooks.onStopped();
   };
   const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
-  const observe: ParticipantsParts["observe"] = (...call) => observer.change(...call);
-  const participants = new Participants({ ...hooks, observe });
+  const observer = new NodeObserver(host, options.id, () => life.ranges.list());
+  const participants = new Participants({ ...hooks, observe: observer.change.bind(observer) });
   const life: RangeLife = new RangeLife({
     ...world,
     ...drainTimesOf(options),
@@ -76,7 +75,6 @@ export async function openNode<Node>(
     stopped,
     onHealth: ({ range, status }) => observer.onHealth(range, status.sickness),
   });
-  const observer = new NodeObserver(host, options.id, () => life.ranges.list());
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
   let seat: Seat | undefined;
   try {
@@ -106,8 +104,7 @@ export async function openNode<Node>(
         observer.onSeatEvent(event);
       },
     });
-    const parts = { host, options, seat, keyspaces, life, participants, observer };
-    return build({ ...parts, attachment, measures, release });
+    return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
   } catch (error) {
     await seat?.close({ release: true });
     await release();

@@ -296,7 +296,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   async #stop(seatClosed: Promise<void>): Promise<void> {
-    const { host, life, participants, release } = this.#parts;
+    const { host, life, release } = this.#parts;
     const warn = (error: unknown): void => this.#warn(error);
     await seatClosed.catch(warn);
     // The directory lock proves to the next process that this one serves nothing, so the seat must
@@ -307,7 +307,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     await release().catch(warn);
     this.#unsubscribe();
     if (this.#failure !== undefined && this.listenerCount("stopped") === 0) warn(this.#failure);
-    void participants.call({ name: "stopped", subject: this.#failure });
+    void life.participants.call({ name: "stopped", subject: this.#failure });
   }
 
   #warn(thrown: unknown): void {

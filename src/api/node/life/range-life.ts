@@ -37,6 +37,7 @@ type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
 
 export class RangeLife implements RangeUsers {
   readonly ranges: RangeTable;
+  readonly participants: Parts["participants"];
   readonly queue: NodeQueue;
   readonly health: Health | undefined;
   readonly #parts: Parts;
@@ -46,6 +47,7 @@ export class RangeLife implements RangeUsers {
   constructor(parts: Parts) {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
+    this.participants = parts.participants;
     this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
     this.ranges = new RangeTable({
       ...parts,
@@ -145,7 +147,7 @@ export class RangeLife implements RangeUsers {
     const entry = this.ranges.inUse(rangeId);
     if (entry === undefined || signal.aborted) return true;
     // Operators' scripts expect an ordinary drain to show as the move's step "handOver".
-    const isOrdinary = !this.#parts.participants.canFlush && this.#parts.drainMs <= DRAIN_MS;
+    const isOrdinary = !this.participants.canFlush && this.#parts.drainMs <= DRAIN_MS;
     if (isOrdinary && (cause === "operator" || cause === "reverse")) return true;
     const isOptional = cause === "balance";
     const handOver = this.ranges.handOver(entry, signal, isOptional ? "optional" : "required");
@@ -168,7 +170,7 @@ export class RangeLife implements RangeUsers {
     );
     const preparedCount = sides.filter(({ state }) => state.isPrepared).length;
     // The merged range could not be flushed until all of it was loaded.
-    if (this.#parts.participants.canFlush && preparedCount === 1) {
+    if (this.participants.canFlush && preparedCount === 1) {
       return { kind: "refused", why: "one of the ranges is still being prepared; try it again" };
     }
     if (right.epoch === epoch) return decision;

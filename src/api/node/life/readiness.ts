@@ -18,7 +18,7 @@ import { type Lapses, LAPSING } from "./lapses.ts";
 const DEADLINE_MS = 2_000;
 /** A node that is lapsing may need this long for a round trip. */
 const LAPSING_LIMITS = { deadlineMs: 12_000, attemptMs: 12_000 };
-/** A leader that has heard this node will again. Longer delays are for a cluster that is too old. */
+/** Applies once a leader has answered. The longer delays are for a cluster that is too old. */
 const HEARD_RETRY_MS_MAX = 500;
 /** Changes that come together share a report. */
 const GAP_MS = 10;
@@ -122,7 +122,7 @@ export class ReadinessReports {
       this.#asks.delete(askId);
       if (handOver === undefined || handOver.ending.signal.aborted) continue;
       const callOff = (): void => {
-        if (!this.#asks.has(askId)) this.#ranges.callOff(handOver.entry, askId);
+        if (!this.#asks.has(askId)) handOver.send({ kind: "calledOff", cause: askId });
       };
       if (handOver.isDone)
         void sleep(this.#with.timers, CALL_OFF_MS, handOver.ending.signal).then(callOff);

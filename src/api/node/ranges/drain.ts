@@ -8,7 +8,7 @@
 
 import type { Clock, Timers } from "../../../client/ports.ts";
 import { Waker } from "../../../client/wait.ts";
-import type { RangeEntry } from "./range-entry.ts";
+import type { RunningRequests } from "../life/running-requests.ts";
 
 /** A request of which nothing is known is expected to end within this time. */
 const QUICK_MS = 250;
@@ -25,17 +25,24 @@ export interface DrainParts {
   readonly drainMs: number;
 }
 
+/** What a drain uses of a `RangeEntry`. */
+export interface DrainedEntry {
+  readonly requests: RunningRequests;
+  readonly status: { readonly closedCount: number; readonly sickness: string | undefined };
+  update(change: { readonly closedCount: number }): void;
+}
+
 export class Drain {
   untilMs: number;
   readonly #parts: DrainParts;
-  readonly #entries: readonly RangeEntry[];
+  readonly #entries: readonly DrainedEntry[];
   readonly #waker = new Waker();
   #isOptional = true;
   #isClosed = false;
   #hasEnded = false;
 
   /** The drain is optional until `insist` is called. */
-  constructor(parts: DrainParts, entries: readonly RangeEntry[]) {
+  constructor(parts: DrainParts, entries: readonly DrainedEntry[]) {
     this.#parts = parts;
     this.#entries = entries;
     this.untilMs = parts.clock.nowMs() + parts.drainMs;
@@ -79,7 +86,7 @@ export class Drain {
       if (endsSoon) stalledMs += clock.nowMs() - nowMs;
       if (this.#isOptional || drainMs - restMs < SICK_MS) continue;
       for (const entry of this.#entries)
-        if (entry.status.sickness !== undefined) entry.cutStreams();
+        if (entry.status.sickness !== undefined) entry.requests.cutStreams();
     }
     for (const { onIdle } of lists) onIdle.delete(wake);
     return isIdle();

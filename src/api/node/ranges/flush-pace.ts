@@ -6,10 +6,15 @@
 
 import type { Clock, Timers } from "../../../client/ports.ts";
 import { limited } from "../../../client/wait.ts";
-import type { HandOver } from "./hand-over.ts";
 
 /** A range whose requests take longer than this gives its turn to the next range. */
 const TURN_MS = 250;
+
+interface HandOver {
+  /** Set once the `releasing` listeners have been called. */
+  readonly flush: Promise<boolean> | undefined;
+  readonly ending: AbortController;
+}
 
 export class FlushPace {
   /** How many flushes the application runs at a time. undefined: it has not said. */

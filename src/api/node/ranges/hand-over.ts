@@ -6,19 +6,24 @@
 import { DELAYS, Retry } from "../../../client/retry.ts";
 import { limited } from "../../../client/wait.ts";
 import type { HandOverProgress } from "../../../fence/group/range-users.ts";
-import { Drain, type DrainParts } from "./drain.ts";
+import type { ParticipantEntry } from "../../../fence/participant.ts";
+import { Drain, type DrainedEntry, type DrainParts } from "./drain.ts";
 import type { FlushPace } from "./flush-pace.ts";
-import { isInUse, type RangeInput } from "./lifecycle.ts";
+import { isInUse, type RangeInput, type RangeState } from "./lifecycle.ts";
 import type { Participants } from "./participants.ts";
-import type { RangeEntry } from "./range-entry.ts";
 
 export interface HandOverParts extends DrainParts {
   readonly stopped: AbortSignal;
   readonly participants: Participants;
   readonly pace: FlushPace;
-  readonly send: (entry: RangeEntry, input: RangeInput) => void;
   readonly warn: (error: unknown) => void;
 }
+
+type Entry = ParticipantEntry &
+  DrainedEntry & {
+    readonly state: RangeState;
+    readonly status: { readonly preparation: Promise<unknown> | undefined };
+  };
 
 export class HandOver implements HandOverProgress {
   /** "putOff": the hand-over ended before the range was drained, and the range stays. */
@@ -26,17 +31,20 @@ export class HandOver implements HandOverProgress {
   wasAsked = false;
   /** The `releasing` listeners, once they have been called. It tells whether they succeeded. */
   flush: Promise<boolean> | undefined;
-  readonly entry: RangeEntry;
+  /** Passes an input to the range's state machine. */
+  readonly send: (input: RangeInput) => void;
   readonly drain: Drain;
   /** Resolves when `outcome` is no longer "waiting". */
   readonly done: Promise<void>;
   readonly ending: AbortController = new AbortController();
   readonly #parts: HandOverParts;
+  readonly #entry: Entry;
   readonly #wakes = new Set<() => void>();
 
-  constructor(parts: HandOverParts, entry: RangeEntry) {
+  constructor(parts: HandOverParts, entry: Entry, send: (input: RangeInput) => void) {
+    this.send = send;
     this.#parts = parts;
-    this.entry = entry;
+    this.#entry = entry;
     this.drain = new Drain(parts, [entry]);
     this.done = new Promise((resolve) => this.#wakes.add(resolve));
   }
@@ -56,21 +64,21 @@ export class HandOver implements HandOverProgress {
 
   /** `earlier`: the flushes of the ranges that this one was split or merged from. */
   begin(earlier?: Promise<unknown>): void {
-    const canWait = earlier === undefined && this.entry.state.handOver?.urgency !== "recorded";
+    const canWait = earlier === undefined && this.#entry.state.handOver?.urgency !== "recorded";
     if (canWait) this.#parts.pace.enqueue(this, () => void this.#drain());
     else void this.#drain(earlier);
   }
 
   hurry(): void {
     const { pace } = this.#parts;
-    if (this.entry.state.handOver?.urgency === "recorded") pace.start(this);
+    if (this.#entry.state.handOver?.urgency === "recorded") pace.start(this);
     if (!pace.isWaiting(this)) this.drain.insist();
   }
 
   async startFlush(): Promise<void> {
-    const { pace, send, warn } = this.#parts;
-    const { rangeId } = this.entry.range;
-    this.entry.requests.cutOff();
+    const { pace, warn } = this.#parts;
+    const { rangeId } = this.#entry.range;
+    this.#entry.requests.cutOff();
     this.flush = this.#callListeners();
     if (!(await pace.waitFor(this, this.flush))) {
       const what = `range ${rangeId} is handed over although its worker or releasing listener`;
@@ -78,7 +86,7 @@ export class HandOver implements HandOverProgress {
       warn(new Error(`${what} has not succeeded after ${pace.limitMs} ms; ${remedy}`));
     }
     this.settle("ready");
-    if (!this.ending.signal.aborted) send(this.entry, { kind: "flushed" });
+    if (!this.ending.signal.aborted) this.send({ kind: "flushed" });
   }
 
   /** Set while the listeners are running. It waits for them for a limited time. */
@@ -103,19 +111,19 @@ export class HandOver implements HandOverProgress {
   }
 
   async #drain(earlier?: Promise<unknown>): Promise<void> {
-    const { drain, ending, entry } = this;
-    const { drainMs, participants, send } = this.#parts;
+    const [{ drain, ending }, entry] = [this, this.#entry];
+    const { drainMs, participants } = this.#parts;
     drain.extend(drainMs);
     if (entry.state.handOver?.urgency !== "optional") drain.insist();
     if (earlier !== undefined) await earlier;
     const isIdle = await drain.untilIdle(ending.signal);
     if (ending.signal.aborted || !isInUse(entry.state)) return this.settle("putOff");
-    send(entry, { kind: "drained", isIdle, canFlush: participants.canFlush });
+    this.send({ kind: "drained", isIdle, canFlush: participants.canFlush });
   }
 
   async #callListeners(): Promise<boolean> {
     const { pace, participants } = this.#parts;
-    const { entry } = this;
+    const entry = this.#entry;
     const [{ range: subject }, done] = [entry, new Set()];
     // After a split or merge, the `reshaped` listeners come first.
     await entry.status.preparation;

@@ -34,7 +34,7 @@ const RELOAD_AGAIN_MS = 2_000;
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
-export interface RangeTableParts extends Omit<HandOverParts, "pace" | "send"> {
+export interface RangeTableParts extends Omit<HandOverParts, "pace"> {
   /** How long `releasing` listeners get. */
   readonly releaseMs: number;
   readonly client: { readonly clusterId: string | undefined };
@@ -62,7 +62,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     super();
     this.#parts = parts;
     this.pace = new FlushPace(parts, parts.releaseMs);
-    this.#handOverParts = { ...parts, pace: this.pace, send: (...args) => this.#input(...args) };
+    this.#handOverParts = { ...parts, pace: this.pace };
   }
 
   add(participant: RangeParticipant): void {
@@ -234,7 +234,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   }
 
   #beginHandOver(entry: RangeEntry, earlier?: Promise<unknown>): void {
-    const handOver = new HandOver(this.#handOverParts, entry);
+    const handOver = new HandOver(this.#handOverParts, entry, (input) => this.#input(entry, input));
     entry.update({ handOver });
     handOver.begin(earlier);
   }
