@@ -6,9 +6,9 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import type { Revision } from "../../base/brands.ts";
-import { Backoff } from "../../base/backoff.ts";
-import { asCoordinationError, type CoordinationError } from "../../client/errors.ts";
+import { asCoordinationError } from "../../client/errors.ts";
 import { expectedOf } from "../../client/expected-range.ts";
+import { DELAYS, Retry, type Round } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { BoundsWish, Descriptor } from "../../wire/api.ts";
 import { REFUSAL_CHARS_MAX } from "../../wire/limits.ts";
@@ -46,14 +46,15 @@ export interface WishesContext extends GroupContext {
 
 type Wished = Hold & { readonly record: { readonly wish: BoundsWish } };
 
+/** How far a wish has come: the process is deciding, has decided, or the directory has its answer. */
+type Progress = "deciding" | BoundsDecision | "answered";
+
 export class Wishes {
   readonly #with: WishesContext;
   readonly #keeper: LeaseKeeper;
   readonly #waker = new Waker();
-  // By the wish's revision, and kept as long as the wish stands.
-  readonly #asked = new Set<Revision>();
-  readonly #decisions = new Map<Revision, BoundsDecision>();
-  readonly #answered = new Set<Revision>();
+  /** By the wish's revision, and kept as long as the wish stands. */
+  readonly #progress = new Map<Revision, Progress>();
 
   constructor(context: WishesContext, keeper: LeaseKeeper) {
     this.#with = context;
@@ -66,27 +67,17 @@ export class Wishes {
   }
 
   /** Runs until stopped. */
-  async run(): Promise<void> {
-    const { emit, group, prng, stopped, timers } = this.#with;
-    const backoff = new Backoff({ prng });
-    while (!stopped.aborted) {
+  run(): Promise<void> {
+    const retry = new Retry(DELAYS.directory, this.#with, this.#with.stopped, this.#waker);
+    return retry.whenWoken(() => {
       const open = this.#open();
       for (const wished of open) this.#ask(wished);
-      const decided = open.find(({ record }) => this.#decisions.has(record.wish.revision));
-      if (decided === undefined) {
-        await this.#waker.pause(timers, undefined, stopped);
-        continue;
+      for (const wished of open) {
+        const progress = this.#progress.get(wished.record.wish.revision);
+        if (typeof progress === "object") return this.#answer(wished, progress);
       }
-      const failure = await this.#answer(decided);
-      if (failure === undefined) {
-        backoff.reset();
-        continue;
-      }
-      if (stopped.aborted) return;
-      emit(refusedEvent("bounds", failure, group));
-      // The view will show what has changed.
-      await this.#waker.pause(timers, backoff.nextMs(), stopped);
-    }
+      return "idle";
+    });
   }
 
   /** Those that wait for an answer of ours. */
@@ -96,27 +87,28 @@ export class Wishes {
       return hold.record.wish !== undefined;
     });
     const standing = new Set(wished.map(({ record }) => record.wish.revision));
-    for (const known of [this.#asked, this.#decisions, this.#answered]) {
-      for (const revision of known.keys()) if (!standing.has(revision)) known.delete(revision);
+    for (const revision of this.#progress.keys()) {
+      if (!standing.has(revision)) this.#progress.delete(revision);
     }
     return wished.filter((hold) => {
       const { refusal, revision } = hold.record.wish;
-      return refusal === undefined && !this.#answered.has(revision) && isServable(hold, nowMs);
+      const isAnswered = this.#progress.get(revision) === "answered";
+      return refusal === undefined && !isAnswered && isServable(hold, nowMs);
     });
   }
 
   /** Asks the process, once; it may take its time, and others need not wait for it. */
   #ask({ record }: Wished): void {
     const { revision, splitKey } = record.wish;
-    if (this.#asked.has(revision)) return;
-    this.#asked.add(revision);
+    if (this.#progress.has(revision)) return;
+    this.#progress.set(revision, "deciding");
     const { decideBounds } = this.#with;
     const decide = async (): Promise<BoundsDecision> => {
       if (decideBounds === undefined) return { kind: "agreed" };
       return decideBounds({ range: record.descriptor, splitKey });
     };
     const note = (decision: BoundsDecision): void => {
-      this.#decisions.set(revision, decision);
+      if (this.#progress.get(revision) === "deciding") this.#progress.set(revision, decision);
       this.wake();
     };
     decide().then(note, (error: unknown) => {
@@ -124,24 +116,24 @@ export class Wishes {
     });
   }
 
-  /** Answers why it failed and is to be tried again; undefined: it is answered. */
-  async #answer(wished: Wished): Promise<CoordinationError | undefined> {
+  async #answer(wished: Wished, decision: BoundsDecision): Promise<Round> {
+    const { emit, group, stopped } = this.#with;
     const { revision, splitKey } = wished.record.wish;
-    const decision = this.#decisions.get(revision);
-    if (decision === undefined) return undefined;
     try {
       if (decision.kind === "refused") await this.#refuse(wished, decision.why);
       else if (splitKey !== undefined) await this.#split(wished, decision.splitKey ?? splitKey);
       else await this.#merge(wished);
-      this.#answered.add(revision);
-      return undefined;
+      this.#progress.set(revision, "answered");
+      return "done";
     } catch (error) {
       const failure = asCoordinationError(error);
       // The process has named a key at which its range can't be split.
       if (failure.reason === "INVALID") {
-        this.#decisions.set(revision, { kind: "refused", why: failure.message });
+        this.#progress.set(revision, { kind: "refused", why: failure.message });
       }
-      return failure;
+      if (!stopped.aborted) emit(refusedEvent("bounds", failure, group));
+      // The view will show what has changed.
+      return "failed";
     }
   }
 
