@@ -7,7 +7,7 @@ import { commandLine } from "../base/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { keyToBytes } from "../base/key.ts";
 import { CoordinationError } from "../client/errors.ts";
-import { sleep } from "../client/wait.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
 import { partitionBounds } from "../keys/partitions.ts";
 import { type HashFunction, isHashed } from "../keys/position.ts";
 import type { KeyspaceRecord } from "../wire/api.ts";
@@ -25,7 +25,6 @@ const CHOICES = {
   mode: ["exclusive", "affinity"],
   placement: ["auto", "manual"],
 } as const satisfies { [Name in keyof KeyspaceOptions]: readonly KeyspaceOptions[Name][] };
-const READY_POLL_MS = 50;
 const READY_POLLS_MAX = 200;
 
 export async function ensureKeyspace(
@@ -34,7 +33,7 @@ export async function ensureKeyspace(
   options: KeyspaceOptions,
   signal: AbortSignal,
 ): Promise<KeyspaceRecord> {
-  const { client, timers } = host;
+  const { client } = host;
   const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
@@ -56,6 +55,7 @@ export async function ensureKeyspace(
     repairAfterMs: options.repairAfterMs,
     splitKeys: splitKeysOf(hashFunction, options),
   };
+  const retry = new Retry(DELAYS.brief, host);
   let isNew = false;
   for (let polls = 0; polls < READY_POLLS_MAX; polls++) {
     const record = (await keyspacesByName(client, { signal, withCounts: true })).get(name);
@@ -68,7 +68,7 @@ export async function ensureKeyspace(
       isNew = await client.keyspaces
         .createKeyspace(request, { signal })
         .then(() => true, ignoreRace);
-    else await sleep(timers, READY_POLL_MS);
+    else await retry.wait();
   }
   throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);
 }

@@ -5,9 +5,8 @@
 
 import { CoordinationError } from "./errors.ts";
 import type { Timers } from "./ports.ts";
-import { sleep } from "./wait.ts";
+import { DELAYS, Retry } from "./retry.ts";
 
-const RETRY_MS = 500;
 /** Six default deadlines are as long as a registration is given. */
 const BUSY_TRIES_MAX = 6;
 /** An attempt that fails sooner has met a server that is down, not one that is busy. */
@@ -31,15 +30,16 @@ export async function untilAvailable<T>(
   attempt: () => Promise<T>,
   { onWait, signal, timers, wait }: WaitOptions & { readonly timers: Timers },
 ): Promise<T> {
-  const isOver = (): boolean => wait !== true || signal?.aborted === true;
+  const retry = new Retry(DELAYS.startUp, { timers }, signal);
   for (;;) {
     try {
       return await attempt();
     } catch (error) {
-      if (isOver() || !(error instanceof CoordinationError) || !mayPass(error)) throw error;
+      const isOver = wait !== true || signal?.aborted === true;
+      if (isOver || !(error instanceof CoordinationError) || !mayPass(error)) throw error;
       onWait?.(error);
-      await sleep(timers, error.refusal.retryAfterMs || RETRY_MS, signal);
-      if (isOver()) throw error;
+      const statedMs = error.refusal.retryAfterMs || undefined;
+      if (!(await retry.wait(statedMs, statedMs))) throw error;
     }
   }
 }
@@ -52,13 +52,15 @@ export async function despiteLoad<T>(
   read: () => Promise<T>,
   { signal, timers, wait }: WaitOptions & { readonly timers: Timers },
 ): Promise<T> {
+  const retry = new Retry(DELAYS.startUp, { timers }, signal);
   for (let tries = 1; ; tries++) {
     try {
       return await read();
     } catch (error) {
       const isOver = wait === true || tries === BUSY_TRIES_MAX || signal?.aborted === true;
       if (isOver || !(error instanceof CoordinationError) || !isFromLoad(error)) throw error;
-      await sleep(timers, error.refusal.retryAfterMs ?? 0, signal);
+      const { retryAfterMs: statedMs = 0 } = error.refusal;
+      await retry.wait(statedMs, statedMs);
     }
   }
 }

@@ -9,9 +9,7 @@ import type { Need } from "../wire/rpc.ts";
 import type { CallOptions } from "./call.ts";
 import { CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
-import { sleep } from "./wait.ts";
-
-const POLL_MS = 100;
+import { DELAYS, Retry } from "./retry.ts";
 
 export interface VersionGateOptions {
   readonly clock: Clock;
@@ -34,12 +32,13 @@ export class VersionGate {
 
   /** Throws DENIED, by the feature's name. A new cluster is given a moment to raise its version. */
   async require([needed, feature]: Need, options: CallOptions): Promise<void> {
-    const { clock, closed, defaultDeadlineMs, reachQuorum, readStatus, timers } = this.#options;
+    const { clock, closed, defaultDeadlineMs, reachQuorum, readStatus } = this.#options;
     const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
     const left = (): CallOptions => ({
       ...options,
       deadlineMs: Math.max(0, endMs - clock.nowMs()),
     });
+    const retry = new Retry(DELAYS.urgent, this.#options, closed);
     let giveUpAtMs: number | undefined;
     while (this.#version < needed) {
       const status = await readStatus(left());
@@ -62,7 +61,7 @@ export class VersionGate {
           requestId: undefined,
         });
       }
-      await sleep(timers, POLL_MS, closed);
+      await retry.wait();
     }
   }
 }

@@ -12,15 +12,15 @@ import type { Result } from "../base/result.ts";
 import { WHOLE_SPAN } from "../base/span.ts";
 import type { Refusal, WatchFrame, WatchRequest } from "../wire/api.ts";
 import { reasonRow } from "../wire/errors.ts";
-import { Backoff } from "../base/backoff.ts";
 import { booleanOf } from "../wire/protobuf/mistyped.ts";
 import { type Attempt, CoordinationError, localRefusal } from "./errors.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled } from "./redialing-channel.ts";
 import type { WatchInput } from "./requests.ts";
+import { DELAYS, Retry } from "./retry.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import { isRemoved, type Servers, type WatchPlace } from "./servers.ts";
-import { limited, linkAborts, returnable, sleep } from "./wait.ts";
+import { limited, linkAborts, returnable } from "./wait.ts";
 import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
 
 /** Servers send progress every few seconds; a stream that is silent for so long is dead. */
@@ -63,7 +63,7 @@ interface WatchState {
   readonly positions: Positions;
   /** A server no longer had our token: the next snapshot replaces everything. */
   startsOver: boolean;
-  readonly backoff: Backoff;
+  readonly retry: Retry;
   readonly tried: Set<string>;
   attempts: Attempt[];
   /** When the consumer last took a frame. */
@@ -91,7 +91,7 @@ async function* streams(
     token: input.resumeToken,
     positions: new Map(),
     startsOver: false,
-    backoff: new Backoff({ prng: context.prng }),
+    retry: new Retry(DELAYS.directory, context, signal),
     tried: new Set(),
     attempts: [],
     deliveredAtMs: context.clock.nowMs(),
@@ -116,15 +116,15 @@ async function* streams(
     if (isRedialled(ended)) state.tried.delete(address);
     // Where one was removed or forgotten, many may be: back to who has answered last.
     place = isRemoved(ended) || isRedialled(ended) ? "lastGood" : "spread";
-    await sleep(context.timers, pauseMs(context.servers, state, address, ended), signal);
+    await state.retry.wait(leastPauseMs(context.servers, state, address, ended));
   }
 }
 
 /** That one server can't at present is no reason to keep the others waiting; overload is. */
-function pauseMs(servers: Servers, state: WatchState, at: string, ended: Refusal): number {
+function leastPauseMs(servers: Servers, state: WatchState, at: string, ended: Refusal): number {
   const hasUntried = servers.addresses.some((one) => one !== at && !state.tried.has(one));
   const goesElsewhere = reasonRow(ended.reason).retry === "otherServer" && hasUntried;
-  return state.backoff.nextMs(goesElsewhere ? 0 : (ended.retryAfterMs ?? 0));
+  return goesElsewhere ? 0 : (ended.retryAfterMs ?? 0);
 }
 
 /** One stream, until it ends: yields whole frames, returns why it ended. */
@@ -191,7 +191,7 @@ function delivered(frame: WatchFrame, state: WatchState): WatchFrame {
   state.token = frame.resumeToken;
   state.tried.clear();
   state.attempts = [];
-  state.backoff.reset();
+  state.retry.reset();
   if (frame.kind !== "snapshot" || !state.startsOver) return frame;
   state.startsOver = false;
   return { ...frame, afterCompaction: true };

@@ -4,7 +4,7 @@
  */
 
 import { CoordinationError } from "../client/errors.ts";
-import { sleep } from "../client/wait.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
 import type { Owner } from "../wire/api.ts";
 import type { GroupContext } from "./group/group-context.ts";
 
@@ -12,7 +12,6 @@ import type { GroupContext } from "./group/group-context.ts";
 const LEAVE_MS = 20_000;
 /** A cluster that does not answer within this is not waited for. */
 const CALL_MS = 3_000;
-const POLL_MS = 100;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
 export async function handRangesOver(
@@ -36,14 +35,12 @@ export async function handRangesOver(
   // A shard that does not answer hands nothing over, so it is not waited for.
   const request = { nodeId: owner.nodeId, allowPartial: true };
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
-  for (let emptyLooks = 0; !isAborted(signal) && clock.nowMs() < endMs;) {
+  const retry = new Retry(DELAYS.urgent, { timers }, signal);
+  let emptyLooks = 0;
+  await retry.until(async () => {
+    if (clock.nowMs() >= endMs) return "timedOut";
     const node = await client.ownership.describeNode(request, limits);
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
-    if (emptyLooks === 2 || node.incarnation !== owner.incarnation) return;
-    await sleep(timers, POLL_MS, signal);
-  }
-}
-
-function isAborted(signal: AbortSignal): boolean {
-  return signal.aborted;
+    return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;
+  });
 }

@@ -5,12 +5,10 @@
  */
 
 import { asCoordinationError } from "../../client/errors.ts";
-import { sleep } from "../../client/wait.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import type { KeyspaceRecord } from "../../wire/api.ts";
 import type { Host } from "../host.ts";
 import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
-
-const RETRY_MS = 250;
 
 export class KnownKeyspaces {
   readonly #host: Host;
@@ -50,7 +48,7 @@ export class KnownKeyspaces {
 
   /** Resolves after a pause and another read. All who wait share both. */
   refreshLater(): Promise<void> {
-    return (this.#later ??= sleep(this.#host.timers, RETRY_MS).then(() => {
+    return (this.#later ??= new Retry(DELAYS.reread, this.#host).wait().then(() => {
       this.#later = undefined;
       this.refresh();
       return this.#lastRead;
@@ -71,15 +69,17 @@ export class KnownKeyspaces {
   }
 
   async #read(): Promise<void> {
-    const { client, timers } = this.#host;
+    const { client } = this.#host;
     const signal = this.#stopped;
+    const retry = new Retry(DELAYS.reread, this.#host, signal);
     while (!signal.aborted) {
       try {
         const read = await keyspacesByName(client, { signal, withCounts: this.#withCounts });
         this.#records = new Map([...read].map(([name, one]) => [name, this.#withPartitions(one)]));
         return;
       } catch (error) {
-        await sleep(timers, asCoordinationError(error).refusal.retryAfterMs ?? RETRY_MS, signal);
+        const { retryAfterMs } = asCoordinationError(error).refusal;
+        await retry.wait(retryAfterMs, retryAfterMs);
       }
     }
   }

@@ -10,7 +10,6 @@
  */
 
 import { defined } from "../../base/assert.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { failed, type Result } from "../../base/result.ts";
 import type { Refusal } from "../../wire/api.ts";
 import { CallScope } from "../../wire/call-scope.ts";
@@ -25,6 +24,7 @@ import {
   refused,
 } from "../call-errors.ts";
 import type { CallDependencies, CallOptions, CallSpec } from "../call.ts";
+import { DELAYS, Retry } from "../retry.ts";
 import { onAbort } from "../wait.ts";
 import { type AnswerTimes, ATTEMPT_MS, type CallKind, HEDGE_MS } from "./answer-times.ts";
 import { type Headed, isFinal, judged, noAnswer, type Sent } from "./attempt.ts";
@@ -52,7 +52,7 @@ export class RunningCall<Answer extends Headed> {
   readonly #time: OwnTime;
   readonly #startMs: number;
   readonly #endMs: number;
-  readonly #backoff: Backoff;
+  readonly #retry: Retry;
   readonly #triedInRound = new Set<string>();
   /** Oldest first. */
   readonly #open: Sent<Answer>[] = [];
@@ -91,7 +91,7 @@ export class RunningCall<Answer extends Headed> {
     this.#time = new OwnTime(dependencies.clock);
     this.#startMs = dependencies.clock.nowMs();
     this.#endMs = this.#startMs + deadlineMs;
-    this.#backoff = new Backoff({ prng: dependencies.prng });
+    this.#retry = new Retry(DELAYS.directory, dependencies);
     const isMeasured = spec.mayHedge && hedgeMs === undefined && attemptMs === undefined;
     const compares = isMeasured && times.takeComparison(kind);
     // Many clients with one call each must not double the load of a cluster that is slow for all.
@@ -341,7 +341,7 @@ export class RunningCall<Answer extends Headed> {
       return;
     }
     const atLeastMs = isSameServer ? statedMs : Math.min(statedMs, restMs / 2);
-    const waitMs = this.#backoff.nextMs(atLeastMs);
+    const waitMs = this.#retry.nextMs(atLeastMs);
     this.#nextAtMs = nowMs + Math.min(waitMs, Math.max(atLeastMs, restMs / 2));
   }
 

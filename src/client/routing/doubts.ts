@@ -14,7 +14,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import { GRACE_MS } from "../../base/lease-timing.ts";
 import { Recent } from "../../base/recent.ts";
 import type { Descriptor } from "../../wire/api.ts";
-import { Backoff } from "../../base/backoff.ts";
+import { DELAYS, Retry } from "../retry.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Silence } from "./map/targets.ts";
@@ -35,7 +35,7 @@ export interface Doubt {
   sinceMs: number;
   /** undefined: nothing has called for the directory yet. */
   askAtMs: number | undefined;
-  readonly backoff: Backoff;
+  readonly retry: Retry;
 }
 
 export interface Question {
@@ -59,11 +59,12 @@ export class Doubts {
   }
 
   about({ descriptorRevision, rangeId }: Descriptor): Doubt {
-    const { clock, prng } = this.#known.world;
+    const { world } = this.#known;
     const name = `${rangeId} ${descriptorRevision}`;
     let doubt = this.#doubts.get(name);
     if (doubt === undefined) {
-      doubt = { sinceMs: clock.nowMs(), askAtMs: undefined, backoff: new Backoff({ prng }) };
+      const retry = new Retry(DELAYS.directory, world);
+      doubt = { sinceMs: world.clock.nowMs(), askAtMs: undefined, retry };
       this.#doubts.set(name, doubt);
     }
     return doubt;
@@ -73,7 +74,7 @@ export class Doubts {
   lift(doubt: Doubt): void {
     doubt.sinceMs = Number.POSITIVE_INFINITY;
     doubt.askAtMs = undefined;
-    doubt.backoff.reset();
+    doubt.retry.reset();
   }
 
   /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
@@ -114,7 +115,7 @@ export class Doubts {
       doubt.askAtMs = askedMs + RECHECK_MS_MIN;
     } else if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) {
       // Of many who have waited for one answer, the first sets the time of the next.
-      doubt.askAtMs = nowMs + doubt.backoff.nextMs();
+      doubt.askAtMs = nowMs + doubt.retry.nextMs();
     }
     return refusal === undefined;
   }

@@ -11,8 +11,8 @@ import { positionOf } from "../../keys/position.ts";
 import type { Descriptor, Refusal } from "../../wire/api.ts";
 import { type Reason, reasonRow } from "../../wire/errors.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { localRefusal } from "../errors.ts";
+import { DELAYS, Retry } from "../retry.ts";
 import { floorOf, isNewer, type NextStep, nextStep, type Signal } from "../signals.ts";
 import { Waker } from "../wait.ts";
 import { noteUncertain } from "./attempts/age.ts";
@@ -70,7 +70,7 @@ export class Operation<Value> {
   readonly #task: Task<Value>;
   readonly #deadlineMs: number;
   readonly #endMs: number;
-  readonly #backoff: Backoff;
+  readonly #retry: Retry;
   readonly #failures: RouteAttempt[] = [];
   readonly #wasChecked: boolean;
   #position: Bytes;
@@ -83,7 +83,7 @@ export class Operation<Value> {
   #doubt: Doubt | undefined;
 
   constructor(routing: Routing, task: Task<Value>) {
-    const { clock, defaultDeadlineMs, prng } = routing.known.world;
+    const { clock, defaultDeadlineMs } = routing.known.world;
     this.#with = routing;
     this.#known = routing.known;
     this.#task = task;
@@ -91,7 +91,7 @@ export class Operation<Value> {
     this.#position = task.key;
     this.#deadlineMs = task.deadlineMs ?? defaultDeadlineMs;
     this.#endMs = clock.nowMs() + this.#deadlineMs;
-    this.#backoff = new Backoff({ prng });
+    this.#retry = new Retry(DELAYS.directory, this.#known.world);
   }
 
   /** Throws a RouteError. */
@@ -131,7 +131,7 @@ export class Operation<Value> {
     const cached = map.find(this.#position);
     if (!isSameRoute(cached, this.#cached)) {
       this.#hint = undefined;
-      this.#backoff.reset();
+      this.#retry.reset();
     }
     this.#cached = cached;
     const hint = this.#hint;
@@ -148,7 +148,7 @@ export class Operation<Value> {
     if (refusal === undefined) return;
     this.#note(refusal, { nodeId: undefined, address: "", epoch: 0 as Epoch }, startMs);
     if (reasonRow(refusal.reason).retry === "never") throw this.#refused(refusal);
-    await this.#pause(this.#backoff.nextMs());
+    await this.#pause(this.#retry.nextMs());
   }
 
   /** Those worth trying, in a random order, but those in sync last: they are taken from the end. */
@@ -257,7 +257,7 @@ export class Operation<Value> {
     }
     // Patience with silence is the node's and no range's: one that answers others is only slow.
     const silence = isAnswered ? undefined : target?.silence;
-    const pauseMs = this.#backoff.nextMs(refusal.retryAfterMs);
+    const pauseMs = this.#retry.nextMs(refusal.retryAfterMs);
     if (isAnswered ? step.kind === "sameNode" : silence === undefined) return this.#pause(pauseMs);
     const lagMs = this.#known.isWatched(position) ? WATCH_LAG_MS : 0;
     const firstWaitMs = step.kind === "refresh" ? lagMs : Math.max(lagMs, pauseMs);
@@ -276,7 +276,7 @@ export class Operation<Value> {
     if (isFinal) throw this.#refused(refusal);
     this.#hint = undefined;
     await this.#pause(REFRESH_WAIT_MS, this.#with.refresher.refresh(this.#position));
-    await this.#pause(this.#backoff.nextMs());
+    await this.#pause(this.#retry.nextMs());
   }
 
   #feasible(step: NextStep): NextStep {

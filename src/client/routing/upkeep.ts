@@ -5,10 +5,10 @@
 
 import { generationOf, type Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { spansOverlap } from "../../base/span.ts";
 import type { CallOptions } from "../call.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
+import { DELAYS, Retry } from "../retry.ts";
 import { sleep } from "../wait.ts";
 import { feed } from "./feed.ts";
 import type { Knowledge, RoutingWorld } from "./knowledge.ts";
@@ -81,9 +81,9 @@ export class Upkeep {
 
   async #keepCurrent(): Promise<void> {
     const { options, watchedSpan, world } = this.#known;
-    const backoff = new Backoff({ prng: world.prng });
+    const retry = new Retry(DELAYS.directory, world, world.closed);
     while (!this.#known.isChecked && !(await tried(() => this.#checkRestored()))) {
-      if (!(await this.#pause(backoff.nextMs()))) return;
+      if (!(await retry.wait())) return;
     }
     this.#known.isChecked = true;
     await Promise.all([

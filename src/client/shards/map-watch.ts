@@ -5,9 +5,9 @@
 
 import type { Header, Refusal, ShardMap } from "../../wire/api.ts";
 import { reasonRow } from "../../wire/errors.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { CoordinationError, localRefusal } from "../errors.ts";
-import { limited, linkAborts, returnable, sleep } from "../wait.ts";
+import { DELAYS, Retry } from "../retry.ts";
+import { limited, linkAborts, returnable } from "../wait.ts";
 import { nextServer, otherCluster, SILENCE_MS, type WatchContext } from "../watch.ts";
 
 /** The whole map, as of the root revision in its header. */
@@ -27,14 +27,13 @@ async function* streams(
   context: WatchContext,
   signal: AbortSignal,
 ): AsyncGenerator<WatchedShardMap, void> {
-  const [backoff, tried] = [new Backoff({ prng: context.prng }), new Set<string>()];
+  const [retry, tried] = [new Retry(DELAYS.directory, context, signal), new Set<string>()];
   while (!signal.aborted) {
     const address = nextServer(context.servers, tried, "spread");
     const startMs = context.clock.nowMs();
-    const refusal = yield* oneStream(context, address, signal, () => backoff.reset());
+    const refusal = yield* oneStream(context, address, signal, () => retry.reset());
     const { reason, message } = refusal;
-    const { retry } = reasonRow(reason);
-    if (retry === "never" || retry === "refresh") {
+    if (["never", "refresh"].includes(reasonRow(reason).retry)) {
       const attempts = [{ address, reason, message, elapsedMs: context.clock.nowMs() - startMs }];
       throw new CoordinationError({
         refusal,
@@ -43,7 +42,7 @@ async function* streams(
         requestId: undefined,
       });
     }
-    await sleep(context.timers, backoff.nextMs(refusal.retryAfterMs ?? 0), signal);
+    await retry.wait(refusal.retryAfterMs);
   }
 }
 

@@ -9,11 +9,11 @@
 
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { largest, smallest } from "../../base/extremes.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { onPause } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
-import { limited, sleep, Waker } from "../../client/wait.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
+import { limited, Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
@@ -73,7 +73,7 @@ export class GroupSession {
   readonly #on: GroupSteps;
   readonly #repair: ViewRepair;
   readonly #waker = new Waker();
-  readonly #backoff: Backoff;
+  readonly #retry: Retry;
   readonly #opener: SessionOpener;
   readonly #asked: AskedRenewals;
   readonly #sender: RenewalSender;
@@ -100,7 +100,7 @@ export class GroupSession {
     this.#on = steps;
     this.#repair = repair;
     this.#opener = new SessionOpener(context);
-    this.#backoff = new Backoff({ prng: context.prng });
+    this.#retry = new Retry(DELAYS.directory, context, context.stopped);
     this.#asked = new AskedRenewals(context);
     const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
     const own = (): RenewalSender => new DirectSender(context, onRenewed);
@@ -189,14 +189,14 @@ export class GroupSession {
 
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
   async #open(): Promise<number | undefined> {
-    const { group, stopped, timers, emit, fail } = this.#with;
+    const { group, stopped, emit, fail } = this.#with;
     try {
       const answer = await this.#opener.open(
         leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }),
       );
       if (stopped.aborted) return undefined;
       this.#failedMeanwhile = undefined;
-      this.#backoff.reset();
+      this.#retry.reset();
       const { alreadyOpen, durations, header } = answer;
       const { revision } = header;
       emit({ kind: "sessionOpened", group, revision, alreadyOpen });
@@ -209,7 +209,7 @@ export class GroupSession {
       const { message, reason, refusal } = failure;
       if (reason === "SESSION_CLOSED") this.#copied = message;
       else if (FATAL.has(reason)) fail(reason, message);
-      else await sleep(timers, this.#backoff.nextMs(refusal.retryAfterMs), stopped);
+      else await this.#retry.wait(refusal.retryAfterMs);
       return undefined;
     }
   }
@@ -266,7 +266,7 @@ export class GroupSession {
     this.#isRenewed = true;
     this.#answerMs = (heardMs ?? clock.nowMs()) - sent.firstSentMs;
     this.#failedMeanwhile = undefined;
-    this.#backoff.reset();
+    this.#retry.reset();
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
     const told = answer.changes.at(-1)?.revision;
     if (told !== undefined) this.#repair.expect(told);
@@ -306,7 +306,7 @@ export class GroupSession {
       if (this.#keeper.asOf === sent.asOf) this.#repair.restart();
       return clock.nowMs();
     }
-    return clock.nowMs() + this.#backoff.nextMs();
+    return clock.nowMs() + this.#retry.nextMs();
   }
 
   /** undefined while the view has to come, or to be refreshed. */
