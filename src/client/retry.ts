@@ -2,9 +2,7 @@
  * The retries of the client and the storage node, and the delays between them.
  *
  *   const retry = new Retry(DELAYS.directory, { timers, prng }, stopped, waker);
- *
  *   const answer = await retry.until(() => ask().catch(() => undefined));
- *
  *   await retry.whenWoken(async () => {
  *     if (queue.length === 0) return "idle";
  *     return (await send(queue)) ? "done" : "failed";

@@ -46,7 +46,7 @@ export interface WishesContext extends GroupContext {
 
 type Wished = Hold & { readonly record: { readonly wish: BoundsWish } };
 
-/** How far a wish has come: the process is deciding, has decided, or the directory has its answer. */
+/** The process is deciding on a wish, or has decided, or the directory has its answer. */
 type Progress = "deciding" | BoundsDecision | "answered";
 
 export class Wishes {
