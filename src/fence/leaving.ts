@@ -4,7 +4,7 @@
  */
 
 import { CoordinationError } from "../client/errors.ts";
-import { sleep } from "../client/wait.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
 import type { Owner } from "../wire/api.ts";
 import type { SeatOptions } from "./seat-options.ts";
 
@@ -12,7 +12,6 @@ import type { SeatOptions } from "./seat-options.ts";
 const LEAVE_MS = 20_000;
 /** A cluster that does not answer within this is not waited for. */
 const CALL_MS = 3_000;
-const POLL_MS = 100;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
 export async function handRangesOver(
@@ -38,14 +37,12 @@ export async function handRangesOver(
   // The limit is for other nodes, so it does not cut the queue of this node's flushes short.
   const hasTime = (): boolean => clock.nowMs() < endMs || users?.isFlushing === true;
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
-  for (let emptyLooks = 0; !isAborted(signal) && hasTime();) {
+  const retry = new Retry(DELAYS.urgent, { timers }, signal);
+  let emptyLooks = 0;
+  await retry.until(async () => {
+    if (!hasTime()) return "timedOut";
     const node = await client.ownership.describeNode(request, limits);
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
-    if (emptyLooks === 2 || node.incarnation !== owner.incarnation) return;
-    await sleep(timers, POLL_MS, signal);
-  }
-}
-
-function isAborted(signal: AbortSignal): boolean {
-  return signal.aborted;
+    return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;
+  });
 }
