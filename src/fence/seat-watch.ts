@@ -6,9 +6,9 @@
 
 import type { GroupId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { Backoff } from "../base/backoff.ts";
 import { CoordinationError } from "../client/errors.ts";
-import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+import { type LinkedAbort, linkAborts } from "../client/wait.ts";
 import type { WatchFrame } from "../wire/api.ts";
 import type { GroupContext } from "./group/group-context.ts";
 import type { GroupSeat } from "./group/group-seat.ts";
@@ -37,8 +37,8 @@ export class SeatWatch {
   /** Runs until the seat has ended. */
   async follow(seat: GroupSeat, ended: AbortSignal = this.#with.ended): Promise<void> {
     const { group } = seat.keeper;
-    const { client, emit, owner, prng, timers } = this.#with;
-    const backoff = new Backoff({ prng });
+    const { client, emit, owner } = this.#with;
+    const retry = new Retry(DELAYS.directory, this.#with, ended);
     // A server of 0.1.0 ignores the group in the request, and sends the first shard.
     const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
       header.group === group ? seat : undefined;
@@ -59,18 +59,18 @@ export class SeatWatch {
         const resumed = isLarge ? { ...input, resumeToken: token } : input;
         for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {
           if (ended.aborted) return;
-          backoff.reset();
+          retry.reset();
           if (groupOf(frame) !== undefined) await this.#onFrame(seat, frame);
           token = frame.resumeToken;
         }
         // Begun anew, or the client was closed under us: renewals say what that means.
-        await sleep(timers, backoff.nextMs(), ended);
+        await retry.wait();
       } catch (error) {
         if (!(error instanceof CoordinationError)) throw error;
         if (ended.aborted) return;
         token = undefined;
         emit(refusedEvent("watch", error));
-        await sleep(timers, backoff.nextMs(error.refusal.retryAfterMs), ended);
+        await retry.wait(error.refusal.retryAfterMs);
       } finally {
         watching.release();
       }

@@ -10,9 +10,9 @@
 
 import { commandLine } from "../../base/command-line.ts";
 import type { Revision } from "../../base/brands.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
@@ -45,24 +45,19 @@ export class TakeOver {
 
   /** Runs until stopped. */
   async run(): Promise<void> {
-    const { stopped, timers, prng } = this.#with;
-    const backoff = new Backoff({ prng });
-    while (!stopped.aborted) {
+    const retry = new Retry(DELAYS.directory, this.#with, this.#with.stopped, this.#waker);
+    await retry.whenWoken(async () => {
       const fresh = this.#keeper.queued("unaccepted", ITEMS_MAX);
       const trusted = this.#judgeMemory(fresh);
       const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
-      if (fresh.length + untrusted.length === 0) {
-        await this.#waker.pause(timers, undefined, stopped);
-        continue;
-      }
+      if (fresh.length + untrusted.length === 0) return "idle";
       // A full batch is part of a large grant, whose pace the renewals after each Accept set.
-      const isEarly = backoff.isFresh && trusted.length > 0 && fresh.length < ITEMS_MAX;
+      const isEarly = retry.failures === 0 && trusted.length > 0 && fresh.length < ITEMS_MAX;
       if (isEarly) this.#on.renewSoon();
       const isTaken = trusted.length === 0 || (await this.#takeOver(trusted));
       const isReported = untrusted.length === 0 || (await this.#report(untrusted));
-      if (isTaken && isReported) backoff.reset();
-      else await this.#waker.pause(timers, backoff.nextMs(), stopped);
-    }
+      return isTaken && isReported ? "done" : "failed";
+    });
   }
 
   /** Answers those that may be taken over. */
