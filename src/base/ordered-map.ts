@@ -236,13 +236,15 @@ export class OrderedMap<K, V> {
   }
 
   #splitChunk(chunkIndex: number): void {
-    const chunk = this.#chunkToChange(chunkIndex);
+    const { keys, values } = this.#chunks[chunkIndex] as Chunk<K, V>;
     // Ascending loads fill chunks to the brim instead of leaving all of them half full.
     const isLast = chunkIndex === this.#chunks.length - 1;
-    const at = isLast ? CHUNK_ENTRIES_MAX : chunk.keys.length >> 1;
-    const keys = chunk.keys.splice(at);
-    const values = chunk.values.splice(at);
-    this.#chunks.splice(chunkIndex + 1, 0, { keys, values, freezes: this.#freezes });
+    const at = isLast ? CHUNK_ENTRIES_MAX : keys.length >> 1;
+    // Both parts are copied, because an array that has grown keeps its spare room.
+    const freezes = this.#freezes;
+    const first = { keys: keys.slice(0, at), values: values.slice(0, at), freezes };
+    const second = { keys: keys.slice(at), values: values.slice(at), freezes };
+    this.#chunks.splice(chunkIndex, 1, first, second);
   }
 
   /** The chunk itself, or a copy in its place when an open view may hold it. */
