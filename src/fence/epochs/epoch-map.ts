@@ -4,11 +4,11 @@
  * of it is fenced by nothing else (law 17).
  */
 
-import { type Bytes, bytesToHex, compareBytes } from "../../base/bytes.ts";
+import { type Bytes, bytesEqual, bytesToHex, compareBytes } from "../../base/bytes.ts";
 import type { Epoch } from "../../base/brands.ts";
 import { largest, smallest } from "../../base/extremes.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
-import { type Span, spanCovers, spansEqual } from "../../base/span.ts";
+import { type Span, spanCovers, spansEqual, WHOLE_SPAN } from "../../base/span.ts";
 import type { RememberedEpoch } from "./epochs.ts";
 
 /** The records to store and delete to bring the stored form up to date. */
@@ -26,8 +26,11 @@ export function spanKey({ keyspace, span }: Pick<RememberedEpoch, "keyspace" | "
 interface KeyspaceEpochs {
   /** The high-water mark from each key up to the next one. It is 0 before the first. */
   readonly steps: OrderedMap<Bytes, number>;
-  /** The stored records, by start key. */
-  readonly marks: OrderedMap<Bytes, readonly RememberedEpoch[]>;
+  /**
+   * The stored records that start at a step, unless they are the ones that the step implies: one
+   * for its own span and level, or none at level 0. Only splits and merges make such exceptions.
+   */
+  readonly exceptions: OrderedMap<Bytes, readonly RememberedEpoch[]>;
 }
 
 export class EpochMap {
@@ -44,9 +47,7 @@ export class EpochMap {
 
   /** All that it holds. Spans may overlap. */
   *marks(): Generator<RememberedEpoch> {
-    for (const { marks } of this.#keyspaces.values()) {
-      for (const some of marks.values()) yield* some;
-    }
+    for (const keyspace of this.#keyspaces.keys()) yield* this.#startingIn(keyspace, WHOLE_SPAN);
   }
 
   /**
@@ -60,11 +61,9 @@ export class EpochMap {
       const { epoch, keyspace, span } = next;
       if (this.lowWater(keyspace, span) >= epoch) continue;
       put.push(next);
-      for (const [, some] of inside(this.#keyspaces.get(keyspace)?.marks, span)) {
-        for (const old of some) {
-          const isCovered = old.epoch <= epoch && spanCovers(span, old.span);
-          if (isCovered && !spansEqual(span, old.span)) drop.push(old);
-        }
+      for (const old of this.#startingIn(keyspace, span)) {
+        const isCovered = old.epoch <= epoch && spanCovers(span, old.span);
+        if (isCovered && !spansEqual(span, old.span)) drop.push(old);
       }
     }
     return { put, drop };
@@ -74,41 +73,71 @@ export class EpochMap {
   apply({ put, drop }: EpochMapChange): void {
     for (const old of drop) this.#replace(old, []);
     for (const next of put) {
-      const { epoch, span } = next;
-      const { marks, steps } = this.#ofKeyspace(next.keyspace);
+      const { epoch, keyspace, span } = next;
+      const { steps } = this.#ofKeyspace(keyspace);
       const [lastKey = span.startKey, lastLevel = 0] = steps.last() ?? [];
       // A store is loaded in key order, and then nothing has to be searched.
-      if (
-        lastLevel === 0 &&
-        compareBytes(lastKey, span.startKey) <= 0 &&
-        span.endKey !== undefined
-      ) {
-        marks.set(span.startKey, [next]);
+      if (lastLevel === 0 && compareBytes(lastKey, span.startKey) <= 0) {
         steps.set(span.startKey, epoch);
-        steps.set(span.endKey, 0);
+        if (span.endKey !== undefined) steps.set(span.endKey, 0);
         continue;
       }
-      this.#replace(next, [next]);
-      for (const key of [span.startKey, span.endKey]) {
-        if (key !== undefined) steps.set(key, steps.floorValue(key) ?? 0);
+      this.#addStep(keyspace, span.startKey);
+      if (span.endKey !== undefined) this.#addStep(keyspace, span.endKey);
+      for (const [key, level] of inside(steps, span)) {
+        if (level >= epoch) continue;
+        const records = this.#recordsAt(keyspace, key);
+        steps.set(key, epoch);
+        this.#setRecordsAt(keyspace, key, records);
       }
-      for (const [key, level] of inside(steps, span)) if (level < epoch) steps.set(key, epoch);
+      this.#replace(next, [next]);
     }
   }
 
+  /** Divides a step at the key. No level and no record changes. */
+  #addStep(keyspace: string, key: Bytes): void {
+    const { steps } = this.#ofKeyspace(keyspace);
+    const [before = key, level = 0] = steps.floor(key) ?? [];
+    const records = this.#recordsAt(keyspace, before);
+    // An equal key is replaced too, because the caller's copy is in memory anyway.
+    steps.set(key, level);
+    if (bytesEqual(before, key)) return;
+    this.#setRecordsAt(keyspace, before, records);
+    this.#setRecordsAt(keyspace, key, []);
+  }
+
   /** Replaces the record of a span with none or one. */
-  #replace({ keyspace, span }: RememberedEpoch, by: RememberedEpoch[]): void {
-    const { marks } = this.#ofKeyspace(keyspace);
-    const others = marks.get(span.startKey)?.filter((one) => !spansEqual(one.span, span));
-    const all = others?.concat(by) ?? by;
-    if (all.length > 0) marks.set(span.startKey, all);
-    else marks.delete(span.startKey);
+  #replace({ keyspace, span }: RememberedEpoch, by: readonly RememberedEpoch[]): void {
+    const records = this.#recordsAt(keyspace, span.startKey);
+    const others = records.filter((one) => !spansEqual(one.span, span));
+    this.#setRecordsAt(keyspace, span.startKey, others.concat(by));
+  }
+
+  *#startingIn(keyspace: string, span: Span): Generator<RememberedEpoch> {
+    for (const [key] of inside(this.#keyspaces.get(keyspace)?.steps, span))
+      yield* this.#recordsAt(keyspace, key);
+  }
+
+  #recordsAt(keyspace: string, key: Bytes): readonly RememberedEpoch[] {
+    const { exceptions, steps } = this.#ofKeyspace(keyspace);
+    return exceptions.get(key) ?? impliedRecords(keyspace, steps, key);
+  }
+
+  #setRecordsAt(keyspace: string, key: Bytes, records: readonly RememberedEpoch[]): void {
+    const { exceptions, steps } = this.#ofKeyspace(keyspace);
+    const implied = impliedRecords(keyspace, steps, key);
+    const isImplied = ({ epoch, span }: RememberedEpoch): boolean =>
+      implied.some((one) => one.epoch === epoch && spansEqual(one.span, span));
+    if (records.length === implied.length && records.every(isImplied)) exceptions.delete(key);
+    else exceptions.set(key, records);
   }
 
   #ofKeyspace(keyspace: string): KeyspaceEpochs {
-    const ofKeyspace = this.#keyspaces.get(keyspace) ?? { steps: bytesMap(), marks: bytesMap() };
-    this.#keyspaces.set(keyspace, ofKeyspace);
-    return ofKeyspace;
+    const known = this.#keyspaces.get(keyspace);
+    if (known !== undefined) return known;
+    const fresh: KeyspaceEpochs = { steps: bytesMap(), exceptions: bytesMap() };
+    this.#keyspaces.set(keyspace, fresh);
+    return fresh;
   }
 
   /** The marks of the keys in a span. */
@@ -117,6 +146,17 @@ export class EpochMap {
     const later = inside(steps, span).map(([, level]) => level);
     return [steps?.floorValue(span.startKey) ?? 0, ...later];
   }
+}
+
+function impliedRecords(
+  keyspace: string,
+  steps: KeyspaceEpochs["steps"],
+  startKey: Bytes,
+): readonly RememberedEpoch[] {
+  const epoch = (steps.get(startKey) ?? 0) as Epoch;
+  if (epoch === 0) return [];
+  const [next] = steps.entriesFrom(startKey, "exclusive");
+  return [{ keyspace, span: { startKey, endKey: next?.[0] }, epoch }];
 }
 
 /** The entries whose keys lie in a span. */

@@ -1,6 +1,7 @@
 // Epochs by span: a later one forgets only what it covers wholly.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { compareStrings } from "../../../src/base/ordered-map.ts";
 import { EpochMap, spanKey } from "../../../src/fence/epochs/epoch-map.ts";
 import type { RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
 import { span } from "../../client/support.ts";
@@ -66,6 +67,25 @@ test("a key's fence is the largest epoch of any span that ever held it (law 17)"
       }
     }),
     { numRuns: 400 },
+  );
+});
+
+test("the map lists exactly the records that its changes have left in a store", () => {
+  fc.assert(
+    fc.property(fc.array(fc.array(remembered, { minLength: 1, maxLength: 3 })), (batches) => {
+      const map = new EpochMap();
+      const stored = new Map<string, RememberedEpoch>();
+      const listed = (marks: Iterable<RememberedEpoch>): string[] =>
+        [...marks].map((mark) => `${spanKey(mark)} ${mark.epoch}`).toSorted(compareStrings);
+      for (const batch of batches) {
+        const change = map.changeFor(batch);
+        map.apply(change);
+        for (const old of change.drop) stored.delete(spanKey(old));
+        for (const next of change.put) stored.set(spanKey(next), next);
+        expect(listed(map.marks())).toEqual(listed(stored.values()));
+      }
+    }),
+    { numRuns: 200 },
   );
 });
 
