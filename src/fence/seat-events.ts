@@ -144,7 +144,7 @@ const EVENTS_MAX = 10_000;
 
 /** One writer, one reader. */
 export class SeatEventQueue implements AsyncIterable<SeatEvent> {
-  readonly #events: SeatEvent[] = [];
+  readonly #events: (SeatEvent | undefined)[] = [];
   /** Those before this position were read or dropped. */
   #first = 0;
   #isEnded = false;
@@ -165,7 +165,8 @@ export class SeatEventQueue implements AsyncIterable<SeatEvent> {
 
   /** `Array.shift` would move thousands of events each time. */
   #take(): SeatEvent | undefined {
-    const event = this.#events[this.#first++];
+    const event = this.#events[this.#first];
+    this.#events[this.#first++] = undefined;
     if (2 * this.#first >= this.#events.length) {
       this.#events.splice(0, this.#first);
       this.#first = 0;
