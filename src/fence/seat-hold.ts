@@ -22,11 +22,10 @@ export interface SeatHold {
 
 export function toSeatHold(
   group: GroupId,
-  { epoch, lease: { deadlineMs }, record }: Hold,
+  { epoch, keyspace, lease: { deadlineMs }, rangeId, span }: Hold,
   kind: HoldKind,
   nowMs: MonotonicMs,
 ): SeatHold {
-  const { keyspace, rangeId, span } = record.descriptor;
   const remainingMs = deadlineMs === undefined ? undefined : deadlineMs - nowMs;
   return { group, keyspace, rangeId, span, epoch, kind, remainingMs };
 }

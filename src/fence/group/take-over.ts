@@ -67,7 +67,7 @@ export class TakeOver {
       const flaw = this.#flawOf(hold);
       if (flaw === undefined) return true;
       untrusted.push(hold);
-      this.#refused(hold.record.descriptor.rangeId, "UNTRUSTED", flaw);
+      this.#refused(hold.rangeId, "UNTRUSTED", flaw);
       return false;
     });
     if (untrusted.length > 0) this.#on.step({ kind: "distrusted", ranges: untrusted.map(toNamed) });
@@ -126,11 +126,7 @@ export class TakeOver {
   async #takeOver(due: readonly Hold[]): Promise<boolean> {
     const { client, copies, emit, epochs, fail, group, owner, stopped } = this.#with;
     try {
-      await epochs.remember(
-        due.map(({ epoch, record: { descriptor } }) => {
-          return { keyspace: descriptor.keyspace, span: descriptor.span, epoch };
-        }),
-      );
+      await epochs.remember(due.map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch })));
     } catch (error) {
       fail(
         "INTERNAL",
@@ -138,14 +134,13 @@ export class TakeOver {
       );
       return false;
     }
-    const ranges = due.flatMap(({ epoch, number, record }) => {
-      const { descriptorRevision, rangeId } = record.descriptor;
+    const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
       const isSame = this.#keeper.hold(rangeId)?.number === number;
       return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];
     });
     if (stopped.aborted || ranges.length === 0) return true;
     try {
-      const hasReplicas = due.some(({ record }) => record.descriptor.replicas.length > 1);
+      const hasReplicas = due.some(({ descriptor }) => descriptor.replicas.length > 1);
       if (hasReplicas) await copies?.announce(group);
       if (copies?.prepare)
         await copies.prepare(
@@ -218,6 +213,6 @@ export class TakeOver {
   }
 }
 
-function toNamed({ epoch, record }: Hold): RangeEpoch {
-  return { rangeId: record.descriptor.rangeId, epoch };
+function toNamed({ epoch, rangeId }: Hold): RangeEpoch {
+  return { rangeId, epoch };
 }

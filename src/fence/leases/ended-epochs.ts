@@ -43,7 +43,7 @@ export class EndedEpochs<Note extends Ended = Ended> {
       const note = this.byRange.get(rangeId);
       if (note !== undefined && (view.asOf ?? -1) < note.seenAt) continue;
       this.#unchecked.delete(rangeId);
-      const shown = view.get(rangeId)?.descriptor.epoch ?? Infinity;
+      const shown = view.get(rangeId)?.epoch ?? Infinity;
       if (shown > (note?.epoch ?? 0)) this.byRange.delete(rangeId);
     }
   }

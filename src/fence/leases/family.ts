@@ -55,9 +55,10 @@ export class KeeperFamily {
     const from = defined(this.members.get(parent), "the parent is a member");
     const to = defined(this.members.get(group), "and so is the child");
     const moved = from.holds.within(keyspace, span, SLICE).map((before) => {
-      const record = { ...before.record, descriptor: { ...before.record.descriptor, group } };
-      const hold = { ...before, record, lease: to.holds.leaseWith(before.lease) };
-      from.holds.delete(record.descriptor.rangeId);
+      const record = { ...before.record, descriptor: { ...before.descriptor, group } };
+      const lease = to.holds.leaseWith(before.lease);
+      const hold = before.with({ ...to.holds.compact(record, before), lease });
+      from.holds.delete(hold.rangeId);
       to.holds.put(hold);
       return hold;
     });

@@ -2,6 +2,9 @@
  * Holds by range id, by key, by the lease that they share, and by the work that waits for them.
  * Ranges of one keyspace never overlap, so the hold of a key is the one with the largest start key
  * at or below it, if it reaches that far.
+ *
+ * The table also keeps the view of the watch. It nearly always shows just what is held, so only the
+ * differences are stored.
  */
 
 import { defined } from "../../base/assert.ts";
@@ -9,7 +12,8 @@ import type { MonotonicMs } from "../../base/brands.ts";
 import { type Bytes, bytesEqual, compareBytes } from "../../base/bytes.ts";
 import { bytesMap, type OrderedMap } from "../../base/ordered-map.ts";
 import { type Span, spanCovers, spansOverlap } from "../../base/span.ts";
-import type { RangeEpoch } from "../../wire/api.ts";
+import type { Descriptor, RangeEpoch, RangeRecord } from "../../wire/api.ts";
+import { type CompactRecord, RecordCompactor } from "./compact-record.ts";
 import { type AskedHold, type AskedRange, type Hold, isAsked } from "./hold.ts";
 import {
   applyWaiting,
@@ -28,13 +32,16 @@ const QUEUES = {
   untrusted: (hold: Hold): boolean => !hold.accepted && hold.isUntrusted,
   draining: (hold: Hold): boolean => hold.handOver?.isDrained === false,
   drained: (hold: Hold): boolean => hold.handOver?.isDrained === true,
-  wished: (hold: Hold): boolean => hold.record.wish !== undefined,
+  wished: (hold: Hold): boolean => hold.template.wish !== undefined,
 };
 export type HoldQueue = keyof typeof QUEUES;
 
-/** Lets a hold be replaced without a search of the indexes. */
-interface Slot {
-  hold: Hold;
+/** What the view of the watch remembers of a range. */
+export type ShownRange = Pick<Descriptor, "keyspace" | "span" | "epoch" | "descriptorRevision">;
+
+interface KeyspaceHolds {
+  readonly byKey: OrderedMap<Bytes, Hold>;
+  readonly compactor: RecordCompactor;
 }
 
 export class HoldTable {
@@ -42,31 +49,35 @@ export class HoldTable {
   readonly leases: Set<SharedLease> = new Set();
   /** The ids that were put since time last passed. */
   readonly #changed = new Set<string>();
-  readonly #byId = new Map<string, Slot>();
-  readonly #byKey = new Map<string, OrderedMap<Bytes, Slot>>();
+  readonly #byId = new Map<string, Hold>();
+  readonly #keyspaces = new Map<string, KeyspaceHolds>();
+  /** What the view shows where that is not the hold; undefined: it does not show the range. */
+  readonly #shownOtherwise = new Map<string, ShownRange | undefined>();
+  #shownCount = 0;
   readonly #queues = Object.entries(QUEUES).map(([name, isDue]) => {
-    return { name, isDue, slots: new Set<Slot>() };
+    return { name, isDue, rangeIds: new Set<string>() };
   });
   #newest: SharedLease | undefined;
   /** `passTime` has left some leases for its next call. */
   #isBehind = false;
 
   /** Holds may be put and deleted while this is iterated. */
-  *all(): Generator<Hold> {
-    for (const { hold } of this.#byId.values()) yield hold;
+  all(): Iterable<Hold> {
+    return this.#byId.values();
   }
 
   /** The first holds of a queue, oldest first, but for those that `skip` names. */
   queued(name: HoldQueue, limit: number, skip?: (hold: Hold) => boolean): Hold[] {
     const holds: Hold[] = [];
-    for (const { hold } of this.#queues.find((queue) => queue.name === name)?.slots ?? []) {
+    for (const rangeId of this.#queues.find((queue) => queue.name === name)?.rangeIds ?? []) {
+      const hold = defined(this.get(rangeId), "a queued range is held");
       if (skip?.(hold) !== true && holds.push(hold) >= limit) break;
     }
     return holds;
   }
 
   get(rangeId: string): Hold | undefined {
-    return this.#byId.get(rangeId)?.hold;
+    return this.#byId.get(rangeId);
   }
 
   /** The holds of those ranges that are still held under the named epoch. */
@@ -87,51 +98,72 @@ export class HoldTable {
   }
 
   find(keyspace: string, key: Bytes): Hold | undefined {
-    const hold = this.#byKey.get(keyspace)?.floorValue(key)?.hold;
-    const endKey = hold?.record.descriptor.span.endKey;
+    const hold = this.#keyspaces.get(keyspace)?.byKey.floorValue(key);
+    const endKey = hold?.span.endKey;
     return endKey === undefined || compareBytes(key, endKey) < 0 ? hold : undefined;
   }
 
   /** Those that overlap a span, in key order. */
   within(keyspace: string, span: Span, limit: number = Infinity): readonly Hold[] {
-    const ofKeyspace = this.#byKey.get(keyspace);
-    if (ofKeyspace === undefined) return [];
-    const before = ofKeyspace.floorValue(span.startKey)?.hold;
-    const found = before !== undefined && spansOverlap(spanOf(before), span) ? [before] : [];
-    if (before !== undefined && spanCovers(spanOf(before), span)) return found;
-    for (const [startKey, { hold }] of ofKeyspace.entriesFrom(span.startKey)) {
+    const byKey = this.#keyspaces.get(keyspace)?.byKey;
+    if (byKey === undefined) return [];
+    const before = byKey.floorValue(span.startKey);
+    const found = before !== undefined && spansOverlap(before.span, span) ? [before] : [];
+    if (before !== undefined && spanCovers(before.span, span)) return found;
+    for (const [startKey, hold] of byKey.entriesFrom(span.startKey)) {
       if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
       if (hold !== before && found.push(hold) >= limit) break;
     }
     return found;
   }
 
+  /** The record in the form that a hold keeps, sharing memory with the other holds. */
+  compact(record: RangeRecord, earlier: Hold | undefined): CompactRecord {
+    return this.#ofKeyspace(record.descriptor.keyspace).compactor.compact(record, earlier);
+  }
+
   /** Adds it, or replaces the hold of the same range. */
   put(hold: Hold): void {
-    const { keyspace, rangeId, span } = hold.record.descriptor;
-    const known = this.#byId.get(rangeId);
-    if (known !== undefined && bytesEqual(spanOf(known.hold).startKey, span.startKey)) {
-      this.#index(known, known.hold, hold);
-      known.hold = hold;
-      return;
-    }
-    this.delete(rangeId);
-    const slot = { hold };
-    const ofKeyspace = this.#byKey.get(keyspace) ?? bytesMap();
-    this.#byKey.set(keyspace, ofKeyspace);
-    ofKeyspace.set(span.startKey, slot);
-    this.#byId.set(rangeId, slot);
-    this.#index(slot, undefined, hold);
+    const { keyspace, rangeId, span } = hold;
+    const { byKey } = this.#ofKeyspace(keyspace);
+    const known = this.get(rangeId);
+    const isUpdate = known !== undefined && bytesEqual(known.span.startKey, span.startKey);
+    if (!isUpdate) this.delete(rangeId);
+    // A newer range may have taken this start key from a hold that is about to end.
+    if (!isUpdate || byKey.get(span.startKey) === known) byKey.set(span.startKey, hold);
+    this.#index(rangeId, isUpdate ? known : undefined, hold);
   }
 
   delete(rangeId: string): void {
-    const slot = this.#byId.get(rangeId);
-    if (slot === undefined) return;
-    this.#byId.delete(rangeId);
-    this.#index(slot, slot.hold, undefined);
-    const { keyspace, span } = slot.hold.record.descriptor;
-    const ofKeyspace = this.#byKey.get(keyspace);
-    if (ofKeyspace?.get(span.startKey) === slot) ofKeyspace.delete(span.startKey);
+    const hold = this.get(rangeId);
+    if (hold === undefined) return;
+    this.#index(rangeId, hold, undefined);
+    const { byKey } = this.#ofKeyspace(hold.keyspace);
+    if (byKey.get(hold.span.startKey) === hold) byKey.delete(hold.span.startKey);
+  }
+
+  /** The number of ranges in the view. */
+  get shownCount(): number {
+    return this.#shownCount;
+  }
+
+  /** What the view shows of a range. Putting or deleting a hold never changes that. */
+  shown(rangeId: string): ShownRange | undefined {
+    return (this.#shownOtherwise.has(rangeId) ? this.#shownOtherwise : this.#byId).get(rangeId);
+  }
+
+  /** Changes the view; undefined: it no longer shows the range. */
+  show(rangeId: string, shown: ShownRange | undefined): void {
+    this.#shownCount += Number(shown !== undefined) - Number(this.shown(rangeId) !== undefined);
+    this.#storeShown(rangeId, shown, this.get(rangeId));
+  }
+
+  /** The ids that are held or shown, some of them twice. The table may change meanwhile. */
+  *heldOrShown(): Generator<string> {
+    yield* this.#byId.keys();
+    // The ids are copied, because a range that gets a hold meanwhile would leave this map unseen.
+    const others = [...this.#shownOtherwise.keys()];
+    yield* others;
   }
 
   /**
@@ -215,17 +247,32 @@ export class HoldTable {
   #move(rangeIds: Iterable<string>, lease: SharedLease): void {
     for (const rangeId of rangeIds) {
       const hold = this.get(rangeId);
-      if (hold !== undefined) this.put({ ...hold, lease });
+      if (hold !== undefined) this.put(hold.with({ lease }));
     }
   }
 
-  #index(slot: Slot, before: Hold | undefined, after: Hold | undefined): void {
-    const { rangeId } = slot.hold.record.descriptor;
-    if (after === undefined) this.#changed.delete(rangeId);
-    else this.#changed.add(rangeId);
-    for (const { isDue, slots } of this.#queues) {
-      if (after !== undefined && isDue(after)) slots.add(slot);
-      else if (before !== undefined && isDue(before)) slots.delete(slot);
+  #ofKeyspace(keyspace: string): KeyspaceHolds {
+    const known = this.#keyspaces.get(keyspace);
+    if (known !== undefined) return known;
+    const byKey = bytesMap<Hold>();
+    const fresh = { byKey, compactor: new RecordCompactor((key) => byKey.floorValue(key)) };
+    this.#keyspaces.set(keyspace, fresh);
+    return fresh;
+  }
+
+  #index(rangeId: string, before: Hold | undefined, after: Hold | undefined): void {
+    const shown = this.shown(rangeId);
+    if (after === undefined) {
+      this.#byId.delete(rangeId);
+      this.#changed.delete(rangeId);
+    } else {
+      this.#byId.set(rangeId, after);
+      this.#changed.add(rangeId);
+    }
+    this.#storeShown(rangeId, shown, after);
+    for (const { isDue, rangeIds } of this.#queues) {
+      if (after !== undefined && isDue(after)) rangeIds.add(rangeId);
+      else if (before !== undefined && isDue(before)) rangeIds.delete(rangeId);
     }
     if (before?.lease === after?.lease) return;
     before?.lease.rangeIds.delete(rangeId);
@@ -234,8 +281,11 @@ export class HoldTable {
     after.lease.rangeIds.add(rangeId);
     this.leases.add(after.lease);
   }
-}
 
-function spanOf({ record }: Hold): Span {
-  return record.descriptor.span;
+  #storeShown(rangeId: string, shown: ShownRange | undefined, hold: Hold | undefined): void {
+    const isAsHeld =
+      shown?.epoch === hold?.epoch && shown?.descriptorRevision === hold?.descriptorRevision;
+    if (isAsHeld) this.#shownOtherwise.delete(rangeId);
+    else this.#shownOtherwise.set(rangeId, shown);
+  }
 }

@@ -12,8 +12,10 @@
  */
 
 import type { Epoch, MonotonicMs, Revision } from "../../base/brands.ts";
+import type { Span } from "../../base/span.ts";
 import type { Clock } from "../../client/ports.ts";
-import type { RangeRecord } from "../../wire/api.ts";
+import type { Descriptor, RangeRecord } from "../../wire/api.ts";
+import { type CompactRecord, expandDescriptor, expandRecord } from "./compact-record.ts";
 import { isRunning, phaseAt, type SharedLease } from "./shared-lease.ts";
 import type { HoldWork } from "./work.ts";
 
@@ -48,25 +50,8 @@ export interface AskedRange {
   readonly revision: Revision;
 }
 
-/** What a hold consists of; `kind` and `number` are kept by the lease keeper. */
-export interface Hold {
-  /** The newest record seen under this epoch. */
-  readonly record: RangeRecord;
-  readonly epoch: Epoch;
-  /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
-  readonly entry: object | undefined;
-  /** Counts this process's holds: a new one after each lapse, and with other bounds. */
-  readonly number: number;
-  /** What was admitted under this number. */
-  readonly work: HoldWork;
-  /** The keys were all held without a break since the hold with this number was new. */
-  readonly unbrokenSince: number;
-  /** As of the last input; {@link holdKindAt} says what it is now. */
-  readonly kind: HoldKind;
-  /** Accept of this epoch has committed, its high-water being durable here. */
-  readonly accepted: boolean;
-  /** Changes in place, and only belongs to the newest version of this hold. */
-  readonly lease: SharedLease;
+/** What sets a hold apart from an ordinary one. All ordinary holds share one such object. */
+export interface HoldFlags {
   readonly handOver: AskedHandOver | undefined;
   /** Requests for a hand-over up to this one are over: taken back, or refused. */
   readonly handOversOver: Revision;
@@ -78,38 +63,107 @@ export interface Hold {
   readonly isKept: boolean;
 }
 
-export type AskedHold = Hold & { readonly handOver: AskedHandOver };
-
-export function isAsked(hold: Hold): hold is AskedHold {
-  return hold.handOver !== undefined;
-}
+const NO_FLAGS: HoldFlags = {
+  handOver: undefined,
+  handOversOver: 0 as Revision,
+  isGivenUp: false,
+  isUntrusted: false,
+  isKept: false,
+};
 
 /** A hold without a break has one number, and what was admitted to it is counted together. */
 export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
 
-/** Of a range that has just been seen as ours. */
-export function grantedHold(
-  record: RangeRecord,
-  run: HoldRun,
-  lease: SharedLease,
-  entry?: object,
-): Hold {
-  return {
-    record,
-    epoch: record.descriptor.epoch,
-    entry,
-    number: run.number,
-    work: run.work,
-    unbrokenSince: run.unbrokenSince,
-    kind: "granted",
-    accepted: false,
-    lease,
-    handOver: undefined,
-    handOversOver: 0 as Revision,
-    isGivenUp: false,
-    isUntrusted: false,
-    isKept: false,
-  };
+type HoldChanges = CompactRecord & HoldRun & Pick<Hold, "kind" | "accepted" | "lease" | "flags">;
+
+/**
+ * One version of a hold, which never changes: `with` makes the next one. Each field costs eight
+ * bytes for every range of a node.
+ */
+export class Hold implements CompactRecord {
+  readonly rangeId: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+  readonly descriptorRevision: Revision;
+  readonly acceptedEpoch: Epoch;
+  readonly mustHoldEpoch: Epoch;
+  readonly template: RangeRecord;
+  /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
+  readonly entry: object | undefined;
+  /** Counts this process's holds: a new one after each lapse, and with other bounds. */
+  readonly number: number;
+  /** What was admitted under this number. */
+  readonly work: HoldWork;
+  /** The keys were all held without a break since the hold with this number was new. */
+  readonly unbrokenSince: number;
+  /** As of the last input; {@link holdKindAt} says what it is now. */
+  readonly kind: HoldKind = "granted";
+  /** Accept of this epoch has committed, its high-water being durable here. */
+  readonly accepted: boolean = false;
+  /** Changes in place, and only belongs to the newest version of this hold. */
+  readonly lease: SharedLease;
+  readonly flags: HoldFlags = NO_FLAGS;
+
+  /** Makes the hold of a range that has just been seen as ours. */
+  constructor(record: CompactRecord, run: HoldRun, lease: SharedLease, entry: object | undefined) {
+    this.rangeId = record.rangeId;
+    this.span = record.span;
+    this.epoch = record.epoch;
+    this.descriptorRevision = record.descriptorRevision;
+    this.acceptedEpoch = record.acceptedEpoch;
+    this.mustHoldEpoch = record.mustHoldEpoch;
+    this.template = record.template;
+    this.entry = entry;
+    this.number = run.number;
+    this.work = run.work;
+    this.unbrokenSince = run.unbrokenSince;
+    this.lease = lease;
+  }
+
+  /** The newest record seen under this epoch. Each read makes a new object. */
+  get record(): RangeRecord {
+    return expandRecord(this);
+  }
+
+  get descriptor(): Descriptor {
+    return expandDescriptor(this);
+  }
+
+  get keyspace(): string {
+    return this.template.descriptor.keyspace;
+  }
+
+  get handOver(): AskedHandOver | undefined {
+    return this.flags.handOver;
+  }
+
+  get isGivenUp(): boolean {
+    return this.flags.isGivenUp;
+  }
+
+  get isUntrusted(): boolean {
+    return this.flags.isUntrusted;
+  }
+
+  get isKept(): boolean {
+    return this.flags.isKept;
+  }
+
+  with(changes: Partial<HoldChanges>): Hold {
+    const { accepted, entry, flags, kind, lease } = this;
+    return Object.assign(new Hold(this, this, lease, entry), { kind, accepted, flags }, changes);
+  }
+
+  withFlags(changes: Partial<HoldFlags>): Hold {
+    const flags = { ...this.flags, ...changes };
+    return this.with({ flags: Object.values(flags).some(Boolean) ? flags : NO_FLAGS });
+  }
+}
+
+export type AskedHold = Hold & { readonly handOver: AskedHandOver };
+
+export function isAsked(hold: Hold): hold is AskedHold {
+  return hold.handOver !== undefined;
 }
 
 /** What a hold is at a moment. Time alone leads from held or draining over suspect to expired. */
@@ -157,16 +211,18 @@ export function isHolding(hold: Hold, nowMs: MonotonicMs): boolean {
  * the guard has not closed for it yet, no longer asked.
  */
 export function withAsked(hold: Hold, record: RangeRecord, asOf: Revision): Hold {
-  const { handOver, handOversOver } = hold;
+  const { handOver, handOversOver } = hold.flags;
   const { handOverRevision: revision, successor } = record;
   if (revision > (handOver?.revision ?? handOversOver) && successor !== undefined) {
     const isDrained = handOver?.isDrained === true;
-    return { ...hold, handOver: { revision, successorId: successor.nodeId, isDrained } };
+    return hold.withFlags({ handOver: { revision, successorId: successor.nodeId, isDrained } });
   }
   const isTakenBack =
     handOver !== undefined &&
     !handOver.isDrained &&
     asOf >= handOver.revision &&
     revision !== handOver.revision;
-  return isTakenBack ? { ...hold, handOver: undefined, handOversOver: handOver.revision } : hold;
+  return isTakenBack
+    ? hold.withFlags({ handOver: undefined, handOversOver: handOver.revision })
+    : hold;
 }

@@ -7,7 +7,6 @@ import type {
   KeyspaceSpan,
   LeaseDuration,
   RangeEpoch,
-  RangeRecord,
   RenewAnswer,
   WatchFrame,
 } from "../../wire/api.ts";
@@ -22,8 +21,6 @@ export interface SentRenewal {
   readonly madeMs?: MonotonicMs;
   readonly asOf: Revision;
   readonly except: readonly KeyspaceSpan[];
-  /** This incarnation's ranges by id. It is not a copy, so it can come to show later changes. */
-  readonly view: ReadonlyMap<string, RangeRecord>;
 }
 
 /** `number`: of the hold whose epoch was made durable; undefined: whichever is there. */

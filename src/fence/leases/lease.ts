@@ -14,18 +14,11 @@
 import type { GroupId, MonotonicMs, Revision } from "../../base/brands.ts";
 import { spanCovers } from "../../base/span.ts";
 import type * as api from "../../wire/api.ts";
+import { expandRecord } from "./compact-record.ts";
 import { EndedEpochs } from "./ended-epochs.ts";
 import { KeeperFamily } from "./family.ts";
 import { GivenUpRanges, shownFrom } from "./given-up-ranges.ts";
-import {
-  type EndCause,
-  grantedHold,
-  hasOutlivedLease,
-  type Hold,
-  holdKindAt,
-  isHolding,
-  withAsked,
-} from "./hold.ts";
+import { type EndCause, hasOutlivedLease, Hold, holdKindAt, isHolding, withAsked } from "./hold.ts";
 import { type HoldQueue, HoldTable } from "./hold-table.ts";
 import type { AcceptedHold, LeaseEvent, LeaseInput, SentRenewal } from "./lease-steps.ts";
 import { fitsRenewal, renewedLeases, sortChanges } from "./renewal.ts";
@@ -63,7 +56,7 @@ export class LeaseKeeper {
     const member = { holds: this.#holds, ended: this.#endedEpochs, released: this.#released };
     this.family.members.set(group, member);
     this.#noteDurations([...(parent?.durations.values() ?? [])]);
-    this.#view = new WatchView(owner, {
+    this.#view = new WatchView(owner, this.#holds, {
       onReshaped: (records) => this.#reshape(records),
       onOurs: (record, asOf) => this.#onOurs(record, asOf),
       onGone: (rangeId, cause) => this.#onGone(rangeId, cause),
@@ -82,7 +75,7 @@ export class LeaseKeeper {
 
   /** The number of ranges in the view. */
   get size(): number {
-    return this.#view.ours.size;
+    return this.#holds.shownCount;
   }
 
   /** The leases that the holds share. */
@@ -108,10 +101,10 @@ export class LeaseKeeper {
     return this.#holds.find(keyspace, key);
   }
 
-  /** The same for a key that was in this hold: sooner while nothing has changed about its range. */
-  findAgain({ record }: Hold, key: Uint8Array): Hold | undefined {
-    const hold = this.#holds.get(record.descriptor.rangeId);
-    return hold?.record === record ? hold : this.family.find(record.descriptor.keyspace, key);
+  /** The same for a key that was in this hold: sooner while that hold has not changed. */
+  findAgain(before: Hold, key: Uint8Array): Hold | undefined {
+    const hold = this.#holds.get(before.rangeId);
+    return hold === before ? hold : this.family.find(before.keyspace, key);
   }
 
   /** Where a range went that was here, as far as the watch has shown it. */
@@ -136,12 +129,7 @@ export class LeaseKeeper {
   ): SentRenewal | undefined {
     const { asOf } = this;
     if (asOf === undefined) return undefined;
-    return {
-      firstSentMs,
-      asOf,
-      except: this.#released.exceptions(unhealthy),
-      view: this.#view.ours,
-    };
+    return { firstSentMs, asOf, except: this.#released.exceptions(unhealthy) };
   }
 
   /** When time alone will next change a hold; undefined: never. */
@@ -178,7 +166,7 @@ export class LeaseKeeper {
         return input.ranges.forEach((range) => this.#onAccepted(range));
       case "distrusted":
         for (const hold of this.#holds.named(input.ranges))
-          this.#holds.put({ ...hold, isUntrusted: true });
+          this.#holds.put(hold.withFlags({ isUntrusted: true }));
         return;
       case "refused":
         for (const hold of this.#holds.named([input.range]))
@@ -195,13 +183,13 @@ export class LeaseKeeper {
           this.#released.add(hold.record);
           // Where nothing can be under way any more, nothing is waited for.
           const drains = input.kind === "givingUp" && isHolding(hold, input.nowMs);
-          if (drains) this.#holds.put({ ...hold, isGivenUp: true });
-          else this.#end(hold, "released", shownFrom(hold.record));
+          if (drains) this.#holds.put(hold.withFlags({ isGivenUp: true }));
+          else this.#end(hold, "released", hold.descriptorRevision);
         }
         return;
       case "drained":
         for (const hold of this.#holds.asked(input.ranges)) {
-          this.#holds.put({ ...hold, handOver: { ...hold.handOver, isDrained: true } });
+          this.#holds.put(hold.withFlags({ handOver: { ...hold.handOver, isDrained: true } }));
         }
         return;
       case "handedOver":
@@ -210,7 +198,9 @@ export class LeaseKeeper {
         return;
       case "handOverRefused":
         for (const hold of this.#holds.asked(input.ranges)) {
-          this.#holds.put({ ...hold, handOver: undefined, handOversOver: hold.handOver.revision });
+          this.#holds.put(
+            hold.withFlags({ handOver: undefined, handOversOver: hold.handOver.revision }),
+          );
         }
     }
   }
@@ -221,13 +211,13 @@ export class LeaseKeeper {
       const kind = holdKindAt(hold, nowMs);
       if (hasOutlivedLease(hold, kind, nowMs)) this.#events.push({ kind: "leaseOver", hold });
       if (kind === hold.kind) return;
-      if (kind === "ended") return this.#end(hold, "sessionEnded", shownFrom(hold.record));
+      if (kind === "ended") return this.#end(hold, "sessionEnded", hold.descriptorRevision);
       const wasServed = hold.kind === "held" || hold.kind === "suspect";
       const isServed = kind === "held" || kind === "suspect";
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
-      const changed: Hold = { ...hold, kind };
-      if (wasLost && isHolding(hold, nowMs)) Object.assign(changed, this.family.newRun());
+      const run = wasLost && isHolding(hold, nowMs) ? this.family.newRun() : undefined;
+      const changed = hold.with({ kind, ...run });
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
       if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });
@@ -239,12 +229,6 @@ export class LeaseKeeper {
 
   *#read(frame: api.WatchFrame): Generator<void> {
     yield* this.#view.read(frame);
-    // A snapshot also ends the parts of a split that only a renewal has told of.
-    for (const { record } of frame.kind === "snapshot" ? this.#holds.all() : []) {
-      const { rangeId } = record.descriptor;
-      if (this.#view.get(rangeId) === undefined) this.#onGone(rangeId, "expired");
-      yield;
-    }
     yield* this.#endedEpochs.forget(this.#view);
     yield* this.#released.forget(this.#view);
   }
@@ -258,8 +242,8 @@ export class LeaseKeeper {
   /** Holds follow the splits and merges of one revision. */
   #reshape(records: readonly api.RangeRecord[]): void {
     const news = records.filter((record) => {
-      const known = this.hold(record.descriptor.rangeId)?.record;
-      return known === undefined || shownFrom(record) > shownFrom(known);
+      const known = this.hold(record.descriptor.rangeId);
+      return known === undefined || shownFrom(record) > known.descriptorRevision;
     });
     const ours = records.filter((record) => !this.#endedEpochs.has(record));
     const reshaping = reshape(this.#holds, ours, this.family);
@@ -267,7 +251,7 @@ export class LeaseKeeper {
     for (const heir of this.#released.follow(news)) {
       const { epoch, rangeId, span } = heir.descriptor;
       const hold = this.#holds.get(rangeId);
-      if (hold?.isGivenUp === true && spanCovers(hold.record.descriptor.span, span)) continue;
+      if (hold?.isGivenUp === true && spanCovers(hold.span, span)) continue;
       // Some of it has been drained already, and must not be taken over anew.
       if (hold !== undefined) this.#end(hold, "released");
       this.#endedEpochs.note(rangeId, { epoch, seenAt: shownFrom(heir) });
@@ -283,14 +267,15 @@ export class LeaseKeeper {
     const hold = this.#holds.get(rangeId);
     const shownAt = this.#view.readingTo;
     // With more keys than before, not all of them held: the epoch has yet to be stored for these.
-    if (hold?.epoch === epoch && spanCovers(hold.record.descriptor.span, span)) {
+    if (hold?.epoch === epoch && spanCovers(hold.span, span)) {
       const { wish } = record;
       const isWish = wish?.refusal === undefined && wish?.revision !== hold.record.wish?.revision;
       if (isWish) this.#events.push({ kind: "boundsWished", hold });
       const terms = changedTerms(hold.lease, hold.record, record, shownAt);
       const lease = terms === undefined ? hold.lease : this.#holds.leaseWith(terms);
-      const updated = this.#noteAsked({ ...hold, record, lease }, record, asOf);
-      if (shownFrom(record) > shownFrom(hold.record))
+      const compact = this.#holds.compact(record, hold);
+      const updated = this.#noteAsked(hold.with({ ...compact, lease }), record, asOf);
+      if (shownFrom(record) > hold.descriptorRevision)
         this.#events.push({ kind: "updated", hold: updated });
       return;
     }
@@ -298,12 +283,9 @@ export class LeaseKeeper {
     this.#released.delete(rangeId);
     this.#endedEpochs.delete(rangeId);
     const lease = this.#holds.leaseWith(freshTerms(record, shownAt));
-    const granted = grantedHold(
-      record,
-      this.family.newRun(),
-      lease,
-      this.family.newEntry?.(record),
-    );
+    const compact = this.#holds.compact(record, hold);
+    const entry = this.family.newEntry?.(expandRecord(compact));
+    const granted = new Hold(compact, this.family.newRun(), lease, entry);
     this.#events.push({ kind: "granted", hold: granted });
     this.#noteAsked(granted, record, asOf);
   }
@@ -312,7 +294,7 @@ export class LeaseKeeper {
     this.#recheck(rangeId);
     const hold = this.#holds.get(rangeId);
     // A renewal can tell of a split before the watch does.
-    if (hold === undefined || shownFrom(hold.record) > this.#view.readingTo) return;
+    if (hold === undefined || hold.descriptorRevision > this.#view.readingTo) return;
     this.#end(hold, causeFor(hold, cause));
   }
 
@@ -334,7 +316,7 @@ export class LeaseKeeper {
     if (hold === undefined || hold.epoch !== epoch || hold.accepted) return;
     // It has grown by a merge meanwhile, and the epoch is not stored for all of it.
     if (number !== undefined && hold.number !== number) return;
-    const accepted: Hold = { ...hold, accepted: true };
+    const accepted = hold.with({ accepted: true });
     this.#holds.put(accepted);
     this.#events.push({ kind: "accepted", hold: accepted });
   }
@@ -368,11 +350,11 @@ export class LeaseKeeper {
 
   /** `seenAt`: where the end was seen, if the view does not show it yet. */
   #end(hold: Hold, why: EndCause, seenAt?: number): void {
-    const { rangeId } = hold.record.descriptor;
+    const { rangeId } = hold;
     this.#holds.delete(rangeId);
     if (seenAt !== undefined) this.#endedEpochs.note(rangeId, { epoch: hold.epoch, seenAt });
     const cause = hold.isUntrusted ? "untrusted" : why;
-    this.#events.push({ kind: "ended", hold: { ...hold, kind: "ended" }, why: cause });
+    this.#events.push({ kind: "ended", hold: hold.with({ kind: "ended" }), why: cause });
   }
 
   #noteDirectory(nowMs: MonotonicMs, isAway: boolean): void {

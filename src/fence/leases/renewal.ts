@@ -55,11 +55,11 @@ export function renewedLeases(
     ),
   );
   const odd = new Map<SharedLease, string[]>();
-  for (const [{ lease, record }, isExtended] of verdicts(holds, sent, changes)) {
+  for (const [{ lease, rangeId }, isExtended] of verdicts(holds, sent, changes)) {
     if (isExtended === renewed.has(lease)) continue;
     const rangeIds = odd.get(lease) ?? [];
     odd.set(lease, rangeIds);
-    rangeIds.push(record.descriptor.rangeId);
+    rangeIds.push(rangeId);
   }
   for (const [lease, rangeIds] of odd) {
     const isExtended = !renewed.has(lease);
@@ -88,7 +88,7 @@ function verdicts(
     for (const hold of holds.within(keyspace, span)) {
       if (hold.epoch > epoch) continue;
       // A range that was split since is extended on both sides: at the renewal it was one.
-      const isPart = hold.epoch === epoch && spanCovers(span, hold.record.descriptor.span);
+      const isPart = hold.epoch === epoch && spanCovers(span, hold.span);
       found.set(hold, isExtended && isPart && found.get(hold) !== false);
     }
   }

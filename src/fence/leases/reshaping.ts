@@ -13,8 +13,9 @@ import { compareBytes } from "../../base/bytes.ts";
 import type { MonotonicMs, Revision } from "../../base/brands.ts";
 import { compareEndKeys, spansEqual } from "../../base/span.ts";
 import type { RangeRecord } from "../../wire/api.ts";
+import { type CompactRecord, expandRecord } from "./compact-record.ts";
 import type { KeeperFamily } from "./family.ts";
-import type { Hold, Reshaping } from "./hold.ts";
+import { Hold, type Reshaping } from "./hold.ts";
 import type { HoldTable } from "./hold-table.ts";
 import { freshTerms, type LeaseTerms, type SharedLease } from "./shared-lease.ts";
 import { HoldWork } from "./work.ts";
@@ -30,12 +31,13 @@ export function reshape(
   for (const record of records) {
     const { epoch, keyspace, rangeId, span } = record.descriptor;
     const present = holds.get(rangeId);
-    const isAsBefore = present?.epoch === epoch && spansEqual(present.record.descriptor.span, span);
+    const isAsBefore = present?.epoch === epoch && spansEqual(present.span, span);
     if (isAsBefore) continue;
     const parts = holds.within(keyspace, span);
     if (!areWhole(parts, record)) continue;
-    for (const part of parts) before.set(part.record.descriptor.rangeId, part);
-    after.push(join(parts, record, family, holds.leaseWith(joinedTerms(parts, record))));
+    for (const part of parts) before.set(part.rangeId, part);
+    const lease = holds.leaseWith(joinedTerms(parts, record));
+    after.push(join(parts, holds.compact(record, present), family, lease));
   }
   if (after.length === 0) return undefined;
   for (const rangeId of before.keys()) holds.delete(rangeId);
@@ -47,15 +49,15 @@ export function reshape(
 export function isOutdated(holds: HoldTable, { descriptor }: RangeRecord): boolean {
   return holds
     .within(descriptor.keyspace, descriptor.span)
-    .some(({ record }) => record.descriptor.descriptorRevision > descriptor.descriptorRevision);
+    .some(({ descriptorRevision }) => descriptorRevision > descriptor.descriptorRevision);
 }
 
 function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean {
   const { epoch, span, descriptorRevision } = descriptor;
   let end: Uint8Array | undefined = span.startKey;
   let newest = 0;
-  for (const { epoch: partEpoch, isGivenUp, isUntrusted, lease, record } of parts) {
-    const { span: part, descriptorRevision: known } = record.descriptor;
+  for (const { descriptorRevision: known, epoch: partEpoch, flags, lease, span: part } of parts) {
+    const { isGivenUp, isUntrusted } = flags;
     const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
     const isMixed = isGivenUp !== parts[0]?.isGivenUp;
     if (!meets || isMixed || isUntrusted || lease.isOver || known > descriptorRevision)
@@ -83,38 +85,32 @@ function joinedTerms(parts: readonly Hold[], record: RangeRecord): LeaseTerms {
 
 function join(
   parts: readonly Hold[],
-  record: RangeRecord,
+  record: CompactRecord,
   family: Pick<KeeperFamily, "lastNumber" | "newEntry">,
   lease: SharedLease,
 ): Hold {
   const number = ++family.lastNumber;
-  const { epoch } = record.descriptor;
+  const { epoch } = record;
   const accepted = parts.every((part) => part.accepted && part.epoch === epoch);
   // A part that was lost comes first: it is a break for the whole, when that is served again.
   const unserved =
     parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
     parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
     parts[0];
-  return {
-    record,
-    epoch,
-    entry: family.newEntry?.(record),
-    number,
-    work: new HoldWork(parts.map((part) => part.work)),
-    // What has to be accepted first is not served until then.
-    unbrokenSince: accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number,
-    kind: accepted && unserved !== undefined ? unserved.kind : "granted",
-    accepted,
-    lease,
-    // None of them may have a successor: whatever was asked before is over.
-    handOver: undefined,
-    handOversOver: Math.max(
-      ...parts.map(({ handOver, handOversOver }) => handOver?.revision ?? handOversOver),
-    ) as Revision,
-    isGivenUp: parts.every((part) => part.isGivenUp),
-    isUntrusted: false,
-    isKept: parts.every((part) => part.accepted || part.isKept),
-  };
+  const work = new HoldWork(parts.map((part) => part.work));
+  // What has to be accepted first is not served until then.
+  const unbrokenSince = accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number;
+  const entry = family.newEntry?.(expandRecord(record));
+  return new Hold(record, { number, unbrokenSince, work }, lease, entry)
+    .with({ kind: accepted && unserved !== undefined ? unserved.kind : "granted", accepted })
+    .withFlags({
+      // None of them may have a successor: whatever was asked before is over.
+      handOversOver: Math.max(
+        ...parts.map(({ flags }) => flags.handOver?.revision ?? flags.handOversOver),
+      ) as Revision,
+      isGivenUp: parts.every((part) => part.isGivenUp),
+      isKept: parts.every((part) => part.accepted || part.isKept),
+    });
 }
 
 function earliest(times: readonly (MonotonicMs | undefined)[]): MonotonicMs | undefined {

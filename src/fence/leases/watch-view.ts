@@ -5,53 +5,44 @@
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";
-import { bytesEqual } from "../../base/bytes.ts";
-import { spanContains, spansEqual, spansOverlap } from "../../base/span.ts";
-import type {
-  Descriptor,
-  HandedOn,
-  Owner,
-  RangeChange,
-  RangeRecord,
-  WatchFrame,
-} from "../../wire/api.ts";
+import { spanContains, spansOverlap } from "../../base/span.ts";
+import type { HandedOn, Owner, RangeChange, RangeRecord, WatchFrame } from "../../wire/api.ts";
+import type { HoldTable, ShownRange } from "./hold-table.ts";
 
 /** Enough to send clients on; the directory knows all of them. */
 const DEPARTED_MAX = 1_024;
-const NO_REPLICAS: Descriptor["replicas"] = [];
+
+type GoneCause = "released" | "expired" | "successor";
 
 /** Told of the changes of each revision, in this order. */
 export interface ViewListener {
   /** The ranges of ours that a split or a merge may have made. */
   onReshaped(records: readonly RangeRecord[]): void;
   onOurs(record: RangeRecord, asOf: Revision): void;
-  onGone(rangeId: string, cause: "released" | "expired" | "successor"): void;
+  onGone(rangeId: string, cause: GoneCause): void;
 }
 
 export class WatchView {
   readonly #owner: Owner;
   readonly #listener: ViewListener;
-  #ours: Map<string, RangeRecord> = new Map();
+  /** Stores the ranges of this incarnation. */
+  readonly #table: HoldTable;
   readonly #departed = new Map<string, RangeRecord>();
   /** The spans that shard splits have taken, by their new group. The view leaves them out. */
   readonly #handedOn = new Map<GroupId, HandedOn>();
-  #lastShown: Descriptor | undefined;
   /** The view is complete up to here; undefined: no snapshot yet. */
   asOf: Revision | undefined;
   /** The same once the present frame has been read. */
   readingTo: Revision = 0 as Revision;
 
-  constructor(owner: Owner, listener: ViewListener) {
+  constructor(owner: Owner, table: HoldTable, listener: ViewListener) {
+    this.#table = table;
     this.#owner = owner;
     this.#listener = listener;
   }
 
-  get ours(): ReadonlyMap<string, RangeRecord> {
-    return this.#ours;
-  }
-
-  get(rangeId: string): RangeRecord | undefined {
-    return this.#ours.get(rangeId);
+  get(rangeId: string): ShownRange | undefined {
+    return this.#table.shown(rangeId);
   }
 
   findDeparted(keyspace: string, key: Uint8Array): RangeRecord | undefined {
@@ -62,16 +53,24 @@ export class WatchView {
     return undefined;
   }
 
-  #isOurs({ descriptor: { descriptorRevision, keyspace, owner, span } }: RangeRecord): boolean {
+  #isOurs({ descriptor }: RangeRecord): boolean {
+    const { incarnation, nodeId } = this.#owner;
+    const { owner } = descriptor;
+    return (
+      owner?.nodeId === nodeId && owner.incarnation === incarnation && !this.#isHandedOn(descriptor)
+    );
+  }
+
+  #isHandedOn({ descriptorRevision, keyspace, span }: ShownRange): boolean {
     for (const gone of this.#handedOn.values()) {
       if (
         gone.keyspace === keyspace &&
         spansOverlap(gone.span, span) &&
         descriptorRevision <= gone.revision
       )
-        return false;
+        return true;
     }
-    return owner?.nodeId === this.#owner.nodeId && owner.incarnation === this.#owner.incarnation;
+    return false;
   }
 
   /** A frame that is older than the view changes nothing. */
@@ -92,9 +91,9 @@ export class WatchView {
   *#forgetHandedOn(spans: readonly HandedOn[]): Generator<void> {
     if (spans.every(({ group }) => this.#handedOn.has(group))) return;
     for (const span of spans) this.#handedOn.set(span.group, span);
-    for (const [rangeId, record] of this.#ours) {
-      if (!this.#isOurs(record) && this.#ours.delete(rangeId))
-        this.#listener.onGone(rangeId, "expired");
+    for (const rangeId of this.#table.heldOrShown()) {
+      const shown = this.get(rangeId);
+      if (shown !== undefined && this.#isHandedOn(shown)) this.#remove(rangeId, "expired");
       yield;
     }
   }
@@ -103,16 +102,15 @@ export class WatchView {
     const ours = new Map<string, RangeRecord>();
     const reshaped: RangeRecord[] = [];
     for (const record of ranges) {
-      if (this.#isOurs(record)) ours.set(record.descriptor.rangeId, this.#lean(record));
+      if (this.#isOurs(record)) ours.set(record.descriptor.rangeId, record);
       if (this.#mayBeReshaped(record)) reshaped.push(record);
       yield;
     }
-    const before = this.#ours;
-    this.#ours = ours;
     this.#listener.onReshaped(reshaped);
-    for (const record of ours.values()) yield this.#listener.onOurs(record, revision);
-    for (const rangeId of before.keys()) {
-      if (!ours.has(rangeId)) this.#listener.onGone(rangeId, "expired");
+    for (const record of ours.values()) yield this.#add(record, revision);
+    // A snapshot also ends the parts of a split that only a renewal has told of.
+    for (const rangeId of this.#table.heldOrShown()) {
+      if (!ours.has(rangeId)) this.#remove(rangeId, "expired");
       yield;
     }
   }
@@ -137,41 +135,31 @@ export class WatchView {
 
   #mayBeReshaped(record: RangeRecord): boolean {
     const { descriptorRevision, epoch, rangeId } = record.descriptor;
-    const known = this.#ours.get(rangeId)?.descriptor.descriptorRevision ?? 0;
+    const known = this.get(rangeId)?.descriptorRevision ?? 0;
     return descriptorRevision > Math.max(epoch, known) && this.#isOurs(record);
   }
 
   #change(rangeId: string, { after, before, cause }: RangeChange, asOf: Revision): void {
     if (after !== undefined && this.#isOurs(after)) {
-      const record = this.#lean(after);
-      this.#ours.set(rangeId, record);
       this.#departed.delete(rangeId);
-      return this.#listener.onOurs(record, asOf);
+      return this.#add(after, asOf);
     }
-    const wasOurs = this.#ours.delete(rangeId);
+    const wasOurs = this.get(rangeId) !== undefined;
     if (after !== undefined && (wasOurs || this.#departed.has(rangeId))) this.#depart(after);
     if (!wasOurs) return;
     const isTaken = before?.successor !== undefined || after?.descriptor.owner !== undefined;
     const taken = isTaken ? "successor" : "expired";
-    this.#listener.onGone(rangeId, cause === "released" ? cause : taken);
+    this.#remove(rangeId, cause === "released" ? cause : taken);
   }
 
-  /** Shares what other records already hold. A key alone takes over 200 bytes of heap. */
-  #lean(record: RangeRecord): RangeRecord {
-    const descriptor = { ...record.descriptor, owner: this.#owner };
-    const { keyspace, rangeId, span } = descriptor;
-    const known = this.#ours.get(rangeId)?.descriptor;
-    const last = this.#lastShown;
-    if (last?.keyspace === keyspace) descriptor.keyspace = last.keyspace;
-    if (descriptor.replicas.length === 0) descriptor.replicas = NO_REPLICAS;
-    if (known !== undefined && spansEqual(known.span, span)) {
-      descriptor.rangeId = known.rangeId;
-      descriptor.span = known.span;
-    } else if (last?.span.endKey !== undefined && bytesEqual(last.span.endKey, span.startKey)) {
-      descriptor.span = { startKey: last.span.endKey, endKey: span.endKey };
-    }
-    this.#lastShown = descriptor;
-    return { ...record, descriptor };
+  #add(record: RangeRecord, asOf: Revision): void {
+    this.#table.show(record.descriptor.rangeId, record.descriptor);
+    this.#listener.onOurs(record, asOf);
+  }
+
+  #remove(rangeId: string, cause: GoneCause): void {
+    this.#table.show(rangeId, undefined);
+    this.#listener.onGone(rangeId, cause);
   }
 
   #depart(record: RangeRecord): void {

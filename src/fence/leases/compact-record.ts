@@ -1,0 +1,85 @@
+/**
+ * The record of a held range in little memory, because a node may hold 500,000 of them. As plain
+ * objects, a record and its two keys take about 700 bytes.
+ */
+
+import { type Bytes, bytesEqual } from "../../base/bytes.ts";
+import { type Span, spansEqual } from "../../base/span.ts";
+import type { Descriptor, RangeRecord } from "../../wire/api.ts";
+
+/** A block lives as long as one of its keys does, so it is small. */
+const KEY_BLOCK_BYTES = 256;
+const OWN_FIELDS = new Set(["descriptor", "acceptedEpoch", "mustHoldEpoch"]);
+
+/** The fields that usually differ between ranges, and a template for the others. */
+export interface CompactRecord
+  extends
+    Pick<Descriptor, "rangeId" | "span" | "epoch" | "descriptorRevision">,
+    Pick<RangeRecord, "acceptedEpoch" | "mustHoldEpoch"> {
+  /** The record of this range, or of another one that is equal in all remaining fields. */
+  readonly template: RangeRecord;
+}
+
+export function expandDescriptor(compact: CompactRecord): Descriptor {
+  const { descriptorRevision, epoch, rangeId, span, template } = compact;
+  const { group, keyspace, owner, replicas } = template.descriptor;
+  return { rangeId, keyspace, span, epoch, owner, replicas, descriptorRevision, group };
+}
+
+export function expandRecord(compact: CompactRecord): RangeRecord {
+  const { acceptedEpoch, mustHoldEpoch, template } = compact;
+  return { ...template, descriptor: expandDescriptor(compact), acceptedEpoch, mustHoldEpoch };
+}
+
+/** Compacts the records of one keyspace, all of which have the same group and owner. */
+export class RecordCompactor {
+  readonly #floor: (key: Bytes) => CompactRecord | undefined;
+  #template: RangeRecord | undefined;
+  #freeBytes: Bytes = new Uint8Array(0);
+
+  /** `floor` finds the held range with the largest start key at or below a key. */
+  constructor(floor: (key: Bytes) => CompactRecord | undefined) {
+    this.#floor = floor;
+  }
+
+  /** `known` is an earlier record of the same range. */
+  compact(record: RangeRecord, known: CompactRecord | undefined): CompactRecord {
+    const { acceptedEpoch, descriptor, mustHoldEpoch } = record;
+    const { descriptorRevision, epoch } = descriptor;
+    const { rangeId } = known ?? descriptor;
+    const hasSameSpan = known !== undefined && spansEqual(known.span, descriptor.span);
+    const span = hasSameSpan ? known.span : this.#spanOf(descriptor.span);
+    const last = this.#template;
+    const template = last !== undefined && fitsTemplate(record, last) ? last : record;
+    this.#template = template;
+    return { rangeId, span, epoch, descriptorRevision, acceptedEpoch, mustHoldEpoch, template };
+  }
+
+  #spanOf({ endKey, startKey }: Span): Span {
+    return { startKey: this.#keyOf(startKey), endKey: endKey && this.#keyOf(endKey) };
+  }
+
+  /** Neighbours share their bound. Short keys share a buffer, which halves what each one takes. */
+  #keyOf(key: Bytes): Bytes {
+    const neighbour = this.#floor(key)?.span;
+    for (const bound of [neighbour?.startKey, neighbour?.endKey])
+      if (bound !== undefined && bytesEqual(bound, key)) return bound;
+    if (key.length === 0 || key.length > KEY_BLOCK_BYTES / 4) return key;
+    if (key.length > this.#freeBytes.length) this.#freeBytes = new Uint8Array(KEY_BLOCK_BYTES);
+    const copy = this.#freeBytes.subarray(0, key.length);
+    this.#freeBytes = this.#freeBytes.subarray(key.length);
+    copy.set(key);
+    return copy;
+  }
+}
+
+/** Fields are compared by identity, so a record with a successor or a wish is its own template. */
+function fitsTemplate(record: RangeRecord, template: RangeRecord): boolean {
+  const isShared = (field: string): boolean =>
+    OWN_FIELDS.has(field) || Reflect.get(record, field) === Reflect.get(template, field);
+  return (
+    record.descriptor.replicas.length + template.descriptor.replicas.length === 0 &&
+    Object.keys(record).every(isShared) &&
+    Object.keys(template).every(isShared)
+  );
+}
