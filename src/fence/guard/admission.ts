@@ -102,7 +102,7 @@ export class GuardAdmission implements Admission {
   }
 
   get descriptor(): Descriptor {
-    return this.#hold.record.descriptor;
+    return this.#hold.descriptor;
   }
 
   get epoch(): Epoch {
@@ -119,8 +119,8 @@ export class GuardAdmission implements Admission {
   }
 
   fenceToken(): FenceToken {
-    const { keyspace, span } = this.descriptor;
-    const { epochFloor } = this.#hold.record;
+    const { keyspace, span, template } = this.#hold;
+    const { epochFloor } = template;
     const token = { keyspace, span, epoch: this.epoch, clusterId: this.#world.client.clusterId };
     return epochFloor === undefined ? token : { ...token, epochFloor };
   }

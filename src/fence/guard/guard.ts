@@ -92,7 +92,7 @@ export function admit(
     const isLost = refusal?.reason === "LOST_AUTHORITY";
     if (isLost && world.catchUp()) return admit(world, request, reuse);
     if (refusal !== undefined) return failed(refusal);
-    if (request.isGated !== true && world.users?.isUnusable(hold.record.descriptor.rangeId)) {
+    if (request.isGated !== true && world.users?.isUnusable(hold.rangeId)) {
       const message = `${rangeOf(hold)} is unhealthy or being handed over; try it again`;
       return failed(behind(message, metadataOf(hold, request)));
     }
