@@ -111,8 +111,6 @@ class StoredEpochs implements EpochFile {
   readonly #files: FileStore;
   readonly #file: string;
   readonly #epochs = new EpochMap();
-  /** What the file holds, by span. */
-  #stored: ReadonlyMap<string, RememberedEpoch>;
   #writeCount: number;
   /** The file as this process read or wrote it last; empty: there was none. */
   #bytes: Bytes;
@@ -131,7 +129,6 @@ class StoredEpochs implements EpochFile {
     this.dataUuid = dataUuid;
     this.#writeCount = writeCount;
     this.#bytes = opened.bytes;
-    this.#stored = new Map(epochs.map((one) => [spanKey(one), one]));
     this.#epochs.apply({ put: epochs, drop: [] });
   }
 
@@ -159,11 +156,10 @@ class StoredEpochs implements EpochFile {
   async #remember(epochs: readonly RememberedEpoch[]): Promise<void> {
     const change = this.#epochs.changeFor(epochs);
     if (change.put.length === 0) return;
-    const stored = new Map(this.#stored);
+    const stored = new Map([...this.marks()].map((one) => [spanKey(one), one]));
     for (const old of change.drop) stored.delete(spanKey(old));
     for (const next of change.put) stored.set(spanKey(next), next);
     await this.write([...stored.values()]);
-    this.#stored = stored;
     this.#epochs.apply(change);
   }
 
