@@ -101,10 +101,10 @@ export class LeaseKeeper {
     return this.#holds.find(keyspace, key);
   }
 
-  /** The same for a key that was in this hold: sooner while that hold has not changed. */
+  /** The same for a key that was in this hold: sooner while its range has the same bounds. */
   findAgain(before: Hold, key: Uint8Array): Hold | undefined {
     const hold = this.#holds.get(before.rangeId);
-    return hold === before ? hold : this.family.find(before.keyspace, key);
+    return hold?.span === before.span ? hold : this.family.find(before.keyspace, key);
   }
 
   /** Where a range went that was here, as far as the watch has shown it. */
