@@ -28,10 +28,12 @@ export function expandDescriptor(compact: CompactRecord): Descriptor {
 
 export function expandRecord(compact: CompactRecord): RangeRecord {
   const { acceptedEpoch, mustHoldEpoch, template } = compact;
+  // A range with replicas is its own template. Replication keeps the record, so no copy is made.
+  if (template.descriptor.replicas.length > 0) return template;
   return { ...template, descriptor: expandDescriptor(compact), acceptedEpoch, mustHoldEpoch };
 }
 
-/** Compacts the records of one keyspace, all of which have the same group and owner. */
+/** Compacts the records of one keyspace, all of which have the same owner. */
 export class RecordCompactor {
   readonly #floor: (key: Bytes) => CompactRecord | undefined;
   #template: RangeRecord | undefined;
@@ -50,7 +52,11 @@ export class RecordCompactor {
     const hasSameSpan = known !== undefined && spansEqual(known.span, descriptor.span);
     const span = hasSameSpan ? known.span : this.#spanOf(descriptor.span);
     const last = this.#template;
-    const template = last !== undefined && fitsTemplate(record, last) ? last : record;
+    const { keyspace, owner } = (last ?? record).descriptor;
+    const template =
+      last !== undefined && fitsTemplate(record, last)
+        ? last
+        : { ...record, descriptor: { ...descriptor, rangeId, keyspace, span, owner } };
     this.#template = template;
     return { rangeId, span, epoch, descriptorRevision, acceptedEpoch, mustHoldEpoch, template };
   }
@@ -73,11 +79,12 @@ export class RecordCompactor {
   }
 }
 
-/** Fields are compared by identity, so a record with a successor or a wish is its own template. */
+/** Fields are compared by identity. A record with replicas never shares a template. */
 function fitsTemplate(record: RangeRecord, template: RangeRecord): boolean {
   const isShared = (field: string): boolean =>
     OWN_FIELDS.has(field) || Reflect.get(record, field) === Reflect.get(template, field);
   return (
+    record.descriptor.group === template.descriptor.group &&
     record.descriptor.replicas.length + template.descriptor.replicas.length === 0 &&
     Object.keys(record).every(isShared) &&
     Object.keys(template).every(isShared)

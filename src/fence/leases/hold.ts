@@ -120,7 +120,7 @@ export class Hold implements CompactRecord {
     this.lease = lease;
   }
 
-  /** The newest record seen under this epoch. Each read makes a new object. */
+  /** The newest record seen under this epoch. A read may make a new object. */
   get record(): RangeRecord {
     return expandRecord(this);
   }
