@@ -12,7 +12,6 @@ import type { EndedEpochs } from "./ended-epochs.ts";
 import type { GivenUpRanges } from "./given-up-ranges.ts";
 import type { Hold, HoldRun } from "./hold.ts";
 import type { HoldTable } from "./hold-table.ts";
-import { HoldWork } from "./work.ts";
 
 interface Member {
   readonly holds: HoldTable;
@@ -32,7 +31,7 @@ export class KeeperFamily {
 
   newRun(): HoldRun {
     const number = ++this.lastNumber;
-    return { number, unbrokenSince: number, work: new HoldWork() };
+    return { number, unbrokenSince: number };
   }
 
   hold(rangeId: string): Hold | undefined {

@@ -17,7 +17,7 @@ import type { Clock } from "../../client/ports.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 import { type CompactRecord, expandDescriptor, expandRecord } from "./compact-record.ts";
 import { isRunning, phaseAt, type SharedLease } from "./shared-lease.ts";
-import type { HoldWork } from "./work.ts";
+import { HoldWork } from "./work.ts";
 
 export type HoldKind =
   | ("granted" | "held" | "suspect" | "draining")
@@ -72,9 +72,11 @@ const NO_FLAGS: HoldFlags = {
 };
 
 /** A hold without a break has one number, and what was admitted to it is counted together. */
-export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
+export type HoldRun = Pick<Hold, "number" | "unbrokenSince"> & {
+  readonly work?: HoldWork | undefined;
+};
 
-type HoldChanges = CompactRecord & HoldRun & Pick<Hold, "kind" | "accepted" | "lease" | "flags">;
+type HoldChanges = CompactRecord & Pick<Hold, "kind" | "accepted" | "lease" | "flags">;
 
 /**
  * One version of a hold, which never changes: `with` makes the next one. Each field costs eight
@@ -92,8 +94,6 @@ export class Hold implements CompactRecord {
   readonly entry: object | undefined;
   /** Counts this process's holds: a new one after each lapse, and with other bounds. */
   readonly number: number;
-  /** What was admitted under this number. */
-  readonly work: HoldWork;
   /** The keys were all held without a break since the hold with this number was new. */
   readonly unbrokenSince: number;
   /** As of the last input; {@link holdKindAt} says what it is now. */
@@ -103,6 +103,7 @@ export class Hold implements CompactRecord {
   /** Changes in place, and only belongs to the newest version of this hold. */
   readonly lease: SharedLease;
   readonly flags: HoldFlags = NO_FLAGS;
+  #work: HoldWork | undefined;
 
   /** Makes the hold of a range that has just been seen as ours. */
   constructor(record: CompactRecord, run: HoldRun, lease: SharedLease, entry: object | undefined) {
@@ -115,7 +116,7 @@ export class Hold implements CompactRecord {
     this.template = record.template;
     this.entry = entry;
     this.number = run.number;
-    this.work = run.work;
+    this.#work = run.work;
     this.unbrokenSince = run.unbrokenSince;
     this.lease = lease;
   }
@@ -123,6 +124,14 @@ export class Hold implements CompactRecord {
   /** The newest record seen under this epoch. A read may make a new object. */
   get record(): RangeRecord {
     return expandRecord(this);
+  }
+
+  /**
+   * What was admitted under this number. It is made when it is first read and passes to later
+   * versions, so read it from the newest version only.
+   */
+  get work(): HoldWork {
+    return (this.#work ??= new HoldWork());
   }
 
   get descriptor(): Descriptor {
@@ -149,9 +158,11 @@ export class Hold implements CompactRecord {
     return this.flags.isKept;
   }
 
-  with(changes: Partial<HoldChanges>): Hold {
-    const { accepted, entry, flags, kind, lease } = this;
-    return Object.assign(new Hold(this, this, lease, entry), { kind, accepted, flags }, changes);
+  /** `run` is given after a break, from which numbers and requests are counted anew. */
+  with(changes: Partial<HoldChanges>, run?: HoldRun): Hold {
+    const { accepted, entry, flags, kind, lease, number, unbrokenSince } = this;
+    const next = new Hold(this, run ?? { number, unbrokenSince, work: this.#work }, lease, entry);
+    return Object.assign(next, { kind, accepted, flags }, changes);
   }
 
   withFlags(changes: Partial<HoldFlags>): Hold {

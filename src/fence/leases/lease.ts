@@ -217,7 +217,7 @@ export class LeaseKeeper {
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
       const run = wasLost && isHolding(hold, nowMs) ? this.family.newRun() : undefined;
-      const changed = hold.with({ kind, ...run });
+      const changed = hold.with({ kind }, run);
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
       if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });

@@ -97,7 +97,8 @@ function join(
     parts.find(({ kind }) => kind === "expired" || kind === "closed") ??
     parts.find(({ kind }) => kind !== "held" && kind !== "suspect") ??
     parts[0];
-  const work = new HoldWork(parts.map((part) => part.work));
+  const running = new HoldWork(parts.map((part) => part.work));
+  const work = running.count > 0 ? running : undefined;
   // What has to be accepted first is not served until then.
   const unbrokenSince = accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number;
   const entry = family.newEntry?.(expandRecord(record));

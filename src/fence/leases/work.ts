@@ -11,7 +11,7 @@ export class HoldWork {
   #whenIdle: Set<() => void> | undefined;
 
   constructor(earlier?: readonly HoldWork[]) {
-    this.#earlier = earlier ? [...new Set(earlier.flatMap((work) => HoldWork.#open(work)))] : NONE;
+    this.#earlier = earlier ? [...new Set(earlier.flatMap((work) => work.#open()))] : NONE;
   }
 
   get count(): number {
@@ -37,7 +37,7 @@ export class HoldWork {
    * of one hold that this one was made from.
    */
   whenIdle(run: () => void): void {
-    const open = HoldWork.#open(this);
+    const open = this.#open();
     if (open.length === 0) run();
     for (const work of open) {
       work.#whenIdle ??= new Set();
@@ -45,9 +45,8 @@ export class HoldWork {
     }
   }
 
-  /** This is static because a private method would add a field to each instance. */
-  static #open(work: HoldWork): readonly HoldWork[] {
-    return [work, ...work.#earlier].filter((one) => one.#count > 0);
+  #open(): readonly HoldWork[] {
+    return [this, ...this.#earlier].filter((work) => work.#count > 0);
   }
 }
 
