@@ -9,13 +9,13 @@ import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 
 /** A block lives as long as one of its keys does, so it is small. */
 const KEY_BLOCK_BYTES = 256;
-const OWN_FIELDS = new Set(["descriptor", "acceptedEpoch", "mustHoldEpoch"]);
+const OWN_FIELDS = new Set(["descriptor", "acceptedEpoch"]);
 
 /** The fields that usually differ between ranges, and a template for the others. */
 export interface CompactRecord
   extends
     Pick<Descriptor, "rangeId" | "span" | "epoch" | "descriptorRevision">,
-    Pick<RangeRecord, "acceptedEpoch" | "mustHoldEpoch"> {
+    Pick<RangeRecord, "acceptedEpoch"> {
   /** The record of this range, or of another one that is equal in all remaining fields. */
   readonly template: RangeRecord;
 }
@@ -27,10 +27,10 @@ export function expandDescriptor(compact: CompactRecord): Descriptor {
 }
 
 export function expandRecord(compact: CompactRecord): RangeRecord {
-  const { acceptedEpoch, mustHoldEpoch, template } = compact;
+  const { acceptedEpoch, template } = compact;
   // A range with replicas is its own template. Replication keeps the record, so no copy is made.
   if (template.descriptor.replicas.length > 0) return template;
-  return { ...template, descriptor: expandDescriptor(compact), acceptedEpoch, mustHoldEpoch };
+  return { ...template, descriptor: expandDescriptor(compact), acceptedEpoch };
 }
 
 /** Compacts the records of one keyspace, all of which have the same owner. */
@@ -46,7 +46,7 @@ export class RecordCompactor {
 
   /** `known` is an earlier record of the same range. */
   compact(record: RangeRecord, known: CompactRecord | undefined): CompactRecord {
-    const { acceptedEpoch, descriptor, mustHoldEpoch } = record;
+    const { acceptedEpoch, descriptor } = record;
     const { descriptorRevision, epoch } = descriptor;
     const { rangeId } = known ?? descriptor;
     const hasSameSpan = known !== undefined && spansEqual(known.span, descriptor.span);
@@ -58,7 +58,7 @@ export class RecordCompactor {
         ? last
         : { ...record, descriptor: { ...descriptor, rangeId, keyspace, span, owner } };
     this.#template = template;
-    return { rangeId, span, epoch, descriptorRevision, acceptedEpoch, mustHoldEpoch, template };
+    return { rangeId, span, epoch, descriptorRevision, acceptedEpoch, template };
   }
 
   #spanOf({ endKey, startKey }: Span): Span {

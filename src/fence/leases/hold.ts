@@ -50,8 +50,12 @@ export interface AskedRange {
   readonly revision: Revision;
 }
 
-/** What sets a hold apart from an ordinary one. All ordinary holds share one such object. */
-export interface HoldFlags {
+/** Where a hold stands. Equal states are one object, unless a hand-over has been asked for. */
+export interface HoldState {
+  /** As of the last input; {@link holdKindAt} says what it is now. */
+  readonly kind: HoldKind;
+  /** Accept of this epoch has committed, its high-water being durable here. */
+  readonly accepted: boolean;
   readonly handOver: AskedHandOver | undefined;
   /** Requests for a hand-over up to this one are over: taken back, or refused. */
   readonly handOversOver: Revision;
@@ -63,7 +67,10 @@ export interface HoldFlags {
   readonly isKept: boolean;
 }
 
-const NO_FLAGS: HoldFlags = {
+const SHARED_STATES = new Map<string, HoldState>();
+const GRANTED: HoldState = {
+  kind: "granted",
+  accepted: false,
   handOver: undefined,
   handOversOver: 0 as Revision,
   isGivenUp: false,
@@ -76,7 +83,7 @@ export type HoldRun = Pick<Hold, "number" | "unbrokenSince"> & {
   readonly work?: HoldWork | undefined;
 };
 
-type HoldChanges = CompactRecord & Pick<Hold, "kind" | "accepted" | "lease" | "flags">;
+type HoldChanges = CompactRecord & Pick<Hold, "lease" | "state">;
 
 /**
  * One version of a hold, which never changes: `with` makes the next one. Each field costs eight
@@ -88,7 +95,6 @@ export class Hold implements CompactRecord {
   readonly epoch: Epoch;
   readonly descriptorRevision: Revision;
   readonly acceptedEpoch: Epoch;
-  readonly mustHoldEpoch: Epoch;
   readonly template: RangeRecord;
   /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
   readonly entry: object | undefined;
@@ -96,13 +102,9 @@ export class Hold implements CompactRecord {
   readonly number: number;
   /** The keys were all held without a break since the hold with this number was new. */
   readonly unbrokenSince: number;
-  /** As of the last input; {@link holdKindAt} says what it is now. */
-  readonly kind: HoldKind = "granted";
-  /** Accept of this epoch has committed, its high-water being durable here. */
-  readonly accepted: boolean = false;
   /** Changes in place, and only belongs to the newest version of this hold. */
   readonly lease: SharedLease;
-  readonly flags: HoldFlags = NO_FLAGS;
+  readonly state: HoldState = GRANTED;
   #work: HoldWork | undefined;
 
   /** Makes the hold of a range that has just been seen as ours. */
@@ -112,7 +114,6 @@ export class Hold implements CompactRecord {
     this.epoch = record.epoch;
     this.descriptorRevision = record.descriptorRevision;
     this.acceptedEpoch = record.acceptedEpoch;
-    this.mustHoldEpoch = record.mustHoldEpoch;
     this.template = record.template;
     this.entry = entry;
     this.number = run.number;
@@ -142,33 +143,49 @@ export class Hold implements CompactRecord {
     return this.template.descriptor.keyspace;
   }
 
+  get kind(): HoldKind {
+    return this.state.kind;
+  }
+
+  get accepted(): boolean {
+    return this.state.accepted;
+  }
+
   get handOver(): AskedHandOver | undefined {
-    return this.flags.handOver;
+    return this.state.handOver;
   }
 
   get isGivenUp(): boolean {
-    return this.flags.isGivenUp;
+    return this.state.isGivenUp;
   }
 
   get isUntrusted(): boolean {
-    return this.flags.isUntrusted;
+    return this.state.isUntrusted;
   }
 
   get isKept(): boolean {
-    return this.flags.isKept;
+    return this.state.isKept;
   }
 
   /** `run` is given after a break, from which numbers and requests are counted anew. */
   with(changes: Partial<HoldChanges>, run?: HoldRun): Hold {
-    const { accepted, entry, flags, kind, lease, number, unbrokenSince } = this;
+    const { entry, lease, number, state, unbrokenSince } = this;
     const next = new Hold(this, run ?? { number, unbrokenSince, work: this.#work }, lease, entry);
-    return Object.assign(next, { kind, accepted, flags }, changes);
+    return Object.assign(next, { state }, changes);
   }
 
-  withFlags(changes: Partial<HoldFlags>): Hold {
-    const flags = { ...this.flags, ...changes };
-    return this.with({ flags: Object.values(flags).some(Boolean) ? flags : NO_FLAGS });
+  withState(changes: Partial<HoldState>, run?: HoldRun): Hold {
+    return this.with({ state: shared({ ...this.state, ...changes }) }, run);
   }
+}
+
+function shared(state: HoldState): HoldState {
+  if (state.handOver !== undefined || state.handOversOver > 0) return state;
+  const { accepted, isGivenUp, isKept, isUntrusted, kind } = state;
+  const name = `${kind} ${accepted} ${isGivenUp} ${isUntrusted} ${isKept}`;
+  const known = SHARED_STATES.get(name);
+  if (known === undefined) SHARED_STATES.set(name, state);
+  return known ?? state;
 }
 
 export type AskedHold = Hold & { readonly handOver: AskedHandOver };
@@ -222,11 +239,11 @@ export function isHolding(hold: Hold, nowMs: MonotonicMs): boolean {
  * the guard has not closed for it yet, no longer asked.
  */
 export function withAsked(hold: Hold, record: RangeRecord, asOf: Revision): Hold {
-  const { handOver, handOversOver } = hold.flags;
+  const { handOver, handOversOver } = hold.state;
   const { handOverRevision: revision, successor } = record;
   if (revision > (handOver?.revision ?? handOversOver) && successor !== undefined) {
     const isDrained = handOver?.isDrained === true;
-    return hold.withFlags({ handOver: { revision, successorId: successor.nodeId, isDrained } });
+    return hold.withState({ handOver: { revision, successorId: successor.nodeId, isDrained } });
   }
   const isTakenBack =
     handOver !== undefined &&
@@ -234,6 +251,6 @@ export function withAsked(hold: Hold, record: RangeRecord, asOf: Revision): Hold
     asOf >= handOver.revision &&
     revision !== handOver.revision;
   return isTakenBack
-    ? hold.withFlags({ handOver: undefined, handOversOver: handOver.revision })
+    ? hold.withState({ handOver: undefined, handOversOver: handOver.revision })
     : hold;
 }

@@ -166,7 +166,7 @@ export class LeaseKeeper {
         return input.ranges.forEach((range) => this.#onAccepted(range));
       case "distrusted":
         for (const hold of this.#holds.named(input.ranges))
-          this.#holds.put(hold.withFlags({ isUntrusted: true }));
+          this.#holds.put(hold.withState({ isUntrusted: true }));
         return;
       case "refused":
         for (const hold of this.#holds.named([input.range]))
@@ -183,13 +183,13 @@ export class LeaseKeeper {
           this.#released.add(hold.record);
           // Where nothing can be under way any more, nothing is waited for.
           const drains = input.kind === "givingUp" && isHolding(hold, input.nowMs);
-          if (drains) this.#holds.put(hold.withFlags({ isGivenUp: true }));
+          if (drains) this.#holds.put(hold.withState({ isGivenUp: true }));
           else this.#end(hold, "released", hold.descriptorRevision);
         }
         return;
       case "drained":
         for (const hold of this.#holds.asked(input.ranges)) {
-          this.#holds.put(hold.withFlags({ handOver: { ...hold.handOver, isDrained: true } }));
+          this.#holds.put(hold.withState({ handOver: { ...hold.handOver, isDrained: true } }));
         }
         return;
       case "handedOver":
@@ -199,7 +199,7 @@ export class LeaseKeeper {
       case "handOverRefused":
         for (const hold of this.#holds.asked(input.ranges)) {
           this.#holds.put(
-            hold.withFlags({ handOver: undefined, handOversOver: hold.handOver.revision }),
+            hold.withState({ handOver: undefined, handOversOver: hold.handOver.revision }),
           );
         }
     }
@@ -217,7 +217,7 @@ export class LeaseKeeper {
       // It was not held in between, and what was admitted before must not count as held all along.
       const wasLost = hold.kind === "expired" || hold.kind === "closed";
       const run = wasLost && isHolding(hold, nowMs) ? this.family.newRun() : undefined;
-      const changed = hold.with({ kind }, run);
+      const changed = hold.withState({ kind }, run);
       this.#holds.put(changed);
       const again = hold.kind !== "granted";
       if (isServed && !wasServed) this.#events.push({ kind: "held", hold: changed, again });
@@ -316,7 +316,7 @@ export class LeaseKeeper {
     if (hold === undefined || hold.epoch !== epoch || hold.accepted) return;
     // It has grown by a merge meanwhile, and the epoch is not stored for all of it.
     if (number !== undefined && hold.number !== number) return;
-    const accepted = hold.with({ accepted: true });
+    const accepted = hold.withState({ accepted: true });
     this.#holds.put(accepted);
     this.#events.push({ kind: "accepted", hold: accepted });
   }
@@ -354,7 +354,7 @@ export class LeaseKeeper {
     this.#holds.delete(rangeId);
     if (seenAt !== undefined) this.#endedEpochs.note(rangeId, { epoch: hold.epoch, seenAt });
     const cause = hold.isUntrusted ? "untrusted" : why;
-    this.#events.push({ kind: "ended", hold: hold.with({ kind: "ended" }), why: cause });
+    this.#events.push({ kind: "ended", hold: hold.withState({ kind: "ended" }), why: cause });
   }
 
   #noteDirectory(nowMs: MonotonicMs, isAway: boolean): void {

@@ -56,8 +56,8 @@ function areWhole(parts: readonly Hold[], { descriptor }: RangeRecord): boolean 
   const { epoch, span, descriptorRevision } = descriptor;
   let end: Uint8Array | undefined = span.startKey;
   let newest = 0;
-  for (const { descriptorRevision: known, epoch: partEpoch, flags, lease, span: part } of parts) {
-    const { isGivenUp, isUntrusted } = flags;
+  for (const { descriptorRevision: known, epoch: partEpoch, state, lease, span: part } of parts) {
+    const { isGivenUp, isUntrusted } = state;
     const meets = end !== undefined && compareBytes(part.startKey, end) <= 0;
     const isMixed = isGivenUp !== parts[0]?.isGivenUp;
     if (!meets || isMixed || isUntrusted || lease.isOver || known > descriptorRevision)
@@ -102,16 +102,16 @@ function join(
   // What has to be accepted first is not served until then.
   const unbrokenSince = accepted ? Math.max(...parts.map((part) => part.unbrokenSince)) : number;
   const entry = family.newEntry?.(expandRecord(record));
-  return new Hold(record, { number, unbrokenSince, work }, lease, entry)
-    .with({ kind: accepted && unserved !== undefined ? unserved.kind : "granted", accepted })
-    .withFlags({
-      // None of them may have a successor: whatever was asked before is over.
-      handOversOver: Math.max(
-        ...parts.map(({ flags }) => flags.handOver?.revision ?? flags.handOversOver),
-      ) as Revision,
-      isGivenUp: parts.every((part) => part.isGivenUp),
-      isKept: parts.every((part) => part.accepted || part.isKept),
-    });
+  return new Hold(record, { number, unbrokenSince, work }, lease, entry).withState({
+    kind: accepted && unserved !== undefined ? unserved.kind : "granted",
+    accepted,
+    // None of them may have a successor: whatever was asked before is over.
+    handOversOver: Math.max(
+      ...parts.map(({ state }) => state.handOver?.revision ?? state.handOversOver),
+    ) as Revision,
+    isGivenUp: parts.every((part) => part.isGivenUp),
+    isKept: parts.every((part) => part.accepted || part.isKept),
+  });
 }
 
 function earliest(times: readonly (MonotonicMs | undefined)[]): MonotonicMs | undefined {

@@ -79,7 +79,7 @@ function serve(bench: Bench, epochs: EpochMap, from: number, to: number): void {
   bench.step({ kind: "renewed", sent, answer: renewAnswer(to + 1) });
 }
 
-test("the keeper and the epoch map take at most 420 bytes for an idle range", () => {
+test("the keeper and the epoch map take at most 400 bytes for an idle range", () => {
   const [bench, epochs] = [new Bench(), new EpochMap()];
   bench.step({ kind: "frame", frame: snapshotFrame(1, []) });
   const bytesWith = (from: number, to: number): number => {
@@ -93,5 +93,5 @@ test("the keeper and the epoch map take at most 420 bytes for an idle range", ()
   const many = bytesWith(4_000, 16_000);
   expect(bench.keeper.holds().filter(({ kind }) => kind === "held")).toHaveLength(16_000);
   expect([...epochs.marks()]).toHaveLength(16_000);
-  expect((many - few) / 12_000).toBeLessThanOrEqual(420);
+  expect((many - few) / 12_000).toBeLessThanOrEqual(400);
 });
