@@ -10,9 +10,9 @@
 
 import { commandLine } from "../../base/command-line.ts";
 import type { Revision } from "../../base/brands.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../wire/api.ts";
 import type { Reason } from "../../wire/errors.ts";
@@ -45,24 +45,19 @@ export class TakeOver {
 
   /** Runs until stopped. */
   async run(): Promise<void> {
-    const { stopped, timers, prng } = this.#with;
-    const backoff = new Backoff({ prng });
-    while (!stopped.aborted) {
+    const retry = new Retry(DELAYS.directory, this.#with, this.#with.stopped, this.#waker);
+    await retry.whenWoken(async () => {
       const fresh = this.#keeper.queued("unaccepted", ITEMS_MAX);
       const trusted = this.#judgeMemory(fresh);
       const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
-      if (fresh.length + untrusted.length === 0) {
-        await this.#waker.pause(timers, undefined, stopped);
-        continue;
-      }
+      if (fresh.length + untrusted.length === 0) return "idle";
       // A full batch is part of a large grant, whose pace the renewals after each Accept set.
-      const isEarly = backoff.isFresh && trusted.length > 0 && fresh.length < ITEMS_MAX;
+      const isEarly = retry.failures === 0 && trusted.length > 0 && fresh.length < ITEMS_MAX;
       if (isEarly) this.#on.renewSoon();
       const isTaken = trusted.length === 0 || (await this.#takeOver(trusted));
       const isReported = untrusted.length === 0 || (await this.#report(untrusted));
-      if (isTaken && isReported) backoff.reset();
-      else await this.#waker.pause(timers, backoff.nextMs(), stopped);
-    }
+      return isTaken && isReported ? "done" : "failed";
+    });
   }
 
   /** Answers those that may be taken over. */
@@ -72,7 +67,7 @@ export class TakeOver {
       const flaw = this.#flawOf(hold);
       if (flaw === undefined) return true;
       untrusted.push(hold);
-      this.#refused(hold.record.descriptor.rangeId, "UNTRUSTED", flaw);
+      this.#refused(hold.rangeId, "UNTRUSTED", flaw);
       return false;
     });
     if (untrusted.length > 0) this.#on.step({ kind: "distrusted", ranges: untrusted.map(toNamed) });
@@ -131,11 +126,7 @@ export class TakeOver {
   async #takeOver(due: readonly Hold[]): Promise<boolean> {
     const { client, copies, emit, epochs, fail, group, owner, stopped } = this.#with;
     try {
-      await epochs.remember(
-        due.map(({ epoch, record: { descriptor } }) => {
-          return { keyspace: descriptor.keyspace, span: descriptor.span, epoch };
-        }),
-      );
+      await epochs.remember(due.map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch })));
     } catch (error) {
       fail(
         "INTERNAL",
@@ -143,14 +134,13 @@ export class TakeOver {
       );
       return false;
     }
-    const ranges = due.flatMap(({ epoch, number, record }) => {
-      const { descriptorRevision, rangeId } = record.descriptor;
+    const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
       const isSame = this.#keeper.hold(rangeId)?.number === number;
       return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];
     });
     if (stopped.aborted || ranges.length === 0) return true;
     try {
-      const hasReplicas = due.some(({ record }) => record.descriptor.replicas.length > 1);
+      const hasReplicas = due.some(({ descriptor }) => descriptor.replicas.length > 1);
       if (hasReplicas) await copies?.announce(group);
       if (copies?.prepare)
         await copies.prepare(
@@ -223,6 +213,6 @@ export class TakeOver {
   }
 }
 
-function toNamed({ epoch, record }: Hold): RangeEpoch {
-  return { rangeId: record.descriptor.rangeId, epoch };
+function toNamed({ epoch, rangeId }: Hold): RangeEpoch {
+  return { rangeId, epoch };
 }

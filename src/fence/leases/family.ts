@@ -12,7 +12,6 @@ import type { EndedEpochs } from "./ended-epochs.ts";
 import type { GivenUpRanges } from "./given-up-ranges.ts";
 import type { Hold, HoldRun } from "./hold.ts";
 import type { HoldTable } from "./hold-table.ts";
-import { HoldWork } from "./work.ts";
 
 interface Member {
   readonly holds: HoldTable;
@@ -32,7 +31,7 @@ export class KeeperFamily {
 
   newRun(): HoldRun {
     const number = ++this.lastNumber;
-    return { number, unbrokenSince: number, work: new HoldWork() };
+    return { number, unbrokenSince: number };
   }
 
   hold(rangeId: string): Hold | undefined {
@@ -55,9 +54,10 @@ export class KeeperFamily {
     const from = defined(this.members.get(parent), "the parent is a member");
     const to = defined(this.members.get(group), "and so is the child");
     const moved = from.holds.within(keyspace, span, SLICE).map((before) => {
-      const record = { ...before.record, descriptor: { ...before.record.descriptor, group } };
-      const hold = { ...before, record, lease: to.holds.leaseWith(before.lease) };
-      from.holds.delete(record.descriptor.rangeId);
+      const record = { ...before.record, descriptor: { ...before.descriptor, group } };
+      const lease = to.holds.leaseWith(before.lease);
+      const hold = before.with({ ...to.holds.compact(record, before), lease });
+      from.holds.delete(hold.rangeId);
       to.holds.put(hold);
       return hold;
     });

@@ -12,10 +12,12 @@
  */
 
 import type { Epoch, MonotonicMs, Revision } from "../../base/brands.ts";
+import type { Span } from "../../base/span.ts";
 import type { Clock } from "../../client/ports.ts";
-import type { RangeRecord } from "../../wire/api.ts";
+import type { Descriptor, RangeRecord } from "../../wire/api.ts";
+import { type CompactRecord, expandDescriptor, expandRecord } from "./compact-record.ts";
 import { isRunning, phaseAt, type SharedLease } from "./shared-lease.ts";
-import type { HoldWork } from "./work.ts";
+import { HoldWork } from "./work.ts";
 
 export type HoldKind =
   | ("granted" | "held" | "suspect" | "draining")
@@ -48,25 +50,12 @@ export interface AskedRange {
   readonly revision: Revision;
 }
 
-/** What a hold consists of; `kind` and `number` are kept by the lease keeper. */
-export interface Hold {
-  /** The newest record seen under this epoch. */
-  readonly record: RangeRecord;
-  readonly epoch: Epoch;
-  /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
-  readonly entry: object | undefined;
-  /** Counts this process's holds: a new one after each lapse, and with other bounds. */
-  readonly number: number;
-  /** What was admitted under this number. */
-  readonly work: HoldWork;
-  /** The keys were all held without a break since the hold with this number was new. */
-  readonly unbrokenSince: number;
+/** Where a hold stands. Equal states are one object, unless a hand-over has been asked for. */
+export interface HoldState {
   /** As of the last input; {@link holdKindAt} says what it is now. */
   readonly kind: HoldKind;
   /** Accept of this epoch has committed, its high-water being durable here. */
   readonly accepted: boolean;
-  /** Changes in place, and only belongs to the newest version of this hold. */
-  readonly lease: SharedLease;
   readonly handOver: AskedHandOver | undefined;
   /** Requests for a hand-over up to this one are over: taken back, or refused. */
   readonly handOversOver: Revision;
@@ -78,38 +67,131 @@ export interface Hold {
   readonly isKept: boolean;
 }
 
+const SHARED_STATES = new Map<string, HoldState>();
+const GRANTED: HoldState = {
+  kind: "granted",
+  accepted: false,
+  handOver: undefined,
+  handOversOver: 0 as Revision,
+  isGivenUp: false,
+  isUntrusted: false,
+  isKept: false,
+};
+
+/** A hold without a break has one number, and what was admitted to it is counted together. */
+export type HoldRun = Pick<Hold, "number" | "unbrokenSince"> & {
+  readonly work?: HoldWork | undefined;
+};
+
+type HoldChanges = CompactRecord & Pick<Hold, "lease" | "state">;
+
+/**
+ * One version of a hold, which never changes: `with` makes the next one. Each field costs eight
+ * bytes for every range of a node.
+ */
+export class Hold implements CompactRecord {
+  readonly rangeId: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+  readonly descriptorRevision: Revision;
+  readonly acceptedEpoch: Epoch;
+  readonly template: RangeRecord;
+  /** The node's record of the range. It outlasts a lapse, and a split or merge makes a new one. */
+  readonly entry: object | undefined;
+  /** Counts this process's holds: a new one after each lapse, and with other bounds. */
+  readonly number: number;
+  /** The keys were all held without a break since the hold with this number was new. */
+  readonly unbrokenSince: number;
+  /** Changes in place, and only belongs to the newest version of this hold. */
+  readonly lease: SharedLease;
+  readonly state: HoldState = GRANTED;
+  #work: HoldWork | undefined;
+
+  /** Makes the hold of a range that has just been seen as ours. */
+  constructor(record: CompactRecord, run: HoldRun, lease: SharedLease, entry: object | undefined) {
+    this.rangeId = record.rangeId;
+    this.span = record.span;
+    this.epoch = record.epoch;
+    this.descriptorRevision = record.descriptorRevision;
+    this.acceptedEpoch = record.acceptedEpoch;
+    this.template = record.template;
+    this.entry = entry;
+    this.number = run.number;
+    this.#work = run.work;
+    this.unbrokenSince = run.unbrokenSince;
+    this.lease = lease;
+  }
+
+  /** The newest record seen under this epoch. A read may make a new object. */
+  get record(): RangeRecord {
+    return expandRecord(this);
+  }
+
+  /**
+   * What was admitted under this number. It is made when it is first read and passes to later
+   * versions, so read it from the newest version only.
+   */
+  get work(): HoldWork {
+    return (this.#work ??= new HoldWork());
+  }
+
+  get descriptor(): Descriptor {
+    return expandDescriptor(this);
+  }
+
+  get keyspace(): string {
+    return this.template.descriptor.keyspace;
+  }
+
+  get kind(): HoldKind {
+    return this.state.kind;
+  }
+
+  get accepted(): boolean {
+    return this.state.accepted;
+  }
+
+  get handOver(): AskedHandOver | undefined {
+    return this.state.handOver;
+  }
+
+  get isGivenUp(): boolean {
+    return this.state.isGivenUp;
+  }
+
+  get isUntrusted(): boolean {
+    return this.state.isUntrusted;
+  }
+
+  get isKept(): boolean {
+    return this.state.isKept;
+  }
+
+  /** `run` is given after a break, from which numbers and requests are counted anew. */
+  with(changes: Partial<HoldChanges>, run?: HoldRun): Hold {
+    const { entry, lease, number, state, unbrokenSince } = this;
+    const next = new Hold(this, run ?? { number, unbrokenSince, work: this.#work }, lease, entry);
+    return Object.assign(next, { state }, changes);
+  }
+
+  withState(changes: Partial<HoldState>, run?: HoldRun): Hold {
+    return this.with({ state: shared({ ...this.state, ...changes }) }, run);
+  }
+}
+
+function shared(state: HoldState): HoldState {
+  if (state.handOver !== undefined || state.handOversOver > 0) return state;
+  const { accepted, isGivenUp, isKept, isUntrusted, kind } = state;
+  const name = `${kind} ${accepted} ${isGivenUp} ${isUntrusted} ${isKept}`;
+  const known = SHARED_STATES.get(name);
+  if (known === undefined) SHARED_STATES.set(name, state);
+  return known ?? state;
+}
+
 export type AskedHold = Hold & { readonly handOver: AskedHandOver };
 
 export function isAsked(hold: Hold): hold is AskedHold {
   return hold.handOver !== undefined;
-}
-
-/** A hold without a break has one number, and what was admitted to it is counted together. */
-export type HoldRun = Pick<Hold, "number" | "unbrokenSince" | "work">;
-
-/** Of a range that has just been seen as ours. */
-export function grantedHold(
-  record: RangeRecord,
-  run: HoldRun,
-  lease: SharedLease,
-  entry?: object,
-): Hold {
-  return {
-    record,
-    epoch: record.descriptor.epoch,
-    entry,
-    number: run.number,
-    work: run.work,
-    unbrokenSince: run.unbrokenSince,
-    kind: "granted",
-    accepted: false,
-    lease,
-    handOver: undefined,
-    handOversOver: 0 as Revision,
-    isGivenUp: false,
-    isUntrusted: false,
-    isKept: false,
-  };
 }
 
 /** What a hold is at a moment. Time alone leads from held or draining over suspect to expired. */
@@ -157,16 +239,18 @@ export function isHolding(hold: Hold, nowMs: MonotonicMs): boolean {
  * the guard has not closed for it yet, no longer asked.
  */
 export function withAsked(hold: Hold, record: RangeRecord, asOf: Revision): Hold {
-  const { handOver, handOversOver } = hold;
+  const { handOver, handOversOver } = hold.state;
   const { handOverRevision: revision, successor } = record;
   if (revision > (handOver?.revision ?? handOversOver) && successor !== undefined) {
     const isDrained = handOver?.isDrained === true;
-    return { ...hold, handOver: { revision, successorId: successor.nodeId, isDrained } };
+    return hold.withState({ handOver: { revision, successorId: successor.nodeId, isDrained } });
   }
   const isTakenBack =
     handOver !== undefined &&
     !handOver.isDrained &&
     asOf >= handOver.revision &&
     revision !== handOver.revision;
-  return isTakenBack ? { ...hold, handOver: undefined, handOversOver: handOver.revision } : hold;
+  return isTakenBack
+    ? hold.withState({ handOver: undefined, handOversOver: handOver.revision })
+    : hold;
 }
