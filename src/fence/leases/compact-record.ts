@@ -7,8 +7,6 @@ import { type Bytes, bytesEqual } from "../../base/bytes.ts";
 import { type Span, spansEqual } from "../../base/span.ts";
 import type { Descriptor, RangeRecord } from "../../wire/api.ts";
 
-/** A block lives as long as one of its keys does, so it is small. */
-const KEY_BLOCK_BYTES = 256;
 const OWN_FIELDS = new Set(["descriptor", "acceptedEpoch"]);
 
 /** The fields that usually differ between ranges, and a template for the others. */
@@ -37,7 +35,6 @@ export function expandRecord(compact: CompactRecord): RangeRecord {
 export class RecordCompactor {
   readonly #floor: (key: Bytes) => CompactRecord | undefined;
   #template: RangeRecord | undefined;
-  #freeBytes: Bytes = new Uint8Array(0);
 
   /** `floor` finds the held range with the largest start key at or below a key. */
   constructor(floor: (key: Bytes) => CompactRecord | undefined) {
@@ -65,17 +62,11 @@ export class RecordCompactor {
     return { startKey: this.#keyOf(startKey), endKey: endKey && this.#keyOf(endKey) };
   }
 
-  /** Neighbours share their bound. Short keys share a buffer, which halves what each one takes. */
+  /** Neighbours share their bound. A key keeps its own buffer, because programs may read that. */
   #keyOf(key: Bytes): Bytes {
     const neighbour = this.#floor(key)?.span;
-    for (const bound of [neighbour?.startKey, neighbour?.endKey])
-      if (bound !== undefined && bytesEqual(bound, key)) return bound;
-    if (key.length === 0 || key.length > KEY_BLOCK_BYTES / 4) return key;
-    if (key.length > this.#freeBytes.length) this.#freeBytes = new Uint8Array(KEY_BLOCK_BYTES);
-    const copy = this.#freeBytes.subarray(0, key.length);
-    this.#freeBytes = this.#freeBytes.subarray(key.length);
-    copy.set(key);
-    return copy;
+    const bounds = [neighbour?.startKey, neighbour?.endKey];
+    return bounds.find((bound) => bound !== undefined && bytesEqual(bound, key)) ?? key;
   }
 }
 

@@ -40,13 +40,15 @@ test("no field of a record passes to the ranges beside it", () => {
   expect(bench.keeper.holds().map(({ record }) => record)).toStrictEqual(records);
 });
 
-test("keys of any length are kept whole", () => {
+test("keys of any length are kept whole, each alone in its buffer", () => {
   const records = Array.from({ length: 300 }, (_, at) =>
     ours(5, { id: `r${at}`, start: "a".repeat(at), end: "a".repeat(at + 1) }),
   );
   const bench = new Bench();
   bench.step({ kind: "frame", frame: snapshotFrame(10, records.toReversed()) });
   expect(bench.keeper.holds().map(({ record }) => record)).toStrictEqual(records.toReversed());
+  const keys = bench.keeper.holds().map(({ span }) => span.startKey);
+  expect(keys.filter((one) => one.buffer.byteLength !== one.length)).toEqual([]);
 });
 
 test("the view keeps a range that has ended here until the watch shows its end", () => {
@@ -79,7 +81,7 @@ function serve(bench: Bench, epochs: EpochMap, from: number, to: number): void {
   bench.step({ kind: "renewed", sent, answer: renewAnswer(to + 1) });
 }
 
-test("the keeper and the epoch map take at most 400 bytes for an idle range", () => {
+test("the keeper and the epoch map take at most 520 bytes for an idle range", () => {
   const [bench, epochs] = [new Bench(), new EpochMap()];
   bench.step({ kind: "frame", frame: snapshotFrame(1, []) });
   const bytesWith = (from: number, to: number): number => {
@@ -93,5 +95,5 @@ test("the keeper and the epoch map take at most 400 bytes for an idle range", ()
   const many = bytesWith(4_000, 16_000);
   expect(bench.keeper.holds().filter(({ kind }) => kind === "held")).toHaveLength(16_000);
   expect([...epochs.marks()]).toHaveLength(16_000);
-  expect((many - few) / 12_000).toBeLessThanOrEqual(400);
+  expect((many - few) / 12_000).toBeLessThanOrEqual(520);
 });
