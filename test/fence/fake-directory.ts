@@ -135,7 +135,7 @@ export class FakeDirectory {
         if (!this.isSessionOpen) return refuse("NO_SESSION");
         return this.#entry(() => {
           const { asOf, except } = request as api.RenewRequest;
-          return ok(model.renew({ firstSentMs: ms(0), asOf, except }));
+          return ok(model.renew({ firstSentMs: ms(0), asOf, except, view: new Map() }));
         });
       case "accept":
         return this.#entry(() => {

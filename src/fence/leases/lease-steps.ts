@@ -7,6 +7,7 @@ import type {
   KeyspaceSpan,
   LeaseDuration,
   RangeEpoch,
+  RangeRecord,
   RenewAnswer,
   WatchFrame,
 } from "../../wire/api.ts";
@@ -21,6 +22,8 @@ export interface SentRenewal {
   readonly madeMs?: MonotonicMs;
   readonly asOf: Revision;
   readonly except: readonly KeyspaceSpan[];
+  /** This incarnation's ranges by id, for a program's own sender. It may show later changes. */
+  readonly view: ReadonlyMap<string, RangeRecord>;
 }
 
 /** `number`: of the hold whose epoch was made durable; undefined: whichever is there. */

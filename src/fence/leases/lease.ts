@@ -129,7 +129,18 @@ export class LeaseKeeper {
   ): SentRenewal | undefined {
     const { asOf } = this;
     if (asOf === undefined) return undefined;
-    return { firstSentMs, asOf, except: this.#released.exceptions(unhealthy) };
+    const records = (): [string, api.RangeRecord][] =>
+      this.holds().map((hold) => [hold.rangeId, hold.record]);
+    let view: SentRenewal["view"] | undefined;
+    return {
+      firstSentMs,
+      asOf,
+      except: this.#released.exceptions(unhealthy),
+      // The library never reads it, so a renewal's cost does not grow with the ranges.
+      get view() {
+        return (view ??= new Map(records()));
+      },
+    };
   }
 
   /** When time alone will next change a hold; undefined: never. */

@@ -81,7 +81,12 @@ export class RemoteSender implements RenewalSender {
     this.#forget(number, undefined);
     // Since then the seat's clock has gone on by at least as much.
     const firstSentMs = (asked.sent.firstSentMs + sentMs - asked.commonMs) as MonotonicMs;
-    const sent = { ...asked.sent, firstSentMs, madeMs: asked.sent.firstSentMs };
+    // A spread would build the renewal's `view`.
+    const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(asked.sent));
+    const sent = Object.assign(copy as SentRenewal, {
+      firstSentMs,
+      madeMs: asked.sent.firstSentMs,
+    });
     this.#with.onRenewed(sent, answer, this.#heardAt(asked, heardMs));
   }
 

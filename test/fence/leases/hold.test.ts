@@ -101,7 +101,7 @@ const EVENTS = {
     return bench.step({ kind: "frame", frame });
   },
   "end in a renewal's answer": (bench: Bench) => {
-    const sent = { firstSentMs: ms(0), asOf: revision(5), except: [] };
+    const sent = { firstSentMs: ms(0), asOf: revision(5), except: [], view: new Map() };
     const answer = renewAnswer(20, [holdChange("expired", 6, ours(5))]);
     return bench.step({ kind: "renewed", sent, answer });
   },

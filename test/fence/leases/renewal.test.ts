@@ -9,7 +9,7 @@ import { Bench, extendedIds, holdChange, ms, ours, renewAnswer, revision } from 
 const R1 = ours(5, { id: "r1", end: "m" });
 const R2 = ours(6, { id: "r2", start: "m" });
 
-type Sent = Partial<SentRenewal> & { readonly view?: readonly RangeRecord[] };
+type Sent = Partial<Omit<SentRenewal, "view">> & { readonly view?: readonly RangeRecord[] };
 
 /** A renewal of a view as of revision 10, answered at 20. */
 function renew(
@@ -18,7 +18,7 @@ function renew(
   answeredAt = 20,
 ): { bench: Bench; events: readonly LeaseEvent[] } {
   const bench = new Bench();
-  const sent = { firstSentMs: ms(0), asOf: revision(10), except: [], ...fields };
+  const sent = { firstSentMs: ms(0), asOf: revision(10), except: [], view: new Map(), ...fields };
   bench.step({ kind: "frame", frame: snapshotFrame(sent.asOf, view) });
   const events = bench.step({ kind: "renewed", sent, answer: renewAnswer(answeredAt, changes) });
   return { bench, events };

@@ -41,6 +41,7 @@ class Bench {
       firstSentMs: ms(5_000),
       asOf: revision(asOf),
       except: [],
+      view: new Map(),
     };
     const failed = this.sender.send(sent, LIMITS);
     const refusal = localRefusal("TRANSIENT", "no answer");

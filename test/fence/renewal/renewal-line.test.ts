@@ -9,7 +9,7 @@ import { KNOWN_PAIRS_MAX } from "../../../src/wire/limits.ts";
 import { ms, revision } from "../support.ts";
 
 function sentAt(firstSentMs: number): SentRenewal {
-  return { firstSentMs: ms(firstSentMs), asOf: revision(10), except: [] };
+  return { firstSentMs: ms(firstSentMs), asOf: revision(10), except: [], view: new Map() };
 }
 
 /** A line whose nonces are 1,000 times their sequence. */
