@@ -59,6 +59,8 @@ export function revisionToEpoch(revision: Revision): Epoch {
 export const ROOT_GROUP = 0 as GroupId;
 /** The metadata shard that every cluster has. */
 export const FIRST_SHARD = 1 as GroupId;
+/** The most members of a group. It bounds the memory that a configuration entry can take. */
+export const MEMBERS_MAX = 64;
 
 /**
  * A replica's id is its server's id plus a multiple of this. Ids in a group only rise, so a shard

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import type { ReplicaId } from "../base/brands.ts";
+import { MEMBERS_MAX, type ReplicaId } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { brandedUint, type Codec, decode, encode, list, struct, uint } from "../base/codec.ts";
 import { failed, ok, type Result } from "../base/result.ts";
@@ -37,9 +37,6 @@ export interface MembershipChange {
   /** Voters or learners that are members no more. */
   readonly remove: readonly ReplicaId[];
 }
-
-/** More than any group needs; it bounds what every entry of a configuration can make of memory. */
-export const MEMBERS_MAX = 64;
 
 /** Of a replica that has been created for a group and knows nothing of it yet. */
 export const NO_CONFIGURATION: Configuration = {

@@ -11,11 +11,17 @@ import type { LogIndex, LogTimeMs, Term } from "../base/brands.ts";
 import { type Bytes, bytesToUtf8 } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { failed, ok, type Result } from "../base/result.ts";
-import type { LogPosition } from "../raft/types.ts";
 import { allocate } from "./slab.ts";
 
 export const CHECKSUM_BYTES = 4;
 export const POSITION_BYTES: number = 3 * 8;
+
+/** The stored fields of a position in a Raft log. */
+interface LogPosition {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly timeMs: LogTimeMs;
+}
 
 /** Why a record cannot be used. */
 export type Flaw =

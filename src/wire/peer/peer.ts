@@ -7,12 +7,12 @@
  */
 
 import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../../base/brands.ts";
+import { MEMBERS_MAX } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import {
   bytesToConfiguration,
   type Configuration,
   configurationToBytes,
-  MEMBERS_MAX,
 } from "../../raft/configuration.ts";
 import type { Envelope, Message } from "../../raft/messages.ts";
 import { Fields } from "../fields.ts";

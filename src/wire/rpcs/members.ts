@@ -4,8 +4,7 @@
  * a lost answer.
  */
 
-import type { GroupId, ServerId } from "../../base/brands.ts";
-import { MEMBERS_MAX } from "../../raft/configuration.ts";
+import { type GroupId, MEMBERS_MAX, type ServerId } from "../../base/brands.ts";
 import { ADDRESS_CHARS_MAX, CHANGED_MEMBERS_MAX, NAME_CHARS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
 import { type Fields, message, numbers } from "../protobuf/messages.ts";
