@@ -27,11 +27,11 @@ import { type Epoch, type FenceToken, RequestQueue } from "../fence/index.ts";
 import type {
   Claim as WireClaim,
   Claim__Output,
-} from "../wire/generated/cadastre/demo/v1/Claim.ts";
-import type { GetResponse__Output } from "../wire/generated/cadastre/demo/v1/GetResponse.ts";
-import type { KeyValueHandlers } from "../wire/generated/cadastre/demo/v1/KeyValue.ts";
-import type { PutResponse__Output } from "../wire/generated/cadastre/demo/v1/PutResponse.ts";
-import type { ProtoGrpcType } from "../wire/generated/demo.ts";
+  GetResponse__Output,
+  KeyValueHandlers,
+  ProtoGrpcType,
+  PutResponse__Output,
+} from "../wire/generated/demo.ts";
 import type { PutAnswer, Write } from "./store.ts";
 
 const KEY_BYTES_MAX = 4 * 1024;

@@ -4,8 +4,7 @@
 
 import { type ChannelCredentials, type ChannelOptions, loadPackageDefinition } from "@grpc/grpc-js";
 import { type OpenChannel, openChannel } from "../channel/channel.ts";
-import type { PeerClient, PeerDefinition } from "../wire/generated/cadastre/peer/v1/Peer.ts";
-import type { ProtoGrpcType } from "../wire/generated/peer.ts";
+import type { PeerClient, PeerDefinition, ProtoGrpcType } from "../wire/generated/peer.ts";
 import { PEER_PROTO } from "../wire/peer/schema.ts";
 
 const loaded = loadPackageDefinition(PEER_PROTO) as unknown as ProtoGrpcType;

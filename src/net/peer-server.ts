@@ -15,9 +15,7 @@ import { defined } from "../base/assert.ts";
 import type { ServerId } from "../base/brands.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { invalidArgumentText, type InvalidArgument } from "../wire/fields.ts";
-import type { ForwardReply } from "../wire/generated/cadastre/peer/v1/ForwardReply.ts";
-import type { ForwardRequest__Output } from "../wire/generated/cadastre/peer/v1/ForwardRequest.ts";
-import type { PeerHandlers } from "../wire/generated/cadastre/peer/v1/Peer.ts";
+import type { ForwardReply, ForwardRequest__Output, PeerHandlers } from "../wire/generated/peer.ts";
 import {
   forwardAnswerToProto,
   type Hello,

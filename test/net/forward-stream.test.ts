@@ -9,9 +9,11 @@ import type { LogIndex } from "../../src/base/brands.ts";
 import { openPeerChannel, PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../src/replica/ports.ts";
-import type { ForwardedCommands } from "../../src/wire/generated/cadastre/peer/v1/ForwardedCommands.ts";
-import type { PeerHandlers } from "../../src/wire/generated/cadastre/peer/v1/Peer.ts";
-import type { PeerFrame__Output } from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
+import type {
+  ForwardedCommands,
+  PeerFrame__Output,
+  PeerHandlers,
+} from "../../src/wire/generated/peer.ts";
 import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer/peer.ts";
 import {
   closeAll,

@@ -7,7 +7,7 @@ import type { LogIndex } from "../../src/base/brands.ts";
 import { openPeerChannel, PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../src/replica/ports.ts";
-import type { ForwardRequest } from "../../src/wire/generated/cadastre/peer/v1/ForwardRequest.ts";
+import type { ForwardRequest } from "../../src/wire/generated/peer.ts";
 import { forwardToProto } from "../../src/wire/peer/peer-forward.ts";
 import {
   closeAll,

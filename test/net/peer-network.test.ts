@@ -7,11 +7,7 @@ import type { ServerList } from "../../src/machine/root/types.ts";
 import type { Envelope } from "../../src/raft/messages.ts";
 import { openPeerChannel, type PeerChannel } from "../../src/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
-import type { Hello } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
-import type {
-  PeerFrame,
-  PeerFrame__Output,
-} from "../../src/wire/generated/cadastre/peer/v1/PeerFrame.ts";
+import type { Hello, PeerFrame, PeerFrame__Output } from "../../src/wire/generated/peer.ts";
 import {
   append,
   closeAll,

@@ -8,7 +8,7 @@ import {
   serverListCodec,
 } from "../../src/machine/root/types.ts";
 import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
-import type { Hello__Output } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
+import type { Hello__Output } from "../../src/wire/generated/peer.ts";
 import { protoToHello } from "../../src/wire/peer/peer-forward.ts";
 import { configOf } from "../sim/virtual-cluster.ts";
 

@@ -3,9 +3,11 @@ import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../src/base/brands.ts";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import type { ForwardAnswer, ForwardFailure } from "../../src/replica/ports.ts";
-import type { ForwardReply } from "../../src/wire/generated/cadastre/peer/v1/ForwardReply.ts";
-import type { ForwardRequest } from "../../src/wire/generated/cadastre/peer/v1/ForwardRequest.ts";
-import type { Hello as ProtoHello } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
+import type {
+  ForwardReply,
+  ForwardRequest,
+  Hello as ProtoHello,
+} from "../../src/wire/generated/peer.ts";
 import {
   forwardAnswerToProto,
   type ForwardedCall,

@@ -3,8 +3,10 @@
 import { expect, test } from "vitest";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import type { SnapshotChunk } from "../../src/replica/ports.ts";
-import type { FetchSnapshotRequest } from "../../src/wire/generated/cadastre/peer/v1/FetchSnapshotRequest.ts";
-import type { SnapshotChunk as ProtoChunk } from "../../src/wire/generated/cadastre/peer/v1/SnapshotChunk.ts";
+import type {
+  FetchSnapshotRequest,
+  SnapshotChunk as ProtoChunk,
+} from "../../src/wire/generated/peer.ts";
 import {
   chunkToProto,
   fetchSnapshotToProto,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Envelope, Message } from "../../src/raft/messages.ts";
 import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
 import { decodeFrame, encodeFrame } from "../../src/net/stream/frames.ts";
-import type { RaftEnvelope } from "../../src/wire/generated/cadastre/peer/v1/RaftEnvelope.ts";
+import type { RaftEnvelope } from "../../src/wire/generated/peer.ts";
 import { envelopeBytes } from "../../src/wire/peer/peer.ts";
 import { Flaw, toSnakeCase } from "../../src/wire/protobuf/codec.ts";
 import { there } from "../there.ts";

@@ -15,7 +15,7 @@ import { assert } from "../../base/assert.ts";
 import type { ServerId } from "../../base/brands.ts";
 import type { ForwardAnswer, ForwardCall, Forwarder, ForwardFailure } from "../../replica/ports.ts";
 import { invalidArgumentText } from "../../wire/fields.ts";
-import type { PeerClient } from "../../wire/generated/cadastre/peer/v1/Peer.ts";
+import type { PeerClient } from "../../wire/generated/peer.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../wire/peer/packed-entries.ts";
 import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../../wire/peer/forward-many.ts";
 import { forwardToProto, protoToForwardAnswer } from "../../wire/peer/peer-forward.ts";

@@ -10,8 +10,7 @@ import { type ServerWritableStream, status } from "@grpc/grpc-js";
 import { InvariantError } from "../../base/assert.ts";
 import type { ServerId } from "../../base/brands.ts";
 import type { SnapshotFile, SnapshotName } from "../../replica/ports.ts";
-import type { FetchSnapshotRequest__Output } from "../../wire/generated/cadastre/peer/v1/FetchSnapshotRequest.ts";
-import type { SnapshotChunk } from "../../wire/generated/cadastre/peer/v1/SnapshotChunk.ts";
+import type { FetchSnapshotRequest__Output, SnapshotChunk } from "../../wire/generated/peer.ts";
 import {
   chunkToProto,
   type RequestedSnapshot,

@@ -7,7 +7,7 @@ import type { ServiceError } from "@grpc/grpc-js";
 import type { ServerId } from "../../base/brands.ts";
 import type { SnapshotChunk, SnapshotRequest, SnapshotSource } from "../../replica/ports.ts";
 import { invalidArgumentText } from "../../wire/fields.ts";
-import type { SnapshotChunk__Output } from "../../wire/generated/cadastre/peer/v1/SnapshotChunk.ts";
+import type { SnapshotChunk__Output } from "../../wire/generated/peer.ts";
 import { fetchSnapshotToProto, protoToChunk } from "../../wire/peer/peer-snapshot.ts";
 import { readableCause } from "../../wire/status-details.ts";
 import { localIds } from "../connect/handshake.ts";

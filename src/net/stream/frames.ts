@@ -5,10 +5,7 @@
  */
 
 import type { ClientDuplexStream, ServerDuplexStream } from "@grpc/grpc-js";
-import type {
-  PeerFrame,
-  PeerFrame__Output,
-} from "../../wire/generated/cadastre/peer/v1/PeerFrame.ts";
+import type { PeerFrame, PeerFrame__Output } from "../../wire/generated/peer.ts";
 import { type Batch, BATCH_FRAME } from "../../wire/peer/peer.ts";
 import { Flaw } from "../../wire/protobuf/codec.ts";
 import { PEER_SERVICE } from "../peer-channel.ts";

@@ -11,7 +11,7 @@ import type { MonotonicMs } from "../../base/brands.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import type { Clock, Timers } from "../../replica/ports.ts";
 import type { InvalidArgument } from "../../wire/fields.ts";
-import type { Refusal__Output } from "../../wire/generated/cadastre/peer/v1/Refusal.ts";
+import type { Refusal__Output } from "../../wire/generated/peer.ts";
 import { type Hello, protoToServerList, serversToProto } from "../../wire/peer/peer-forward.ts";
 import { Flaw } from "../../wire/protobuf/codec.ts";
 import type { FrameStream, ReceivedFrame } from "./frames.ts";

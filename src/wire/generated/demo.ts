@@ -1,13 +1,120 @@
-import type * as grpc from '@grpc/grpc-js';
-import type { MessageTypeDefinition } from '@grpc/proto-loader';
+// Generated from proto/cadastre/demo/v1/demo.proto.
 
-import type { Claim as _cadastre_demo_v1_Claim, Claim__Output as _cadastre_demo_v1_Claim__Output } from './cadastre/demo/v1/Claim.ts';
-import type { GetRequest as _cadastre_demo_v1_GetRequest, GetRequest__Output as _cadastre_demo_v1_GetRequest__Output } from './cadastre/demo/v1/GetRequest.ts';
-import type { GetResponse as _cadastre_demo_v1_GetResponse, GetResponse__Output as _cadastre_demo_v1_GetResponse__Output } from './cadastre/demo/v1/GetResponse.ts';
-import type { KeyValueClient as _cadastre_demo_v1_KeyValueClient, KeyValueDefinition as _cadastre_demo_v1_KeyValueDefinition } from './cadastre/demo/v1/KeyValue.ts';
-import type { OperationId as _cadastre_demo_v1_OperationId, OperationId__Output as _cadastre_demo_v1_OperationId__Output } from './cadastre/demo/v1/OperationId.ts';
-import type { PutRequest as _cadastre_demo_v1_PutRequest, PutRequest__Output as _cadastre_demo_v1_PutRequest__Output } from './cadastre/demo/v1/PutRequest.ts';
-import type { PutResponse as _cadastre_demo_v1_PutResponse, PutResponse__Output as _cadastre_demo_v1_PutResponse__Output } from './cadastre/demo/v1/PutResponse.ts';
+import type { Long } from '@grpc/proto-loader'
+import type * as grpc from '@grpc/grpc-js'
+import type { MethodDefinition } from '@grpc/proto-loader'
+import type { MessageTypeDefinition } from '@grpc/proto-loader'
+
+export interface Claim {
+  'keyspace'?: (string);
+  'epoch'?: (number | string | Long);
+  'nodeId'?: (string);
+  'startKey'?: (Buffer | Uint8Array | string);
+  'endKey'?: (Buffer | Uint8Array | string);
+  'epochFloor'?: (number | string | Long);
+  'maxStalenessMs'?: (number);
+  'hops'?: (number);
+  'operationAgeMs'?: (number);
+}
+
+export interface Claim__Output {
+  'keyspace': (string);
+  'epoch': (string);
+  'nodeId': (string);
+  'startKey': (Buffer);
+  'endKey': (Buffer);
+  'epochFloor': (string);
+  'maxStalenessMs': (number);
+  'hops': (number);
+  'operationAgeMs': (number);
+}
+
+export interface GetRequest {
+  'claim'?: (Claim | null);
+  'key'?: (Buffer | Uint8Array | string);
+}
+
+export interface GetRequest__Output {
+  'claim': (Claim__Output | null);
+  'key': (Buffer);
+}
+
+export interface GetResponse {
+  'found'?: (boolean);
+  'value'?: (Buffer | Uint8Array | string);
+}
+
+export interface GetResponse__Output {
+  'found': (boolean);
+  'value': (Buffer);
+}
+
+export interface KeyValueClient extends grpc.Client {
+  Get(argument: GetRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  Get(argument: GetRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  Get(argument: GetRequest, options: grpc.CallOptions, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  Get(argument: GetRequest, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  get(argument: GetRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  get(argument: GetRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  get(argument: GetRequest, options: grpc.CallOptions, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  get(argument: GetRequest, callback: grpc.requestCallback<GetResponse__Output>): grpc.ClientUnaryCall;
+  
+  Put(argument: PutRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  Put(argument: PutRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  Put(argument: PutRequest, options: grpc.CallOptions, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  Put(argument: PutRequest, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  put(argument: PutRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  put(argument: PutRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  put(argument: PutRequest, options: grpc.CallOptions, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  put(argument: PutRequest, callback: grpc.requestCallback<PutResponse__Output>): grpc.ClientUnaryCall;
+  
+}
+
+export interface KeyValueHandlers extends grpc.UntypedServiceImplementation {
+  Get: grpc.handleUnaryCall<GetRequest__Output, GetResponse>;
+  
+  Put: grpc.handleUnaryCall<PutRequest__Output, PutResponse>;
+  
+}
+
+export interface KeyValueDefinition extends grpc.ServiceDefinition {
+  Get: MethodDefinition<GetRequest, GetResponse, GetRequest__Output, GetResponse__Output>
+  Put: MethodDefinition<PutRequest, PutResponse, PutRequest__Output, PutResponse__Output>
+}
+
+export interface OperationId {
+  'clientId'?: (string);
+  'sequence'?: (number | string | Long);
+}
+
+export interface OperationId__Output {
+  'clientId': (string);
+  'sequence': (string);
+}
+
+export interface PutRequest {
+  'claim'?: (Claim | null);
+  'operation'?: (OperationId | null);
+  'key'?: (Buffer | Uint8Array | string);
+  'value'?: (Buffer | Uint8Array | string);
+}
+
+export interface PutRequest__Output {
+  'claim': (Claim__Output | null);
+  'operation': (OperationId__Output | null);
+  'key': (Buffer);
+  'value': (Buffer);
+}
+
+export interface PutResponse {
+  'epoch'?: (number | string | Long);
+  'replayed'?: (boolean);
+}
+
+export interface PutResponse__Output {
+  'epoch': (string);
+  'replayed': (boolean);
+}
 
 type SubtypeConstructor<Constructor extends new (...args: any) => any, Subtype> = {
   new(...args: ConstructorParameters<Constructor>): Subtype;
@@ -17,13 +124,13 @@ export interface ProtoGrpcType {
   cadastre: {
     demo: {
       v1: {
-        Claim: MessageTypeDefinition<_cadastre_demo_v1_Claim, _cadastre_demo_v1_Claim__Output>
-        GetRequest: MessageTypeDefinition<_cadastre_demo_v1_GetRequest, _cadastre_demo_v1_GetRequest__Output>
-        GetResponse: MessageTypeDefinition<_cadastre_demo_v1_GetResponse, _cadastre_demo_v1_GetResponse__Output>
-        KeyValue: SubtypeConstructor<typeof grpc.Client, _cadastre_demo_v1_KeyValueClient> & { service: _cadastre_demo_v1_KeyValueDefinition }
-        OperationId: MessageTypeDefinition<_cadastre_demo_v1_OperationId, _cadastre_demo_v1_OperationId__Output>
-        PutRequest: MessageTypeDefinition<_cadastre_demo_v1_PutRequest, _cadastre_demo_v1_PutRequest__Output>
-        PutResponse: MessageTypeDefinition<_cadastre_demo_v1_PutResponse, _cadastre_demo_v1_PutResponse__Output>
+        Claim: MessageTypeDefinition<Claim, Claim__Output>
+        GetRequest: MessageTypeDefinition<GetRequest, GetRequest__Output>
+        GetResponse: MessageTypeDefinition<GetResponse, GetResponse__Output>
+        KeyValue: SubtypeConstructor<typeof grpc.Client, KeyValueClient> & { service: KeyValueDefinition }
+        OperationId: MessageTypeDefinition<OperationId, OperationId__Output>
+        PutRequest: MessageTypeDefinition<PutRequest, PutRequest__Output>
+        PutResponse: MessageTypeDefinition<PutResponse, PutResponse__Output>
       }
     }
   }

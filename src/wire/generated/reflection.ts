@@ -1,15 +1,119 @@
-import type * as grpc from '@grpc/grpc-js';
-import type { MessageTypeDefinition } from '@grpc/proto-loader';
+// Generated from proto/grpc/reflection/v1/reflection.proto.
 
-import type { ErrorResponse as _grpc_reflection_v1_ErrorResponse, ErrorResponse__Output as _grpc_reflection_v1_ErrorResponse__Output } from './grpc/reflection/v1/ErrorResponse.ts';
-import type { ExtensionNumberResponse as _grpc_reflection_v1_ExtensionNumberResponse, ExtensionNumberResponse__Output as _grpc_reflection_v1_ExtensionNumberResponse__Output } from './grpc/reflection/v1/ExtensionNumberResponse.ts';
-import type { ExtensionRequest as _grpc_reflection_v1_ExtensionRequest, ExtensionRequest__Output as _grpc_reflection_v1_ExtensionRequest__Output } from './grpc/reflection/v1/ExtensionRequest.ts';
-import type { FileDescriptorResponse as _grpc_reflection_v1_FileDescriptorResponse, FileDescriptorResponse__Output as _grpc_reflection_v1_FileDescriptorResponse__Output } from './grpc/reflection/v1/FileDescriptorResponse.ts';
-import type { ListServiceResponse as _grpc_reflection_v1_ListServiceResponse, ListServiceResponse__Output as _grpc_reflection_v1_ListServiceResponse__Output } from './grpc/reflection/v1/ListServiceResponse.ts';
-import type { ServerReflectionClient as _grpc_reflection_v1_ServerReflectionClient, ServerReflectionDefinition as _grpc_reflection_v1_ServerReflectionDefinition } from './grpc/reflection/v1/ServerReflection.ts';
-import type { ServerReflectionRequest as _grpc_reflection_v1_ServerReflectionRequest, ServerReflectionRequest__Output as _grpc_reflection_v1_ServerReflectionRequest__Output } from './grpc/reflection/v1/ServerReflectionRequest.ts';
-import type { ServerReflectionResponse as _grpc_reflection_v1_ServerReflectionResponse, ServerReflectionResponse__Output as _grpc_reflection_v1_ServerReflectionResponse__Output } from './grpc/reflection/v1/ServerReflectionResponse.ts';
-import type { ServiceResponse as _grpc_reflection_v1_ServiceResponse, ServiceResponse__Output as _grpc_reflection_v1_ServiceResponse__Output } from './grpc/reflection/v1/ServiceResponse.ts';
+import type * as grpc from '@grpc/grpc-js'
+import type { MethodDefinition } from '@grpc/proto-loader'
+import type { MessageTypeDefinition } from '@grpc/proto-loader'
+
+export interface ErrorResponse {
+  'errorCode'?: (number);
+  'errorMessage'?: (string);
+}
+
+export interface ErrorResponse__Output {
+  'errorCode': (number);
+  'errorMessage': (string);
+}
+
+export interface ExtensionNumberResponse {
+  'baseTypeName'?: (string);
+  'extensionNumber'?: (number)[];
+}
+
+export interface ExtensionNumberResponse__Output {
+  'baseTypeName': (string);
+  'extensionNumber': (number)[];
+}
+
+export interface ExtensionRequest {
+  'containingType'?: (string);
+  'extensionNumber'?: (number);
+}
+
+export interface ExtensionRequest__Output {
+  'containingType': (string);
+  'extensionNumber': (number);
+}
+
+export interface FileDescriptorResponse {
+  'fileDescriptorProto'?: (Buffer | Uint8Array | string)[];
+}
+
+export interface FileDescriptorResponse__Output {
+  'fileDescriptorProto': (Buffer)[];
+}
+
+export interface ListServiceResponse {
+  'service'?: (ServiceResponse)[];
+}
+
+export interface ListServiceResponse__Output {
+  'service': (ServiceResponse__Output)[];
+}
+
+export interface ServerReflectionClient extends grpc.Client {
+  ServerReflectionInfo(metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientDuplexStream<ServerReflectionRequest, ServerReflectionResponse__Output>;
+  ServerReflectionInfo(options?: grpc.CallOptions): grpc.ClientDuplexStream<ServerReflectionRequest, ServerReflectionResponse__Output>;
+  serverReflectionInfo(metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientDuplexStream<ServerReflectionRequest, ServerReflectionResponse__Output>;
+  serverReflectionInfo(options?: grpc.CallOptions): grpc.ClientDuplexStream<ServerReflectionRequest, ServerReflectionResponse__Output>;
+  
+}
+
+export interface ServerReflectionHandlers extends grpc.UntypedServiceImplementation {
+  ServerReflectionInfo: grpc.handleBidiStreamingCall<ServerReflectionRequest__Output, ServerReflectionResponse>;
+  
+}
+
+export interface ServerReflectionDefinition extends grpc.ServiceDefinition {
+  ServerReflectionInfo: MethodDefinition<ServerReflectionRequest, ServerReflectionResponse, ServerReflectionRequest__Output, ServerReflectionResponse__Output>
+}
+
+export interface ServerReflectionRequest {
+  'host'?: (string);
+  'fileByFilename'?: (string);
+  'fileContainingSymbol'?: (string);
+  'fileContainingExtension'?: (ExtensionRequest | null);
+  'allExtensionNumbersOfType'?: (string);
+  'listServices'?: (string);
+  'messageRequest'?: "fileByFilename"|"fileContainingSymbol"|"fileContainingExtension"|"allExtensionNumbersOfType"|"listServices";
+}
+
+export interface ServerReflectionRequest__Output {
+  'host': (string);
+  'fileByFilename'?: (string);
+  'fileContainingSymbol'?: (string);
+  'fileContainingExtension'?: (ExtensionRequest__Output | null);
+  'allExtensionNumbersOfType'?: (string);
+  'listServices'?: (string);
+  'messageRequest'?: "fileByFilename"|"fileContainingSymbol"|"fileContainingExtension"|"allExtensionNumbersOfType"|"listServices";
+}
+
+export interface ServerReflectionResponse {
+  'validHost'?: (string);
+  'originalRequest'?: (ServerReflectionRequest | null);
+  'fileDescriptorResponse'?: (FileDescriptorResponse | null);
+  'allExtensionNumbersResponse'?: (ExtensionNumberResponse | null);
+  'listServicesResponse'?: (ListServiceResponse | null);
+  'errorResponse'?: (ErrorResponse | null);
+  'messageResponse'?: "fileDescriptorResponse"|"allExtensionNumbersResponse"|"listServicesResponse"|"errorResponse";
+}
+
+export interface ServerReflectionResponse__Output {
+  'validHost': (string);
+  'originalRequest': (ServerReflectionRequest__Output | null);
+  'fileDescriptorResponse'?: (FileDescriptorResponse__Output | null);
+  'allExtensionNumbersResponse'?: (ExtensionNumberResponse__Output | null);
+  'listServicesResponse'?: (ListServiceResponse__Output | null);
+  'errorResponse'?: (ErrorResponse__Output | null);
+  'messageResponse'?: "fileDescriptorResponse"|"allExtensionNumbersResponse"|"listServicesResponse"|"errorResponse";
+}
+
+export interface ServiceResponse {
+  'name'?: (string);
+}
+
+export interface ServiceResponse__Output {
+  'name': (string);
+}
 
 type SubtypeConstructor<Constructor extends new (...args: any) => any, Subtype> = {
   new(...args: ConstructorParameters<Constructor>): Subtype;
@@ -19,15 +123,15 @@ export interface ProtoGrpcType {
   grpc: {
     reflection: {
       v1: {
-        ErrorResponse: MessageTypeDefinition<_grpc_reflection_v1_ErrorResponse, _grpc_reflection_v1_ErrorResponse__Output>
-        ExtensionNumberResponse: MessageTypeDefinition<_grpc_reflection_v1_ExtensionNumberResponse, _grpc_reflection_v1_ExtensionNumberResponse__Output>
-        ExtensionRequest: MessageTypeDefinition<_grpc_reflection_v1_ExtensionRequest, _grpc_reflection_v1_ExtensionRequest__Output>
-        FileDescriptorResponse: MessageTypeDefinition<_grpc_reflection_v1_FileDescriptorResponse, _grpc_reflection_v1_FileDescriptorResponse__Output>
-        ListServiceResponse: MessageTypeDefinition<_grpc_reflection_v1_ListServiceResponse, _grpc_reflection_v1_ListServiceResponse__Output>
-        ServerReflection: SubtypeConstructor<typeof grpc.Client, _grpc_reflection_v1_ServerReflectionClient> & { service: _grpc_reflection_v1_ServerReflectionDefinition }
-        ServerReflectionRequest: MessageTypeDefinition<_grpc_reflection_v1_ServerReflectionRequest, _grpc_reflection_v1_ServerReflectionRequest__Output>
-        ServerReflectionResponse: MessageTypeDefinition<_grpc_reflection_v1_ServerReflectionResponse, _grpc_reflection_v1_ServerReflectionResponse__Output>
-        ServiceResponse: MessageTypeDefinition<_grpc_reflection_v1_ServiceResponse, _grpc_reflection_v1_ServiceResponse__Output>
+        ErrorResponse: MessageTypeDefinition<ErrorResponse, ErrorResponse__Output>
+        ExtensionNumberResponse: MessageTypeDefinition<ExtensionNumberResponse, ExtensionNumberResponse__Output>
+        ExtensionRequest: MessageTypeDefinition<ExtensionRequest, ExtensionRequest__Output>
+        FileDescriptorResponse: MessageTypeDefinition<FileDescriptorResponse, FileDescriptorResponse__Output>
+        ListServiceResponse: MessageTypeDefinition<ListServiceResponse, ListServiceResponse__Output>
+        ServerReflection: SubtypeConstructor<typeof grpc.Client, ServerReflectionClient> & { service: ServerReflectionDefinition }
+        ServerReflectionRequest: MessageTypeDefinition<ServerReflectionRequest, ServerReflectionRequest__Output>
+        ServerReflectionResponse: MessageTypeDefinition<ServerReflectionResponse, ServerReflectionResponse__Output>
+        ServiceResponse: MessageTypeDefinition<ServiceResponse, ServiceResponse__Output>
       }
     }
   }

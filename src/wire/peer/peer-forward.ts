@@ -13,12 +13,11 @@ import { Fields, type InvalidArgument } from "../fields.ts";
 import type {
   ForwardReply,
   ForwardReply__Output,
-} from "../generated/cadastre/peer/v1/ForwardReply.ts";
-import type {
   ForwardRequest,
   ForwardRequest__Output,
-} from "../generated/cadastre/peer/v1/ForwardRequest.ts";
-import type { Hello as ProtoHello, Hello__Output } from "../generated/cadastre/peer/v1/Hello.ts";
+  Hello as ProtoHello,
+  Hello__Output,
+} from "../generated/peer.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "./packed-entries.ts";
 
 /** Timers wrap above this. */

@@ -11,11 +11,9 @@ import { Fields, type InvalidArgument } from "../fields.ts";
 import type {
   FetchSnapshotRequest,
   FetchSnapshotRequest__Output,
-} from "../generated/cadastre/peer/v1/FetchSnapshotRequest.ts";
-import type {
   SnapshotChunk as ProtoChunk,
   SnapshotChunk__Output,
-} from "../generated/cadastre/peer/v1/SnapshotChunk.ts";
+} from "../generated/peer.ts";
 import { type PeerIds, protoToIds } from "./peer-forward.ts";
 
 /** Large enough that a chunk's cost is its bytes, small beside what a connection may hold. */

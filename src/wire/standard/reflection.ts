@@ -8,11 +8,9 @@ import { status } from "@grpc/grpc-js";
 import type {
   ServerReflectionRequest,
   ServerReflectionRequest__Output,
-} from "../generated/grpc/reflection/v1/ServerReflectionRequest.ts";
-import type {
   ServerReflectionResponse,
   ServerReflectionResponse__Output,
-} from "../generated/grpc/reflection/v1/ServerReflectionResponse.ts";
+} from "../generated/reflection.ts";
 import { loadProto } from "../load.ts";
 import { messageIn, PUBLIC_PROTO_FILES, type Serializer, serviceIn } from "../public-protos.ts";
 import { DescriptorSet } from "./descriptor-set.ts";

@@ -1,7 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { ServerReflectionRequest } from "../../../src/wire/generated/grpc/reflection/v1/ServerReflectionRequest.ts";
-import type { ServerReflectionResponse__Output } from "../../../src/wire/generated/grpc/reflection/v1/ServerReflectionResponse.ts";
+import type {
+  ServerReflectionRequest,
+  ServerReflectionResponse__Output,
+} from "../../../src/wire/generated/reflection.ts";
 import { loadProto } from "../../../src/wire/load.ts";
 import { messageIn } from "../../../src/wire/public-protos.ts";
 import {
