@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Found } from "./judge.ts";
 import type { Program } from "./strace.ts";
 
-/** In a file of src/storage, stripped of its types, `from` stands once and becomes `to`. */
+/** In a source file, stripped of its types, `from` stands once and becomes `to`. */
 export interface Patch {
   readonly file: string;
   readonly from: string;

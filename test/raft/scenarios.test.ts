@@ -18,7 +18,8 @@ function rerun(script: string): string {
   return lines.join("\n");
 }
 
-for (const name of readdirSync(folder).filter((file) => file.endsWith(".txt"))) {
+const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+for (const name of files.filter((file) => file.endsWith(".txt"))) {
   const script = readFileSync(new URL(name, folder), "utf8");
   const title = script.split("\n")[0]?.replace(/^# /, "") ?? "";
   test(`${name}: ${title}`, () => {

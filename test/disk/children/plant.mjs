@@ -8,7 +8,7 @@ if (isMainThread) register(import.meta.url);
 export async function load(url, context, nextLoad) {
   const { file, from, to } = JSON.parse(process.env.PLANTED);
   const loaded = await nextLoad(url, context);
-  if (!url.endsWith(`/src/storage/${file}`)) return loaded;
+  if (!url.endsWith(`/${file}`)) return loaded;
   const parts = loaded.source.split(from);
   if (parts.length !== 2) throw new Error(`${file} does not hold "${from}" once: mend planted.ts`);
   return { ...loaded, source: parts.join(to) };
