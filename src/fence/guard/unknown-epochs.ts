@@ -10,8 +10,8 @@
 import type { Epoch } from "../../base/brands.ts";
 import { type Bytes, bytesToHex } from "../../base/bytes.ts";
 import { spanContains } from "../../base/span.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { asCoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { Descriptor } from "../../wire/api.ts";
 import type { GroupContext } from "../group/group-context.ts";
@@ -74,8 +74,8 @@ export class UnknownEpochs {
 
   /** Runs until stopped. */
   async run(): Promise<void> {
-    const { prng, stopped, timers } = this.#with;
-    const backoff = new Backoff({ prng });
+    const { stopped, timers } = this.#with;
+    const retry = new Retry(DELAYS.directory, this.#with, stopped);
     while (!stopped.aborted) {
       if (this.#waiting.size === 0) {
         await this.#waker.pause(timers, undefined, stopped);
@@ -85,8 +85,8 @@ export class UnknownEpochs {
       this.#waiting = new Map();
       const isAnswered = await this.#lookUpAll([...this.#underWay.values()]);
       this.#underWay = new Map();
-      if (isAnswered) backoff.reset();
-      await sleep(timers, isAnswered ? LOOKUP_INTERVAL_MS : backoff.nextMs(), stopped);
+      if (isAnswered) retry.reset();
+      await sleep(timers, isAnswered ? LOOKUP_INTERVAL_MS : retry.nextMs(), stopped);
     }
   }
 

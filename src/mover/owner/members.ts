@@ -183,14 +183,15 @@ export class Members {
 
   /** The planner avoids a slow node, but may have no choice other than a slow link. */
   async #feed(follower: Follower): Promise<void> {
-    const { replicas, stopped, timers } = this.#with;
+    const { replicas, stopped } = this.#with;
     const isSpare = (): boolean =>
       !follower.isMember && replicas(this.#descriptor.keyspace) > 1 && this.#canDoWithout(follower);
-    for (let waits = 1; !follower.hasEnded && !stopped.aborted; waits++) {
+    const retry = new Retry(DELAYS.patient, this.#with, stopped);
+    while (!follower.hasEnded && !stopped.aborted) {
       const { why } = follower.link.trips.suspicion;
       if (why === undefined || !isSpare()) return follower.run();
-      if (waits > SLOW_LINK_WAITS) await this.#reportSlow(follower, why);
-      await sleep(timers, REPORT_AGAIN_MS, stopped);
+      if (retry.failures >= SLOW_LINK_WAITS) await this.#reportSlow(follower, why);
+      await retry.wait();
     }
   }
 
