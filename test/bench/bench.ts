@@ -1,6 +1,6 @@
 /** What every scenario gets: the two contestants, the sizes of the run, and how to take turns. */
 
-import type { Cleanups } from "./cleanups.ts";
+import type { Cleanups } from "../kit/processes/cleanups.ts";
 import type { EtcdCluster } from "./clusters/etcd-cluster.ts";
 import type { OurCluster } from "./clusters/our-cluster.ts";
 import type { Profiles } from "./clusters/profiles.ts";

@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { z } from "zod";
 import type { Scenario } from "./bench.ts";
-import { Cleanups } from "./cleanups.ts";
+import { Cleanups } from "../kit/processes/cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";
 import { type BenchOptions, parseOptions, SCENARIOS, USAGE, UsageError } from "./options.ts";
 import { machineFacts } from "./report/machine.ts";

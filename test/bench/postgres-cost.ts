@@ -6,7 +6,7 @@ import pg from "pg";
 import { digestOf } from "../../src/api/operation.ts";
 import type { Epoch } from "../../src/base/brands.ts";
 import { type FencedContext, postgresFence } from "../../src/postgres/index.ts";
-import { releasedBuild } from "../compat/released-build.ts";
+import { releasedBuild } from "../kit/processes/builds.ts";
 import { startPostgres } from "../postgres/server.ts";
 import { median } from "./statistics.ts";
 

@@ -10,14 +10,10 @@ import { symlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defined } from "../../src/base/assert.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import {
-  BINARY,
-  CLUSTER_ID,
-  RealCluster,
-  type ServerAddresses,
-  until,
-} from "../integration/support/real-cluster.ts";
-import { setWallClock, wallClockEnv } from "../integration/support/wall-clock.ts";
+import { BINARY } from "../kit/processes/builds.ts";
+import { CLUSTER_ID, RealCluster, type ServerAddresses } from "../kit/processes/cluster.ts";
+import { until } from "../kit/processes/waiting.ts";
+import { setWallClock, wallClockEnv } from "../kit/processes/wall-clock.ts";
 import { ChaosServer } from "./chaos-server.ts";
 import type { Instrument } from "./host/instruments.ts";
 import { Tmpfs } from "./host/tmpfs.ts";

@@ -15,7 +15,7 @@ import {
   startOwner,
   volatileMemory,
 } from "../integration/soak/owners.ts";
-import { realClient } from "../integration/support/clients.ts";
+import { realClient } from "../kit/processes/clients.ts";
 import { sampleKey } from "../sim/actors/keyspaces.ts";
 import type { Admitted, Guarding } from "../sim/checkers/p16-one-owner.ts";
 import { tapWatches } from "../sim/tap-watches.ts";

@@ -5,8 +5,8 @@
  */
 
 import path from "node:path";
-import type { RealCluster } from "../integration/support/real-cluster.ts";
-import { sweepWallClock } from "../integration/support/wall-clock.ts";
+import type { RealCluster } from "../kit/processes/cluster.ts";
+import { sweepWallClock } from "../kit/processes/wall-clock.ts";
 import type { Tmpfs } from "./host/tmpfs.ts";
 import { ServerLog } from "./server-log.ts";
 import type { Violation } from "./violation.ts";

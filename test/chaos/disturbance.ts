@@ -5,7 +5,7 @@
  */
 
 import type { Prng } from "../../src/base/prng.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { ChaosServer } from "./chaos-server.ts";
 import type { Instrument } from "./host/instruments.ts";

@@ -18,8 +18,8 @@ import type {
 } from "../../src/wire/api.ts";
 import { askGrant } from "../history/ask-grant.ts";
 import type { Operation } from "../history/judge.ts";
-import { realClient } from "../integration/support/clients.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { realClient } from "../kit/processes/clients.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import { SHARD } from "../sim/virtual-cluster.ts";
 import type { ReadSeen } from "./judge.ts";
 import type { RoundHistory } from "./round-history.ts";

@@ -8,8 +8,8 @@ import type { Prng } from "../../src/base/prng.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { WatchInput } from "../../src/client/requests.ts";
 import type { WatchFrame } from "../../src/wire/api.ts";
-import { realClient } from "../integration/support/clients.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { realClient } from "../kit/processes/clients.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import type { RoundHistory } from "./round-history.ts";
 
 export interface LoadWatcherOptions {

@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { Cleanups } from "../bench/cleanups.ts";
+import { Cleanups } from "../kit/processes/cleanups.ts";
 import { accusationOf, repetitionOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
 import { DISTURBANCES } from "./disturbances.ts";
 import { leftOutOf } from "./host/instruments.ts";

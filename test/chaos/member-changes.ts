@@ -6,7 +6,7 @@
  */
 
 import type { Prng } from "../../src/base/prng.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import type { Violation } from "./violation.ts";
 
 /** The cluster, as far as its members are concerned. */

@@ -3,7 +3,7 @@
 import type { GroupId, ServerId } from "../../src/base/brands.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import { type Disturbance, drawServer, operated } from "./disturbance.ts";
 import { STORE_ROLLED_BACK, STORE_WIPED } from "./host/lost-stores.ts";

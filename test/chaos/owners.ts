@@ -7,7 +7,7 @@ import type { Prng } from "../../src/base/prng.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
 import type { RevisionChanges } from "../../src/wire/api.ts";
-import { delay } from "../integration/support/real-cluster.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import { OneOwnerChecker } from "../sim/checkers/p16-one-owner.ts";
 import { ChaosOwner } from "./chaos-owner.ts";
 import { ClientWays } from "./client-ways.ts";

@@ -11,7 +11,7 @@ import type { Entry } from "../../src/raft/types.ts";
 import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
 import { Applier } from "../../src/replica/apply/applier.ts";
 import { systemClock, systemTimers } from "../../src/server/transport/system.ts";
-import { applyEntry } from "../integration/support/stored-state.ts";
+import { applyEntry } from "../kit/processes/stored-state.ts";
 import { judgeCatchingUp, judgeReplicas, type StoredReplica } from "./stored.ts";
 
 /** Its state at an index is named by the index, unless another one is given. */

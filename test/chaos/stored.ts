@@ -5,8 +5,9 @@
 
 import type { ServerId } from "../../src/base/brands.ts";
 import { StorageError } from "../../src/storage/errors.ts";
-import { CLUSTER_ID, delay } from "../integration/support/real-cluster.ts";
-import { type StoredGroup, storedGroups } from "../integration/support/stored-state.ts";
+import { CLUSTER_ID } from "../kit/processes/cluster.ts";
+import { type StoredGroup, storedGroups } from "../kit/processes/stored-state.ts";
+import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { Violation } from "./violation.ts";
 

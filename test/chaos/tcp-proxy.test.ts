@@ -2,7 +2,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
-import { until } from "../integration/support/real-cluster.ts";
+import { until } from "../kit/processes/waiting.ts";
 import { between, Links } from "./links.ts";
 import { TcpProxy } from "./tcp-proxy.ts";
 

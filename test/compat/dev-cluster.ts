@@ -1,24 +1,17 @@
 /**
- * A `cadastre dev` cluster of one build, and the CLI and library of a build to talk to it.
- * `cleanUp` of integration/cli/processes.ts ends whatever is started here.
+ * The verb `cadastre dev` of one build, for tests of the folders and files that it writes.
+ * `cleanUp` ends whatever is started here.
  */
 
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import path from "node:path";
-import type * as clientGrpc from "../../src/client/grpc/index.ts";
-import type * as demoClient from "../../src/demo/client.ts";
-import type * as demoNode from "../../src/demo/node.ts";
-import type * as fence from "../../src/fence/index.ts";
 import { readClusterFile } from "../../src/cli/dev/cluster-file.ts";
-import { freeClusterPort, type Running, start, until } from "../integration/cli/processes.ts";
-import { ROOT, type ServerAddresses } from "../integration/support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../integration/support/verbs.ts";
-import { type Build, buildAt } from "./released-build.ts";
-
-export { untilSaid, WAIT_MS } from "../integration/support/verbs.ts";
-
-export const TODAY: Build = buildAt(ROOT);
+import type { Build } from "../kit/processes/builds.ts";
+import { type Running, start } from "../kit/processes/child.ts";
+import type { ServerAddresses } from "../kit/processes/cluster.ts";
+import { freeClusterPort } from "../kit/processes/ports.ts";
+import { Verbs } from "../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../kit/processes/waiting.ts";
 
 export class DevCluster extends Verbs {
   readonly build: Build;
@@ -72,21 +65,4 @@ interface ClusterFile {
 
 function fileIn(folder: string): ClusterFile {
   return JSON.parse(readFileSync(path.join(folder, "cluster.json"), "utf8")) as ClusterFile;
-}
-
-/**
- * A compiled module of a build, by its path below dist. The caller states its type. Node loads it:
- * an `import` would have vitest transform the whole build first.
- */
-export function moduleOf<Module>(build: Build, file: string): Module {
-  return createRequire(import.meta.url)(path.join(build.root, "dist", file)) as Module;
-}
-
-export type Library = typeof clientGrpc & typeof fence & typeof demoClient & typeof demoNode;
-
-/** The client, fence and demo of a build, under today's types: use only what that build has. */
-export function libraryOf(build: Build): Library {
-  const files = ["client/grpc/index.js", "fence/index.js", "demo/client.js", "demo/node.js"];
-  const modules = files.map((file) => moduleOf<object>(build, file));
-  return Object.assign({}, ...modules) as Library;
 }

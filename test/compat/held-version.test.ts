@@ -25,8 +25,7 @@ import { Placed } from "../server/placement/placed.ts";
 import { Sharded } from "../server/shards/sharded.ts";
 import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
-import { moduleOf } from "./dev-cluster.ts";
-import { LAST_RELEASE, releasedBuild } from "./released-build.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 
 type Machine = GroupMachine<unknown, unknown, unknown>;
 

@@ -5,16 +5,15 @@
 
 import { cpSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Epoch } from "../../src/base/brands.ts";
 import { WHOLE_SPAN } from "../../src/base/span.ts";
 import * as nodeData from "../../src/fence/stores/node-data.ts";
 import * as level from "../../src/level/index.ts";
 import * as holdings from "../../src/mover/holdings.ts";
-import { cleanUp, freshFolder } from "../integration/cli/processes.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
+import { freshFolder } from "../kit/processes/cleanups.ts";
 import { COUNTERS_DATA } from "./counters/counters.ts";
-import { moduleOf } from "./dev-cluster.ts";
-import { LAST_RELEASE, releasedBuild } from "./released-build.ts";
 
 const released = await releasedBuild(LAST_RELEASE);
 const today = { ...level, ...holdings };
@@ -24,8 +23,6 @@ const old = {
   ...moduleOf<typeof nodeData>(released, "fence/stores/node-data.js"),
 };
 const UNREADABLE = "#holdings cannot be read; use the release that wrote it";
-
-afterAll(cleanUp);
 
 /** A node's directory as the last release has left it. */
 function releasedNode(): string {

@@ -11,8 +11,7 @@ import * as today from "../../src/server/process/server-core.ts";
 import { backupOf, imageIn } from "../backup/support.ts";
 import { LINEARIZABLE, requestId, Sharded, WAIT } from "../server/shards/sharded.ts";
 import { SHARD } from "../sim/virtual-cluster.ts";
-import { moduleOf } from "./dev-cluster.ts";
-import { LAST_RELEASE, type Release, releasedBuild } from "./released-build.ts";
+import { LAST_RELEASE, moduleOf, type Release, releasedBuild } from "../kit/processes/builds.ts";
 
 const CALLER = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };

@@ -3,7 +3,8 @@ import { pathToFileURL } from "node:url";
 import pg from "pg";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { FENCE_SQL, postgresFence } from "../../src/postgres/index.ts";
-import { until } from "../integration/cli/processes.ts";
+import { releasedBuild } from "../kit/processes/builds.ts";
+import { until } from "../kit/processes/waiting.ts";
 import {
   admin,
   countOf,
@@ -25,7 +26,6 @@ import {
   testRoundTrips,
   testRoutes,
 } from "../integration/postgres/operation-cases.ts";
-import { releasedBuild } from "./released-build.ts";
 
 const { root } = await releasedBuild("0.3.0");
 const released = (await import(pathToFileURL(`${root}/dist/postgres/index.js`).href)) as {

@@ -12,11 +12,12 @@ import path from "node:path";
 import type { Client } from "../../src/client/index.ts";
 import type * as fencedTable from "../../src/demo/fenced-table.ts";
 import type { Epoch } from "../../src/fence/index.ts";
-import { cleanUp, freshFolder, isAlive, start, until } from "../integration/cli/processes.ts";
-import type { Running } from "../integration/cli/processes.ts";
-import { freePorts } from "../integration/support/real-cluster.ts";
-import { DevCluster, type Library, libraryOf, moduleOf, WAIT_MS } from "./dev-cluster.ts";
-import { releasedBuild } from "./released-build.ts";
+import { type Library, libraryOf, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
+import { isAlive, type Running, start } from "../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../kit/processes/cleanups.ts";
+import { freePorts } from "../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../kit/processes/waiting.ts";
+import { DevCluster } from "./dev-cluster.ts";
 import {
   BASE_PORT,
   DATA,
@@ -138,8 +139,7 @@ async function fillLog(cluster: DevCluster, client: Client, runner: Running): Pr
   await cluster.must("split c --at c --keyspace local");
   await cluster.must("merge apple --keyspace none");
   await settledContents(client);
-  runner.child.kill("SIGKILL");
-  await runner.ended;
+  await runner.stop("SIGKILL");
   // With leases of ten minutes, only a proven restart gets a session and the ranges back now.
   const restarted = await cluster.startNode(RUNNER, at("runner"));
   await settledContents(client);

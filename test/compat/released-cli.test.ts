@@ -7,8 +7,7 @@ import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
 import type * as settings from "../../src/server/config/settings.ts";
 import type * as errors from "../../src/wire/errors.ts";
-import { moduleOf, TODAY } from "./dev-cluster.ts";
-import { type Build, releasedBuild, RELEASES } from "./released-build.ts";
+import { type Build, moduleOf, releasedBuild, RELEASES, TODAY } from "../kit/processes/builds.ts";
 
 interface Syntax {
   /** One line for each thing that a script may rely on. */

@@ -9,10 +9,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
-import { cleanUp, freshFolder } from "../integration/cli/processes.ts";
-import { moduleOf, TODAY } from "./dev-cluster.ts";
-import { type Build, releasedBuild, RELEASES } from "./released-build.ts";
+import { expect, test } from "vitest";
+import { type Build, moduleOf, releasedBuild, RELEASES, TODAY } from "../kit/processes/builds.ts";
+import { freshFolder } from "../kit/processes/cleanups.ts";
 
 /** Types that callers write, so today's must accept every released value. Callers read the rest. */
 const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources)$/;
@@ -29,8 +28,6 @@ const SERVICES = {
   "0.2.0": [...FIRST_SERVICES, "moves"],
   "0.3.0": [...FIRST_SERVICES, "moves"],
 };
-
-afterAll(cleanUp);
 
 function exportsOf({ root }: Build): Record<string, string | { readonly default: string }> {
   const text = readFileSync(path.join(root, "package.json"), "utf8");

@@ -3,13 +3,14 @@
 // this test against the one before it, so the last stands for all.
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
-import { cleanUp, freshFolder, type Running, until } from "../integration/cli/processes.ts";
-import { freePorts } from "../integration/support/real-cluster.ts";
-import type { Finished } from "../integration/support/verbs.ts";
-import { DevCluster, TODAY, untilSaid, WAIT_MS } from "./dev-cluster.ts";
+import { expect, test } from "vitest";
+import { type Build, LAST_RELEASE, releasedBuild, TODAY } from "../kit/processes/builds.ts";
+import type { Finished, Running } from "../kit/processes/child.ts";
+import { freshFolder } from "../kit/processes/cleanups.ts";
+import { freeAddresses } from "../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../kit/processes/waiting.ts";
+import { DevCluster } from "./dev-cluster.ts";
 import { shapeOf, shapeOfText } from "./json-shape.ts";
-import { type Build, LAST_RELEASE, releasedBuild } from "./released-build.ts";
 
 /** RANGE stands for the first range of "fruit", MAP for a file to import, BACKUP for a new file. */
 const VERBS = [
@@ -59,8 +60,6 @@ const ROUTES = ["/livez", "/readyz", "/readyz?verbose", "/v1/status", "/metrics"
 /** By verb or route: the exit code or status, then what the output has. */
 type Observed = Map<string, readonly string[]>;
 
-afterAll(cleanUp);
-
 test(
   "exit codes, JSON fields, HTTP routes and metrics are kept",
   { timeout: 600_000 },
@@ -82,7 +81,7 @@ test(
 async function observe(build: Build): Promise<Observed> {
   const folder = freshFolder();
   const cluster = await DevCluster.start(build, path.join(folder, "dev"));
-  const [node, router, routerHttp] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const [node, router, routerHttp] = await freeAddresses(3);
   await cluster.must("keyspace create fruit --split-at m --lease 5m");
   const map = path.join(folder, "map.jsonl");
   writeFileSync(map, '{"end": "k", "owner": "n2"}\n{"start": "k"}\n');
@@ -99,8 +98,8 @@ async function observe(build: Build): Promise<Observed> {
     node: cluster.spawn(`demo node n1 --listen ${node} -o json --data-dir`, `${folder}/n1`),
   };
   cluster.spawn(`router --listen ${router} --http ${routerHttp}`);
-  await untilSaid(streams.watch, "snapshot");
-  await untilSaid(streams.node, "sessionOpened");
+  await streams.watch.says("snapshot");
+  await streams.node.says("sessionOpened");
 
   const observed: Observed = new Map([["cluster.json", shapeOf(cluster.file)]]);
   for (const verb of VERBS) {

@@ -2,8 +2,7 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { ROOT } from "../integration/support/real-cluster.ts";
-import { releasedBuild, RELEASES } from "./released-build.ts";
+import { releasedBuild, RELEASES, ROOT } from "../kit/processes/builds.ts";
 
 /** Release 0.1.0 had no package options, and code for Go could not be generated without them. */
 const ADDED_OPTIONS = [

@@ -4,11 +4,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { Client } from "../../src/client/index.ts";
 import type { NodeData, Seat } from "../../src/fence/index.ts";
 import { systemTimers } from "../../src/server/transport/system.ts";
-import { cleanUp, freshFolder, until } from "../integration/cli/processes.ts";
-import { delay, freePorts, RealCluster } from "../integration/support/real-cluster.ts";
-import { Verbs } from "../integration/support/verbs.ts";
-import { type Library, libraryOf, TODAY, WAIT_MS } from "./dev-cluster.ts";
-import { releasedBuild } from "./released-build.ts";
+import { type Library, libraryOf, releasedBuild } from "../kit/processes/builds.ts";
+import { freshFolder } from "../kit/processes/cleanups.ts";
+import { RealCluster } from "../kit/processes/cluster.ts";
+import { freePorts } from "../kit/processes/ports.ts";
+import type { Verbs } from "../kit/processes/verbs.ts";
+import { delay, until, WAIT_MS } from "../kit/processes/waiting.ts";
 
 const keyspace = "fruit";
 const LEASE_MS = 5_000;
@@ -26,7 +27,7 @@ let seat: Seat;
 beforeAll(async () => {
   library = libraryOf(await releasedBuild("0.1.0"));
   cluster = await RealCluster.start(1);
-  verbs = new Verbs(TODAY.binary, cluster.endpoints);
+  verbs = cluster.verbs;
   old = library.connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
   const terms = `--data none --placement manual --lease ${LEASE_MS}ms`;
   await verbs.must(`keyspace create fruit --split-at g,m,t ${terms}`);
@@ -41,8 +42,6 @@ afterAll(async () => {
   await seat.close({ release: false });
   await data.close();
   old.close();
-  await cleanUp();
-  await cluster.stop();
 });
 
 function takeSeat(): Promise<Seat> {

@@ -6,8 +6,10 @@ import { connect, mapFile } from "../../src/client/grpc/index.ts";
 import type { Client, RouteCache, RouteEvent } from "../../src/client/index.ts";
 import { FencedTable } from "../../src/demo/fenced-table.ts";
 import { type Epoch, openEpochFile, openNodeData } from "../../src/fence/index.ts";
-import { cleanUp, freshFolder, until } from "../integration/cli/processes.ts";
-import { DevCluster, TODAY, WAIT_MS } from "./dev-cluster.ts";
+import { TODAY } from "../kit/processes/builds.ts";
+import { freshFolder } from "../kit/processes/cleanups.ts";
+import { until, WAIT_MS } from "../kit/processes/waiting.ts";
+import { DevCluster } from "./dev-cluster.ts";
 import {
   BASE_PORT,
   DATA,
@@ -20,8 +22,6 @@ import {
 } from "./stored-contents.ts";
 
 const expected = JSON.parse(readFileSync(path.join(DATA, "expected.json"), "utf8")) as Expected;
-
-afterAll(cleanUp);
 
 /** Opening changes the files, so every test works on a copy. */
 function copyOf(name: string): string {

@@ -6,10 +6,11 @@ import path from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/index.ts";
 import { TlsFiles } from "../../src/tls/tls-files.ts";
-import { cleanUp } from "../integration/cli/processes.ts";
+import { moduleOf, releasedBuild } from "../kit/processes/builds.ts";
+import { cleanUp } from "../kit/processes/cleanups.ts";
+import { WAIT_MS } from "../kit/processes/waiting.ts";
 import { Pki } from "../tls/pki.ts";
-import { DevCluster, moduleOf, WAIT_MS } from "./dev-cluster.ts";
-import { releasedBuild } from "./released-build.ts";
+import { DevCluster } from "./dev-cluster.ts";
 
 const pki = await Pki.create();
 afterAll(async () => {

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { splitAddress } from "../../src/server/config/schema.ts";
-import { freePorts } from "../integration/support/real-cluster.ts";
+import { freeAddress } from "../kit/processes/ports.ts";
 
 export interface HookBody {
   readonly event: string;
@@ -57,10 +57,6 @@ export class Service {
     await this.handle(event ?? url, response);
     response.end(JSON.stringify({ headers, length: body.length }));
   }
-}
-
-export async function freeAddress(): Promise<string> {
-  return `127.0.0.1:${(await freePorts(1)).join()}`;
 }
 
 export function eventually(check: () => unknown): Promise<unknown> {

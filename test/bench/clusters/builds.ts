@@ -8,7 +8,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { COMMITS, LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
+import { COMMITS, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import type { Setting } from "../bench.ts";
 import type { Steps } from "./build-program.ts";
 

@@ -3,19 +3,15 @@
  * by default. Only the compaction of old revisions is left out, as it is on the other side.
  */
 
+import { execFileSync } from "node:child_process";
 import path from "node:path";
 import type { Client } from "@grpc/grpc-js";
-import type { Cleanups } from "../cleanups.ts";
+import { type Running, startProgram } from "../../kit/processes/child.ts";
+import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 import { connect } from "../load/connections.ts";
 import { callEtcd, MAINTENANCE } from "./etcd-api.ts";
-import { freeBasePort } from "../ports.ts";
-import {
-  eventually,
-  startProcess,
-  type Started,
-  temporaryFolder,
-  versionLine,
-} from "../processes.ts";
 
 const MEMBERS = 3;
 const READY_TIMEOUT_MS = 30_000;
@@ -29,7 +25,7 @@ export interface EtcdMember {
   readonly address: string;
   readonly args: readonly string[];
   readonly client: Client;
-  process: Started;
+  process: Running;
 }
 
 /** Undefined: it is not installed. */
@@ -53,7 +49,7 @@ export class EtcdCluster {
     const members = Array.from({ length: MEMBERS }, (_, at) => {
       const args = memberArgs(folder, basePort, at);
       const address = clientAddress(basePort, at);
-      const process = startProcess({ file: "etcd", args, cleanups });
+      const process = startProgram("etcd", args, { cleanups, keepsTail: true });
       return { name: `m${at}`, address, args, client: connect(address), process };
     });
     cleanups.add(() => {
@@ -89,7 +85,7 @@ export class EtcdCluster {
     for (const member of this.members) {
       await eventually(`etcd member ${member.name} is ready`, READY_TIMEOUT_MS, async () => {
         if (!member.process.isRunning()) {
-          throw new Error(`etcd member ${member.name} ended: ${member.process.lastWords()}`);
+          throw new Error(`etcd member ${member.name} ended: ${member.process.output()}`);
         }
         const status = await statusOf(member);
         return status === undefined || status.leader === "0" ? undefined : true;
@@ -99,15 +95,17 @@ export class EtcdCluster {
 
   /** Starts a member again that has ended, and waits until all are ready. */
   async restart(member: EtcdMember): Promise<void> {
-    await member.process.stop();
-    member.process = startProcess({ file: "etcd", args: member.args, cleanups: this.#cleanups });
+    await member.process.stop("SIGKILL");
+    member.process = startProgram("etcd", member.args, {
+      cleanups: this.#cleanups,
+      keepsTail: true,
+    });
     await this.waitReady();
   }
 
   /** On SIGTERM, the leader would wait for a successor among members that are stopping too. */
   async stop(): Promise<void> {
-    for (const { process } of this.members) process.kill("SIGKILL");
-    await Promise.all(this.members.map(({ process }) => process.stop()));
+    await Promise.all(this.members.map(({ process }) => process.stop("SIGKILL")));
   }
 }
 
@@ -145,6 +143,17 @@ function askStatus({ client }: EtcdMember) {
 async function statusOf(member: EtcdMember): Promise<Status | undefined> {
   try {
     return await askStatus(member);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The first line that a program prints when asked for its version; undefined: it is not here. */
+export function versionLine(file: string, args: readonly string[]): string | undefined {
+  try {
+    return execFileSync(file, args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] })
+      .split("\n")[0]
+      ?.trim();
   } catch {
     return undefined;
   }

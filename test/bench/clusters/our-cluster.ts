@@ -1,59 +1,46 @@
 /**
- * The subject: three server processes by the product's own `cadastre dev`, found through its
- * cluster.json, and the public client library for everything that is not the load itself.
+ * The subject: three real servers, and the public client library for everything that is not the
+ * load itself.
  */
 
-import path from "node:path";
-import { fileURLToPath } from "node:url";
 import { type GroupId, ROOT_GROUP } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { initFolder, pathsOf } from "../../../src/cli/certs/folder.ts";
-import {
-  type ClusterFile,
-  type ClusterServerEntry,
-  readClusterFile,
-} from "../../../src/cli/dev/cluster-file.ts";
-import { requestRestart } from "../../../src/cli/dev/control.ts";
+import { ensureServerCertificate, initFolder, pathsOf } from "../../../src/cli/certs/folder.ts";
 import { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
 import type { TlsOptions } from "../../../src/tls/tls-files.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
-import type { Cleanups } from "../cleanups.ts";
-import { freeBasePort } from "../ports.ts";
-import { eventually, startProcess, temporaryFolder } from "../processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster, type ServerAddresses } from "../../kit/processes/cluster.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 
 /** The metadata shard in which all ranges of the benchmark are. */
 export const SHARD: GroupId = (ROOT_GROUP + 1) as GroupId;
 
-const BINARY = fileURLToPath(new URL("../../../src/cli/cadastre.cjs", import.meta.url));
 const SERVERS = 3;
-/** Three ports a server, ten apart (`cadastre dev --help`). */
-const PORT_OFFSETS = [0, 10, 20].flatMap((server) => [server, server + 1, server + 2]);
 const READY_TIMEOUT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 1_000;
 /** Setting up with large requests on a busy machine takes longer than a call usually may. */
 const DEADLINE_MS = 30_000;
 
+export interface Server extends ServerAddresses {
+  readonly pid: number;
+}
+
 export class OurCluster {
   readonly client: Client;
   /** An admin's files, if the servers require TLS. */
   readonly tls: TlsOptions | undefined;
-  readonly #folder: string;
+  readonly #real: RealCluster;
   readonly #cleanups: Cleanups;
-  readonly #stop: () => Promise<void>;
 
-  private constructor(
-    folder: string,
-    cleanups: Cleanups,
-    stop: () => Promise<void>,
-    tls?: TlsOptions,
-  ) {
+  private constructor(real: RealCluster, cleanups: Cleanups, tls: TlsOptions | undefined) {
     this.tls = tls;
-    this.#folder = folder;
+    this.#real = real;
     this.#cleanups = cleanups;
-    this.#stop = stop;
     this.client = this.newClient("bench-admin");
   }
 
@@ -61,40 +48,32 @@ export class OurCluster {
   static async start(
     cleanups: Cleanups,
     nodeOptions: readonly string[] = [],
-    { withTls = false, shards = 1, binary = BINARY as string } = {},
+    { withTls = false, shards = 1, binary = BINARY } = {},
   ): Promise<OurCluster> {
-    const folder = temporaryFolder("cadastre", cleanups);
-    const port = await freeBasePort(PORT_OFFSETS);
-    const dev = ["dev", "--data-dir", folder, "--base-port", String(port)];
-    if (shards > 1) dev.push("--shards", String(shards));
-    let tls: TlsOptions | undefined;
-    if (withTls) {
-      const certificates = temporaryFolder("certificates", cleanups);
-      await initFolder(certificates);
-      dev.push("--tls", certificates);
-      tls = { ca: pathsOf(certificates, "ca").cert, ...pathsOf(certificates, "admin") };
-    }
-    const launcher = startProcess({
-      file: process.execPath,
-      args: [binary, ...dev, "--servers", String(SERVERS)],
-      cleanups,
-      ipc: true,
-      env: { NODE_OPTIONS: [process.env["NODE_OPTIONS"] ?? "", ...nodeOptions].join(" ") },
-    });
-    await eventually("the cluster is ready", READY_TIMEOUT_MS, () => {
-      if (!launcher.isRunning()) throw new Error(`cadastre dev ended: ${launcher.lastWords()}`);
-      return readClusterFile(folder);
-    });
-    const cluster = new OurCluster(folder, cleanups, launcher.stop, tls);
+    const tlsOf = withTls ? await issueCertificates(cleanups) : undefined;
+    const NODE_OPTIONS = [process.env["NODE_OPTIONS"] ?? "", ...nodeOptions].join(" ");
+    const real = await RealCluster.prepare(
+      SERVERS,
+      ({ id }) => ({ shards, tls: tlsOf?.(`server-${id}`) }),
+      { binaryOf: () => binary, envOf: () => ({ NODE_OPTIONS }), tls: tlsOf?.("admin") },
+    );
+    cleanups.add(() => real.stop());
+    await real.startServers();
+    await real.waitReady();
+    const cluster = new OurCluster(real, cleanups, tlsOf?.("admin"));
+    if (shards > 1) await cluster.client.keyspaces.enableShards({});
     // Otherwise the servers would spread the two leaderships in the middle of a round.
     const [root, shard] = [await cluster.leader(ROOT_GROUP), await cluster.leader()];
     if (shards === 1 && root.id === shard.id) await cluster.moveLeader(shard);
     return cluster;
   }
 
-  /** As cluster.json has them now. */
-  get servers(): readonly ClusterServerEntry[] {
-    return this.#file.servers;
+  get servers(): readonly Server[] {
+    return this.#real.servers.map((server) => ({ ...server, pid: this.#real.pid(server.id) }));
+  }
+
+  get endpoints(): string[] {
+    return this.#real.endpoints;
   }
 
   get pids(): readonly number[] {
@@ -103,7 +82,7 @@ export class OurCluster {
 
   newClient(clientId: string): Client {
     const client = new Client({
-      endpoints: this.servers.map(({ grpc }) => grpc),
+      endpoints: this.endpoints,
       channels: (address) => grpcChannel(address, { tls: this.tls }),
       clock: systemClock,
       timers: systemTimers,
@@ -116,7 +95,7 @@ export class OurCluster {
   }
 
   /** The server that leads the group, by its own word; with two, the one of the later term. */
-  async leader(group: GroupId = SHARD): Promise<ClusterServerEntry> {
+  async leader(group: GroupId = SHARD): Promise<Server> {
     return eventually(`group ${group} has a leader`, READY_TIMEOUT_MS, async () => {
       const leading = (await this.#statuses(group)).filter(({ status }) => isLeading(status));
       return leading.toSorted((a, b) => b.status.term - a.status.term)[0]?.server;
@@ -124,7 +103,7 @@ export class OurCluster {
   }
 
   /** A server that leads no group. */
-  async follower(): Promise<ClusterServerEntry> {
+  async follower(): Promise<Server> {
     const leaders = new Set([(await this.leader(ROOT_GROUP)).id, (await this.leader()).id]);
     return there(this.servers.find(({ id }) => !leaders.has(id)));
   }
@@ -140,7 +119,7 @@ export class OurCluster {
   }
 
   /** Scrapes a server. The answer sums the series of a metric that have the given label. */
-  async metrics({ http }: ClusterServerEntry): Promise<(name: string, label: string) => number> {
+  async metrics({ http }: Server): Promise<(name: string, label: string) => number> {
     const lines = (await (await fetch(`http://${http}/metrics`)).text()).split("\n");
     return (name, label) =>
       lines
@@ -149,7 +128,7 @@ export class OurCluster {
   }
 
   /** Has another server lead the shard; resolves when that one is ready. */
-  async moveLeader(leader: ClusterServerEntry): Promise<void> {
+  async moveLeader(leader: Server): Promise<void> {
     const channel = grpcChannel(leader.grpc, { tls: this.tls });
     try {
       const request = { group: SHARD, toServerId: undefined };
@@ -163,7 +142,9 @@ export class OurCluster {
 
   /** Starts a server again that has ended, and waits until it has what the leader has. */
   async restart(id: number): Promise<void> {
-    await requestRestart(this.#file, id);
+    await this.#real.kill(id);
+    await this.#real.startServer(id);
+    await this.#real.waitReady([id]);
     await this.waitCaughtUp();
   }
 
@@ -180,7 +161,7 @@ export class OurCluster {
   }
 
   /** Entries that this server has committed so far, of each group. */
-  async committedEntries(server: ClusterServerEntry): Promise<ReadonlyMap<GroupId, number>> {
+  async committedEntries(server: Server): Promise<ReadonlyMap<GroupId, number>> {
     const status = await statusOf(server, this.tls);
     if (status === undefined) throw new Error(`server ${server.id} does not answer`);
     return new Map(status.groups.map(({ group, commitIndex }) => [group, commitIndex]));
@@ -188,13 +169,7 @@ export class OurCluster {
 
   async stop(): Promise<void> {
     this.client.close();
-    await this.#stop();
-  }
-
-  get #file(): ClusterFile {
-    const file = readClusterFile(this.#folder);
-    if (file === undefined) throw new Error(`${path.join(this.#folder, "cluster.json")} is gone`);
-    return file;
+    await this.#real.stop();
   }
 
   async #statuses(id: GroupId): Promise<readonly GroupView[]> {
@@ -209,8 +184,16 @@ export class OurCluster {
   }
 }
 
+/** Returns the files of a holder, by its name. */
+async function issueCertificates(cleanups: Cleanups): Promise<(name: string) => TlsOptions> {
+  const folder = temporaryFolder("certificates", cleanups);
+  await initFolder(folder);
+  for (let id = 1; id <= SERVERS; id++) await ensureServerCertificate(folder, id);
+  return (name) => ({ ca: pathsOf(folder, "ca").cert, ...pathsOf(folder, name) });
+}
+
 interface GroupView {
-  readonly server: ClusterServerEntry;
+  readonly server: Server;
   readonly status: GroupStatus;
 }
 
@@ -220,7 +203,7 @@ function isLeading({ role }: GroupStatus): boolean {
 
 /** What one server says of itself, now and over a connection of its own. */
 async function statusOf(
-  server: ClusterServerEntry,
+  server: Server,
   tls: TlsOptions | undefined,
 ): Promise<ClusterStatus | undefined> {
   const channel = grpcChannel(server.grpc, { tls });

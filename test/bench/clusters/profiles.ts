@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { eventually } from "../processes.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 import type { OurCluster } from "./our-cluster.ts";
 
 const HOOK = fileURLToPath(new URL("profile-hook.cjs", import.meta.url));

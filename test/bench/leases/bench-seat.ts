@@ -2,7 +2,7 @@
 
 import type * as grpc from "../../../src/client/grpc/index.ts";
 import type * as fence from "../../../src/fence/index.ts";
-import { eventually } from "../processes.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 import { keyOf, uuidOf } from "../writes/names.ts";
 
 const HOLD_TIMEOUT_MS = 60_000;

@@ -42,7 +42,7 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   const { measureMs, rounds } = bench.sizes;
   const program = new URL("guard-program.ts", import.meta.url);
   const programs = await startPrograms<GuardSteps>(program, bench.setting);
-  const endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+  const endpoints = bench.ours.endpoints;
   for (const [name, one] of [
     ["guard-ours", programs.ours],
     ["guard-released", programs.released],

@@ -8,7 +8,7 @@ import { connectMany } from "../load/connections.ts";
 import { callEtcd, LEASE } from "../clusters/etcd-api.ts";
 import { inParallel } from "../writes/grant-pool.ts";
 import { Pacer } from "../load/pacer.ts";
-import { eventually } from "../processes.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 
 const CONNECTIONS = 8;
 const CALL_TIMEOUT_MS = 10_000;

@@ -7,7 +7,7 @@
 import type { ServerChannel } from "../../../src/client/channel.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
-import { delay, eventually } from "../processes.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import { RenewalLoad } from "./renewal-load.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import { percentile } from "../statistics.ts";

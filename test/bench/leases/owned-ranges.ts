@@ -2,7 +2,7 @@
 
 import { LEASE_MS_MAX } from "../../../src/wire/limits.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
-import { eventually } from "../processes.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 import { type LeaseTerms, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
 

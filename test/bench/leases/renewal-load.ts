@@ -13,7 +13,7 @@ import { there } from "../../there.ts";
 import type { BackgroundLoad } from "../bench.ts";
 import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { Pacer } from "../load/pacer.ts";
-import { delay, eventually } from "../processes.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import { addNode, inParallel, type LeaseTerms } from "../writes/grant-pool.ts";
 import { importRanges } from "./owned-ranges.ts";
 

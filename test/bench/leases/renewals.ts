@@ -15,7 +15,8 @@ import {
   type Scenario,
 } from "../bench.ts";
 import { KeepAlives } from "./keep-alives.ts";
-import { cpuMsOf, delay } from "../processes.ts";
+import { cpuMsOf } from "../../kit/processes/usage.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { RenewalLoad } from "./renewal-load.ts";
 import { atMost } from "../report/results.ts";
 import { median } from "../statistics.ts";

@@ -5,7 +5,7 @@
  */
 
 import { openPipe, type PipeKind } from "./pipes.ts";
-import { cpuMsOf } from "../processes.ts";
+import { cpuMsOf } from "../../kit/processes/usage.ts";
 import { percentile } from "../statistics.ts";
 
 export interface LoopOptions<Request, Answer> {

@@ -8,8 +8,7 @@ import { pathToFileURL } from "node:url";
 import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
 import type { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import type { connect } from "../../../src/index.ts";
-import { buildAt, COMMITS, LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
-import { ROOT } from "../../integration/support/real-cluster.ts";
+import { buildAt, COMMITS, LAST_RELEASE, releasedBuild, ROOT } from "../../kit/processes/builds.ts";
 import type { Finding, Setting } from "../bench.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { atMost, type Measured, type RowHead } from "../report/results.ts";
@@ -52,7 +51,7 @@ export async function withContestants<Rig>(
     for (const { binary, root } of [buildAt(ROOT), ...(released ? [released] : [])]) {
       const cluster = await OurCluster.start(cleanups, [], { binary });
       closes.unshift(() => cluster.stop());
-      const endpoints = cluster.servers.map(({ grpc }) => grpc);
+      const endpoints = cluster.endpoints;
       rigs.push(await prepare({ ...(await libraryOf(root)), endpoints, onEnd }));
     }
     return await measure(rigs);

@@ -10,7 +10,7 @@ import { callEtcd, KV } from "../clusters/etcd-api.ts";
 import type { EtcdCluster, EtcdMember } from "../clusters/etcd-cluster.ts";
 import { keyOf } from "../writes/names.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
-import { delay } from "../processes.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { atMost, type RowHead, type Measured } from "../report/results.ts";
 import { median, percentile, spreadOf } from "../statistics.ts";
 
@@ -149,12 +149,12 @@ async function ourOutage(bench: Bench, way: Way | "planned"): Promise<number> {
 async function peerOutage(etcd: EtcdCluster, way: Way, settleMs: number): Promise<number> {
   const leader = await etcd.leader();
   const survivors = etcd.members.filter((member) => member !== leader);
-  leader.process.kill(way);
+  leader.process.child.kill(way);
   const startedAtMs = performance.now();
   try {
     await putSomewhere(survivors);
   } finally {
-    if (way === "SIGSTOP") leader.process.kill("SIGCONT");
+    if (way === "SIGSTOP") leader.process.child.kill("SIGCONT");
   }
   const seconds = (performance.now() - startedAtMs) / 1_000;
   if (way === "SIGKILL") await etcd.restart(leader);

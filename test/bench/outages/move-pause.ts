@@ -7,9 +7,9 @@ import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Cadastre } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import type { Finding, Scenario } from "../bench.ts";
-import type { Cleanups } from "../cleanups.ts";
-import { freeBasePort } from "../ports.ts";
-import { delay, temporaryFolder } from "../processes.ts";
+import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import { type Contestant, PAUSE_ROW, pauseFinding, withContestants } from "./contestants.ts";
 

@@ -19,8 +19,8 @@ import { callEtcd, KV } from "../clusters/etcd-api.ts";
 import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { runLoad } from "../load/load.ts";
 import type { PipeKind } from "../load/pipes.ts";
-import { freeBasePort } from "../ports.ts";
-import { eventually, startProcess } from "../processes.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
 import { atLeast } from "../report/results.ts";
 
 const ECHO_SERVER = fileURLToPath(new URL("../clusters/echo-server.mjs", import.meta.url));
@@ -101,12 +101,9 @@ async function startEcho(
   { cleanups }: Bench,
   path: string,
 ): Promise<Pick<Target, "address" | "watched">> {
-  const address = `127.0.0.1:${await freeBasePort([0])}`;
-  const args = [ECHO_SERVER, address, path];
-  const echo = startProcess({ file: process.execPath, args, cleanups, ipc: true });
-  await eventually("the echo server listens", CALL_TIMEOUT_MS, () =>
-    echo.lastWords().includes("listening") ? true : undefined,
-  );
+  const address = await freeAddress();
+  const echo = start(ECHO_SERVER, [address, path], { cleanups, ipc: true });
+  await echo.says("listening");
   return { address, watched: { server: [echo.pid] } };
 }
 

@@ -13,7 +13,7 @@ import { keyOf } from "../writes/names.ts";
 import { Pacer } from "../load/pacer.ts";
 import type { Pipe } from "../load/pipe.ts";
 import { openPipe } from "../load/pipes.ts";
-import { delay, eventually } from "../processes.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import { atMost } from "../report/results.ts";
 import { type CrowdOptions, revisionIn, WatchCrowd } from "./watch-crowd.ts";
 

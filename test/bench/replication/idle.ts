@@ -4,9 +4,9 @@ import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
-import { delay } from "../processes.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { atMost } from "../report/results.ts";
-import { Fleet } from "./fleet.ts";
+import { ReplicatedKeyspace } from "./replicated-keyspace.ts";
 import { onOwnCluster } from "./own-cluster.ts";
 
 export const replicatedIdle: Scenario = {
@@ -26,8 +26,8 @@ export const replicatedIdle: Scenario = {
 
 async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]> {
   const { profiles, say, sizes } = setting;
-  const start = (keyspace: string, ranges: number): Promise<Fleet> =>
-    Fleet.start(setting, cluster, { keyspace, ranges, nodes: 3, replicas: 3 });
+  const start = (keyspace: string, ranges: number): Promise<ReplicatedKeyspace> =>
+    ReplicatedKeyspace.start(setting, cluster, { keyspace, ranges, nodes: 3, replicas: 3 });
   const few = await start("few", sizes.replicatedRanges);
   const ranges = Math.ceil(sizes.largeRanges / 100);
   const startedAtMs = performance.now();

@@ -4,7 +4,7 @@
  */
 
 import type { Finding, Setting } from "../bench.ts";
-import { Cleanups } from "../cleanups.ts";
+import { Cleanups } from "../../kit/processes/cleanups.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 
 /** Whatever `measure` starts ends when it returns, so that it does not slow the next scenario. */

@@ -6,9 +6,9 @@
 import { Writers } from "../../../src/cli/demo/tour/writers.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
-import { delay } from "../processes.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds } from "../report/results.ts";
-import { Fleet } from "./fleet.ts";
+import { ReplicatedKeyspace } from "./replicated-keyspace.ts";
 import { onOwnCluster } from "./own-cluster.ts";
 
 const OLD_VALUE = "v".repeat(4_096);
@@ -37,7 +37,7 @@ export const rollingRestart: Scenario = {
 
 async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]> {
   const { replicatedRanges: ranges, settleMs } = setting.sizes;
-  const fleet = await Fleet.start(setting, cluster, {
+  const fleet = await ReplicatedKeyspace.start(setting, cluster, {
     keyspace: "kv",
     nodes: 5,
     ranges,

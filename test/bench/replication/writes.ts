@@ -18,7 +18,7 @@ import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
 import { atLeast } from "../report/results.ts";
-import { Fleet } from "./fleet.ts";
+import { ReplicatedKeyspace } from "./replicated-keyspace.ts";
 import { onOwnCluster } from "./own-cluster.ts";
 
 const WRITERS = 256;
@@ -48,8 +48,16 @@ export const replicatedWrites: Scenario = {
 async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]> {
   const { cleanups, sizes, withPeer } = setting;
   const shape = { nodes: 3, ranges: sizes.replicatedRanges };
-  const three = await Fleet.start(setting, cluster, { ...shape, keyspace: "three", replicas: 3 });
-  const one = await Fleet.start(setting, cluster, { ...shape, keyspace: "one", replicas: 1 });
+  const three = await ReplicatedKeyspace.start(setting, cluster, {
+    ...shape,
+    keyspace: "three",
+    replicas: 3,
+  });
+  const one = await ReplicatedKeyspace.start(setting, cluster, {
+    ...shape,
+    keyspace: "one",
+    replicas: 1,
+  });
   const bench = new Bench(
     setting,
     cluster,
@@ -61,7 +69,7 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
   );
   const loop = { ...sizes, inFlight: WRITERS };
   let sent = 0;
-  const write = (fleet: Fleet): Promise<LoadReading> =>
+  const write = (fleet: ReplicatedKeyspace): Promise<LoadReading> =>
     runCalls((key) => fleet.request(key, VALUE), {
       ...loop,
       next: () => keys[sent++ % keys.length],

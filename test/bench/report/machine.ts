@@ -4,9 +4,8 @@ import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } fro
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Cleanups } from "../cleanups.ts";
-import { etcdVersion } from "../clusters/etcd-cluster.ts";
-import { temporaryFolder, versionLine } from "../processes.ts";
+import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { etcdVersion, versionLine } from "../clusters/etcd-cluster.ts";
 
 const SYNC_BYTES = 512;
 const SYNC_MEASURE_MS = 500;

@@ -7,8 +7,8 @@ import type { ServerChannel } from "../../../src/client/channel.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import { type Client, RouteError } from "../../../src/client/index.ts";
 import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
-import { realClient } from "../../integration/support/clients.ts";
-import { delay } from "../processes.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { type HerdCount, type HerdOrder, type HerdPlan, hotKey, KEYSPACE } from "./herd-plan.ts";
 
 const CLIENTS_PER_CONNECTION = 50;

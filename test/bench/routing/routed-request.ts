@@ -12,7 +12,7 @@ import {
   type Scenario,
 } from "../bench.ts";
 import { RELEASE, startPrograms } from "../clusters/builds.ts";
-import { temporaryFolder } from "../processes.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { atMost } from "../report/results.ts";
 import { median } from "../statistics.ts";
 import type { Plan, RequestSteps } from "./routed-request-program.ts";
@@ -81,7 +81,7 @@ async function start(bench: Bench, way: Plan["way"]): Promise<[Round, Round | un
   const setting = { ...bench.setting, withRelease: bench.setting.withRelease && way === "fetch" };
   const servers = await startPrograms<RequestSteps>(PROGRAM, setting);
   const clients = await startPrograms<RequestSteps>(PROGRAM, setting);
-  const endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+  const endpoints = bench.ours.endpoints;
   const pair = async (name: string, server: RequestSteps, client: RequestSteps): Promise<Round> => {
     const plan = { way, endpoints, keyspace: `routed-${name}` };
     await client.connect(plan, await server.serve(plan, `${folder}/${name}`));

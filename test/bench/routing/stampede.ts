@@ -6,17 +6,21 @@
 
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { failed, ok, refusal } from "../../../src/client/index.ts";
 import { serveKeyValue } from "../../../src/demo/wire.ts";
 import { ITEMS_MAX } from "../../../src/wire/limits.ts";
-import { BINARY, freePorts } from "../../integration/support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import type { Running } from "../../kit/processes/child.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { demoNode, NodeGroup } from "../../kit/processes/nodes.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { chunks, listRanges } from "../writes/grant-pool.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
-import { delay, eventually, type Started, startProcess, temporaryFolder } from "../processes.ts";
 import { atMost, type RowHead, overRounds } from "../report/results.ts";
 import { type HerdCount, type HerdOrder, hotKey, KEYSPACE } from "./herd-plan.ts";
 
@@ -54,6 +58,7 @@ export const stampede: Scenario = {
 class Stampede {
   readonly #bench: Bench;
   readonly #endpoints: readonly string[];
+  readonly #nodes: NodeGroup;
   readonly #at: { readonly store: string; readonly router: string; readonly metrics: string };
   readonly #herds = Array.from({ length: PROCESSES }, () => fork(HERD));
   #isOverloaded = false;
@@ -61,18 +66,21 @@ class Stampede {
   constructor(bench: Bench, ports: readonly number[]) {
     const [store = "", router = "", metrics = ""] = ports.map((port) => `127.0.0.1:${port}`);
     this.#bench = bench;
-    this.#endpoints = bench.ours.servers.map(({ grpc }) => grpc);
+    this.#endpoints = bench.ours.endpoints;
     this.#at = { store, router, metrics };
+    const { cleanups } = bench;
+    const program = demoNode(["--store", store], { cleanups, keepsTail: true });
+    this.#nodes = new NodeGroup(this.#endpoints, temporaryFolder("nodes", cleanups), program);
     for (const herd of this.#herds) bench.cleanups.add(() => void herd.kill("SIGKILL"));
   }
 
   async run(): Promise<readonly Finding[]> {
     await this.#prepare();
-    let owner = await this.#startNode("first");
+    let owner = await this.#nodes.start("first");
     await this.#grantAll("first");
     const findings: Finding[] = [];
     for (const form of FORMS) {
-      const [next] = await Promise.all([this.#startNode(form.feed), this.#startClients(form)]);
+      const [next] = await Promise.all([this.#nodes.start(form.feed), this.#startClients(form)]);
       findings.push(await this.#overload(form, owner), await this.#kill(form, owner));
       for (const { note } of findings.slice(-2)) this.#bench.say(`stampede: ${form.feed}: ${note}`);
       owner = next;
@@ -98,31 +106,30 @@ class Stampede {
     const get = () => Promise.resolve(this.#isOverloaded ? full : ok(undefined));
     const store = await serveKeyValue({ get, put: () => Promise.resolve(full) }, this.#at.store);
     cleanups.add(() => store.forceShutdown());
-    await this.#start(
-      ["router", "--listen", this.#at.router, "--http", this.#at.metrics],
-      "relaying",
-    );
+    const verbs = new Verbs(BINARY, this.#endpoints, { cleanups, keepsTail: true });
+    const line = `router --listen ${this.#at.router} --http ${this.#at.metrics}`;
+    await verbs.spawn(line).says("relaying", PATIENCE_MS);
   }
 
   /** Every request is refused, and once for a while not even that. */
-  async #overload(form: Form, owner: Started): Promise<Finding> {
+  async #overload(form: Form, owner: Running): Promise<Finding> {
     const { measureMs, settleMs } = this.#bench.sizes;
     const before = await this.#count(form);
     this.#isOverloaded = true;
     await delay(measureMs);
-    owner.kill("SIGSTOP");
+    owner.child.kill("SIGSTOP");
     await delay(1.2 * settleMs);
-    owner.kill("SIGCONT");
+    owner.child.kill("SIGCONT");
     await delay(2 * measureMs);
     this.#isOverloaded = false;
     await delay(3 * settleMs);
     return this.#finding(form, before, 1);
   }
 
-  async #kill(form: Form, owner: Started): Promise<Finding> {
+  async #kill(form: Form, owner: Running): Promise<Finding> {
     const { nodes: clients } = this.#bench.sizes;
     const before = await this.#count(form);
-    owner.kill("SIGKILL");
+    owner.child.kill("SIGKILL");
     const changed = await this.#grantAll(form.feed);
     await eventually("the successor serves every client", PATIENCE_MS, async () => {
       await delay(200);
@@ -186,29 +193,6 @@ class Stampede {
       await client.ownership.grant({ group: SHARD, items, onlyUnowned: false });
     }
     return ranges.length;
-  }
-
-  async #startNode(nodeId: string): Promise<Started> {
-    const [port] = await freePorts(1);
-    const folder = path.join(temporaryFolder("node", this.#bench.cleanups), nodeId);
-    const flags = [
-      "--listen",
-      `127.0.0.1:${port}`,
-      "--data-dir",
-      folder,
-      "--store",
-      this.#at.store,
-    ];
-    return this.#start(["demo", "node", nodeId, ...flags], "session open");
-  }
-
-  async #start(words: readonly string[], ready: string): Promise<Started> {
-    const args = [BINARY, ...words, "--endpoints", this.#endpoints.join(",")];
-    const started = startProcess({ file: process.execPath, args, cleanups: this.#bench.cleanups });
-    return eventually(`${words[0]} says "${ready}"`, PATIENCE_MS, () => {
-      if (!started.isRunning()) throw new Error(`${words[0]} has ended: ${started.lastWords()}`);
-      return started.lastWords().includes(ready) ? started : undefined;
-    });
   }
 }
 

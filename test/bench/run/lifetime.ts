@@ -1,7 +1,7 @@
 /** Progress lines and signal handling, for the benchmark's main process and its workers. */
 
 import os from "node:os";
-import type { Cleanups } from "../cleanups.ts";
+import type { Cleanups } from "../../kit/processes/cleanups.ts";
 
 /** The time is that since this process started. */
 export function say(line: string): void {

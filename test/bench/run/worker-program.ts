@@ -2,7 +2,7 @@
 
 import { there } from "../../there.ts";
 import { Bench, type Finding, type Setting } from "../bench.ts";
-import { Cleanups } from "../cleanups.ts";
+import { Cleanups } from "../../kit/processes/cleanups.ts";
 import { EtcdCluster, etcdVersion } from "../clusters/etcd-cluster.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { Profiles } from "../clusters/profiles.ts";

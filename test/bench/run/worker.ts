@@ -9,8 +9,7 @@ import { once } from "node:events";
 import { failed, type Result } from "../../../src/base/result.ts";
 import { there } from "../../there.ts";
 import type { Finding } from "../bench.ts";
-import type { Cleanups } from "../cleanups.ts";
-import { removeFoldersOf } from "../processes.ts";
+import { type Cleanups, removeFoldersOf } from "../../kit/processes/cleanups.ts";
 
 const PROGRAM = new URL("worker-program.ts", import.meta.url);
 const END_TIMEOUT_MS = 20_000;
@@ -56,6 +55,6 @@ export class Worker {
       if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
     }
     await this.#exited;
-    removeFoldersOf(pid);
+    await removeFoldersOf(pid);
   }
 }

@@ -9,7 +9,8 @@ import type { Finding, Scenario, Setting } from "../bench.ts";
 import { startPrograms } from "../clusters/builds.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
-import { delay, eventually, temporaryFolder } from "../processes.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds } from "../report/results.ts";
 import type { LargeNodeSteps, NodeReading } from "./large-node-program.ts";
 
@@ -68,7 +69,7 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
       ...setting,
       withRelease: false,
     });
-    const endpoints = cluster.servers.map(({ grpc }) => grpc);
+    const endpoints = cluster.endpoints;
     return { steps: ours, pid: await ours.join(endpoints, id, `${folder}/${id}`) };
   };
   const read = async ({ steps }: Node): Promise<NodeReading> => {

@@ -5,19 +5,14 @@
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
-import { BINARY } from "../../integration/support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { memoryMbOf } from "../../kit/processes/usage.ts";
+import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import type { Setting } from "../bench.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
-import {
-  delay,
-  eventually,
-  memoryMbOf,
-  secondsOf,
-  type Started,
-  startProcess,
-  temporaryFolder,
-} from "../processes.ts";
 
 const KEYSPACE = "large";
 const RANGES_PER_NODE = 100_000;
@@ -42,11 +37,11 @@ export async function withRealNodes(setting: Setting, ranges: number): Promise<N
     eventually(what, STEP_TIMEOUT_MS, async () => {
       await delay(POLL_MS);
       const ended = nodes.find((node) => !node.isRunning());
-      if (ended !== undefined) throw new Error(`a node has ended: ${ended.lastWords()}`);
+      if (ended !== undefined) throw new Error(`a node has ended: ${ended.output()}`);
       return (await isDone()) || undefined;
     });
   await until("the nodes have sessions", () =>
-    nodes.every((node) => /session open|renewed/.test(node.lastWords())),
+    nodes.every((node) => /session open|renewed/.test(node.output())),
   );
   const termsBefore = await cluster.terms();
   const leader = await cluster.leader();
@@ -69,22 +64,22 @@ export async function withRealNodes(setting: Setting, ranges: number): Promise<N
   const lapses = await metric("cadastre_lease_expiries_total");
   const elections = (await cluster.terms()) - termsBefore;
   // After SIGTERM they would hand every range over.
-  for (const node of nodes) node.kill("SIGKILL");
+  await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
   await cluster.stop();
   return { nodeCount, ownedS, residentMb: Math.max(...resident), elections, lapses };
 }
 
-function startNodes({ cleanups }: Setting, cluster: OurCluster, length: number): Started[] {
+function startNodes({ cleanups }: Setting, cluster: OurCluster, length: number): Running[] {
   const folder = temporaryFolder("nodes", cleanups);
-  const endpoints = `--endpoints=${cluster.servers.map(({ grpc }) => grpc).join()}`;
+  const endpoints = `--endpoints=${cluster.endpoints.join()}`;
   return Array.from({ length }, (_, at) => {
-    const args = [BINARY, "node", "run", `n${at}`, `--data-dir=${folder}/${at}`, endpoints];
-    return startProcess({ file: process.execPath, args, cleanups, ipc: true });
+    const args = ["node", "run", `n${at}`, `--data-dir=${folder}/${at}`, endpoints];
+    return start(BINARY, args, { cleanups, ipc: true, keepsTail: true });
   });
 }
 
 /** The ranges of its last renewal, or 0 if it has printed much since. */
-function renewedCount(node: Started): number {
-  const count = [...node.lastWords().matchAll(/renewed +([\d,]+) range/g)].at(-1)?.[1] ?? "0";
+function renewedCount(node: Running): number {
+  const count = [...node.output().matchAll(/renewed +([\d,]+) range/g)].at(-1)?.[1] ?? "0";
   return Number(count.replaceAll(",", ""));
 }

@@ -11,7 +11,8 @@ import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { RenewalLoad } from "../leases/renewal-load.ts";
-import { delay, eventually, memoryMbOf, secondsOf } from "../processes.ts";
+import { memoryMbOf } from "../../kit/processes/usage.ts";
+import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds, type RowHead } from "../report/results.ts";
 import { inParallel, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
@@ -224,7 +225,7 @@ async function etcdFootprint({ cleanups, sizes, say }: Setting, keys: number): P
   await delay(sizes.settleMs);
   const residentMb = Math.max(...etcd.pids.map((pid) => memoryMbOf(pid, "VmRSS")));
   const follower = etcd.members.find((member) => member !== leader) ?? leader;
-  follower.process.kill("SIGKILL");
+  follower.process.child.kill("SIGKILL");
   const restartS = await secondsOf(async () => {
     await etcd.restart(follower);
     // A linearizable read returns once the member has caught up.

@@ -13,7 +13,8 @@ import { type Finding, findingOf, type Scenario, type Setting } from "../bench.t
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { importRanges, LONG_LEASES } from "../leases/owned-ranges.ts";
 import { runCalls } from "../load/load.ts";
-import { cpuMsOf, delay, eventually, memoryMbOf, secondsOf } from "../processes.ts";
+import { cpuMsOf, memoryMbOf } from "../../kit/processes/usage.ts";
+import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import { atMost } from "../report/results.ts";
 import {
   addNode,

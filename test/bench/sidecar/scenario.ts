@@ -3,17 +3,17 @@
  * requests through as many bare node:http proxies to the same service.
  */
 
-import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { connect } from "../../../src/index.ts";
 import { type Bench, cpuText, type Finding, findingOf, type Scenario } from "../bench.ts";
-import { freeBasePort } from "../ports.ts";
-import { eventually, startProcess, temporaryFolder } from "../processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { outputOf, type Running, startProgram } from "../../kit/processes/child.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
+import { eventually } from "../../kit/processes/waiting.ts";
 import { atLeast } from "../report/results.ts";
 import { runHttpLoad } from "./http-load.ts";
 
-const BINARY = fileURLToPath(new URL("../../../src/cli/cadastre.cjs", import.meta.url));
 const BARE = fileURLToPath(new URL("bare-http.mjs", import.meta.url));
 const KEYSPACE = "sidecar";
 const CONNECTIONS = 64;
@@ -42,17 +42,15 @@ export const sidecar: Scenario = {
   run: measure,
 };
 
-interface Listener {
+interface Listener extends Running {
   readonly port: number;
-  readonly pid: number;
-  readonly stop: () => Promise<void>;
 }
 
 /** The processes that a request passes. */
 type Chain = Readonly<{ front?: Listener; proxy: Listener; service: Listener }>;
 
 async function measure(bench: Bench): Promise<readonly Finding[]> {
-  const cadastre = connect(bench.ours.servers.map(({ grpc }) => grpc));
+  const cadastre = connect(bench.ours.endpoints);
   const close = bench.cleanups.add(() => cadastre.close());
   await cadastre.ensureKeyspace(KEYSPACE, { partitions: 64, data: "none" });
   await close();
@@ -69,12 +67,12 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
 
   // A drained sidecar is given no range, so it forwards every request.
   const front = await startSidecar(bench, "sidecar-front", service);
-  await promisify(execFile)(process.execPath, verb(bench, "node drain sidecar-front --wait"));
+  await outputOf(startProgram(process.execPath, verb(bench, "node drain sidecar-front --wait")));
   const forwarded = await compare(bench, "sidecar-forwarded", {
     ours: { front, ...ours },
     theirs: { front: bareFront, ...theirs },
   });
-  for (const one of [front, owner, bareFront, bare, service]) await one.stop();
+  for (const one of [front, owner, bareFront, bare, service]) await one.stop("SIGTERM");
   return [local, forwarded];
 }
 
@@ -116,7 +114,7 @@ function startSidecar(bench: Bench, id: string, service: Listener): Promise<List
 }
 
 function verb({ ours }: Bench, line: string): string[] {
-  return [BINARY, ...line.split(" "), `--endpoints=${ours.servers.map(({ grpc }) => grpc).join()}`];
+  return [BINARY, ...line.split(" "), `--endpoints=${ours.endpoints.join()}`];
 }
 
 /** Starts a Node program on a free port, and waits until a request through it succeeds. */
@@ -125,12 +123,17 @@ async function listen(bench: Bench, argsOf: (port: number) => string[]): Promise
   const port = await freeBasePort([0]);
   const args = argsOf(port);
   const env = { NODE_OPTIONS: profiles.nodeOptions.join(" ") };
-  const started = startProcess({ file: process.execPath, args, cleanups, env, ipc: true });
+  const started = startProgram(process.execPath, args, {
+    cleanups,
+    env,
+    ipc: true,
+    keepsTail: true,
+  });
   await eventually(`${args.join(" ")} answers`, WAIT_MS, async () => {
-    if (!started.isRunning()) throw new Error(`${args.join(" ")} ended: ${started.lastWords()}`);
+    if (!started.isRunning()) throw new Error(`${args.join(" ")} ended: ${started.output()}`);
     const response = await fetch(`http://127.0.0.1:${port}/tenants/first`).catch(() => undefined);
     await response?.arrayBuffer();
     return response?.ok === true ? true : undefined;
   });
-  return { port, pid: started.pid, stop: started.stop };
+  return { ...started, port };
 }

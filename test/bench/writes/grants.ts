@@ -166,10 +166,7 @@ export class GrantRounds {
 
   #byLibrary(loop: RoundOptions): () => Promise<LoadReading> {
     const { ours, cleanups } = this.#bench;
-    const client = (this.#client ??= connect(
-      ours.servers.map(({ grpc }) => grpc),
-      { tls: ours.tls },
-    ));
+    const client = (this.#client ??= connect(ours.endpoints, { tls: ours.tls }));
     cleanups.add(() => client.close());
     const items = this.#pool.takeItems(this.#wanted);
     this.requestBytes = this.#pool.encode(items.slice(0, 1)).length;

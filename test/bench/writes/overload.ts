@@ -18,7 +18,7 @@ import { Pacer } from "../load/pacer.ts";
 import type { Done, Pipe } from "../load/pipe.ts";
 import { openPipe, type PipeKind } from "../load/pipes.ts";
 import { NOT_SENT, StatusError } from "../load/raw-pipe.ts";
-import { delay } from "../processes.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { atLeast, atMost, overRounds } from "../report/results.ts";
 import { median, percentile } from "../statistics.ts";
 import { type GrantPool, grantProblem } from "./grant-pool.ts";

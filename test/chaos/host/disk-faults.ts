@@ -5,7 +5,7 @@
  */
 
 import type { Prng } from "../../../src/base/prng.ts";
-import { comesTrue } from "../../integration/support/real-cluster.ts";
+import { comesTrue } from "../../kit/processes/waiting.ts";
 import type { ChaosServer, Life } from "../chaos-server.ts";
 import { type Disturbance, drawReady, type Injected } from "../disturbance.ts";
 import { type SyncTracer, traceSyncs } from "./sync-tracer.ts";

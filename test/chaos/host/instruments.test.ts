@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { wallClockEnv } from "../../integration/support/wall-clock.ts";
+import { wallClockEnv } from "../../kit/processes/wall-clock.ts";
 import { leftOutOf, proveClockStep } from "./instruments.ts";
 
 test("a clock step that takes the monotonic clock along fails its proof", async () => {

@@ -8,12 +8,8 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { comesTrue } from "../../integration/support/real-cluster.ts";
-import {
-  setWallClock,
-  sweepWallClock,
-  wallClockEnv,
-} from "../../integration/support/wall-clock.ts";
+import { comesTrue } from "../../kit/processes/waiting.ts";
+import { setWallClock, sweepWallClock, wallClockEnv } from "../../kit/processes/wall-clock.ts";
 import { traceSyncs } from "./sync-tracer.ts";
 import { Tmpfs } from "./tmpfs.ts";
 

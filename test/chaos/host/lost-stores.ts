@@ -11,7 +11,7 @@ import path from "node:path";
 import { readAcknowledged } from "../../../src/storage/log/acknowledged-file.ts";
 import { raftDirOf } from "../../../src/storage/data-dir.ts";
 import { NodeFileStore } from "../../../src/storage/node-files.ts";
-import { comesTrue, delay } from "../../integration/support/real-cluster.ts";
+import { comesTrue, delay } from "../../kit/processes/waiting.ts";
 import type { ChaosCluster } from "../chaos-cluster.ts";
 import type { ChaosServer } from "../chaos-server.ts";
 import { type Disturbance, drawServer, operated } from "../disturbance.ts";

@@ -3,8 +3,8 @@
  * none and is left alone, so that the event loop runs as fast as ever.
  */
 
-import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
+import { startProgram } from "../../kit/processes/child.ts";
 
 export interface SyncTracer {
   /** What strace has printed so far: a call with its file when it begins, and later its end. */
@@ -19,14 +19,10 @@ const SYNCS = "fsync,fdatasync";
 export function traceSyncs(pid: number, injection: string): SyncTracer {
   const threads = readdirSync(`/proc/${pid}/task`).filter((thread) => Number(thread) !== pid);
   const flags = ["-qq", "-y", `-etrace=${SYNCS}`, `-einject=${SYNCS}:${injection}`];
-  const strace = spawn("strace", [...flags, ...threads.map((thread) => `-p${thread}`)]);
-  let trace = "";
-  strace.stderr.on("data", (text: Buffer) => (trace += text.toString()));
-  strace.on("error", ({ message }) => (trace += message));
-  const closed = new Promise<void>((resolve) => strace.once("close", () => resolve()));
-  const detach = (): Promise<void> => {
-    if (strace.pid !== undefined) strace.kill("SIGKILL");
-    return closed;
+  const strace = startProgram("strace", [...flags, ...threads.map((thread) => `-p${thread}`)]);
+  const detach = async (): Promise<void> => {
+    await strace.stop("SIGKILL");
+    await strace.ended;
   };
-  return { trace: () => trace, detach };
+  return { trace: strace.stderr, detach };
 }

@@ -5,8 +5,8 @@
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import type { Prng } from "../../../src/base/prng.ts";
-import { comesTrue } from "../../integration/support/real-cluster.ts";
-import { setWallClock } from "../../integration/support/wall-clock.ts";
+import { comesTrue } from "../../kit/processes/waiting.ts";
+import { setWallClock } from "../../kit/processes/wall-clock.ts";
 import { type Disturbance, drawReady, type Field, type Injected } from "../disturbance.ts";
 
 /** A minute, an hour, a year: each is longer than any lease or deadline of a run. */

@@ -10,8 +10,9 @@ import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { Writers } from "../../../src/cli/demo/tour/writers.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { connect, CoordinationError } from "../../../src/index.ts";
-import type { Cleanups } from "../../bench/cleanups.ts";
-import { delay, freePorts } from "../../integration/support/real-cluster.ts";
+import type { Cleanups } from "../../kit/processes/cleanups.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import type { Violation } from "../violation.ts";
 import { LEASE_MS } from "./operator.ts";
 

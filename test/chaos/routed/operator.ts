@@ -5,8 +5,8 @@ import { asCoordinationError } from "../../../src/client/errors.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Client, Descriptor } from "../../../src/client/index.ts";
 import { keyOfRank } from "../../../src/demo/load.ts";
-import { delay } from "../../integration/support/real-cluster.ts";
-import { type Fleet, KEYSPACE } from "./fleet.ts";
+import { delay } from "../../kit/processes/waiting.ts";
+import { type NodeFaults, KEYSPACE } from "./node-faults.ts";
 
 export const LEASE_MS = 3_000;
 const LOOK_EVERY_MS = 200;
@@ -17,10 +17,10 @@ export class Operator {
   /** What the directory has taken, by name. */
   readonly acts: Record<string, number> = {};
   readonly #client: Client;
-  readonly #fleet: Fleet;
+  readonly #fleet: NodeFaults;
   readonly #prng: Prng;
 
-  constructor(client: Client, fleet: Fleet, prng: Prng) {
+  constructor(client: Client, fleet: NodeFaults, prng: Prng) {
     this.#client = client;
     this.#fleet = fleet;
     this.#prng = prng;

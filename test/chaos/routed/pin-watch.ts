@@ -2,9 +2,9 @@
 
 import type { RouteCache } from "../../../src/client/index.ts";
 import type { NodeStub, NodeStubs } from "../../../src/demo/client.ts";
-import { comesTrue, delay } from "../../integration/support/real-cluster.ts";
+import { comesTrue, delay } from "../../kit/processes/waiting.ts";
 import type { ChaosCluster } from "../chaos-cluster.ts";
-import type { Fleet } from "./fleet.ts";
+import type { NodeFaults } from "./node-faults.ts";
 import { LEASE_MS } from "./operator.ts";
 import { type Hit, Pins, Steadiness } from "./pins.ts";
 import type { Tier } from "./tier.ts";
@@ -36,13 +36,13 @@ interface Call extends Caller {
 export class PinWatch {
   readonly pins = new Pins(LEASE_MS);
   readonly #cluster: ChaosCluster;
-  readonly #fleet: Fleet;
+  readonly #fleet: NodeFaults;
   readonly #steadiness: Steadiness;
   readonly #faults = new Map<Hit, string>();
   readonly #unanswered = new Set<Call>();
   #cpuMs = 0;
 
-  constructor(cluster: ChaosCluster, fleet: Fleet) {
+  constructor(cluster: ChaosCluster, fleet: NodeFaults) {
     this.#cluster = cluster;
     this.#fleet = fleet;
     this.#steadiness = new Steadiness(cluster.ids, performance.now());

@@ -13,17 +13,17 @@ import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import { FencedTable } from "../../../src/demo/fenced-table.ts";
 import { type HistoryEntry, keyOfRank, recorded, runLoad } from "../../../src/demo/load.ts";
 import { type KeyValueService, serveKeyValue } from "../../../src/demo/wire.ts";
-import type { Cleanups } from "../../bench/cleanups.ts";
-import { temporaryFolder } from "../../bench/processes.ts";
-import { realClient } from "../../integration/support/clients.ts";
-import { delay, freePorts } from "../../integration/support/real-cluster.ts";
+import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { freeAddresses } from "../../kit/processes/ports.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import type { RunOptions } from "../chaos.ts";
 import { ChaosCluster } from "../chaos-cluster.ts";
 import type { Disturbance } from "../disturbance.ts";
 import { MemberChanges } from "../member-changes.ts";
 import { scheduleOf, type ScheduleOptions } from "../schedule.ts";
 import type { Violation } from "../violation.ts";
-import { Fleet, KEYSPACE } from "./fleet.ts";
+import { NodeFaults, KEYSPACE } from "./node-faults.ts";
 import { judgeHistory, type StoredWrite } from "./judge.ts";
 import { startMovingData } from "./moving-data.ts";
 import { LEASE_MS, Operator } from "./operator.ts";
@@ -68,7 +68,7 @@ const CACHES = [
 export async function runRouted(options: Options): Promise<RoutedReport> {
   const cluster = await ChaosCluster.start({ ...options, prng: Prng.fromSeed(options.seed) });
   options.cleanups.add(() => cluster.stop());
-  const [store = "", ...routers] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const [store = "", ...routers] = await freeAddresses(3);
   return new RoutedRun(options, cluster, { store, routers }).run();
 }
 
@@ -102,7 +102,7 @@ class RoutedRun {
   readonly #cluster: ChaosCluster;
   readonly #store: string;
   readonly #folder: string;
-  readonly #fleet: Fleet;
+  readonly #fleet: NodeFaults;
   readonly #tier: Tier;
   readonly #watch: PinWatch;
   readonly #caches = new Map<string, RouteCache>();
@@ -117,7 +117,7 @@ class RoutedRun {
     this.#cluster = cluster;
     this.#store = at.store;
     this.#folder = temporaryFolder("routed", options.cleanups);
-    this.#fleet = new Fleet({
+    this.#fleet = new NodeFaults({
       endpoints: cluster.endpoints,
       folder: this.#folder,
       store: at.store,

@@ -1,9 +1,10 @@
 /** Two routers in processes of their own, and what can befall them, one thing at a time. */
 
 import type { Prng } from "../../../src/base/prng.ts";
-import type { Cleanups } from "../../bench/cleanups.ts";
-import { type Started, startProcess } from "../../bench/processes.ts";
-import { BINARY, comesTrue } from "../../integration/support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import type { Cleanups } from "../../kit/processes/cleanups.ts";
+import { comesTrue } from "../../kit/processes/waiting.ts";
 import type { Disturbance, Injected } from "../disturbance.ts";
 import type { Violation } from "../violation.ts";
 
@@ -28,7 +29,7 @@ export class Tier {
   outages = 0;
   readonly #place: Place;
   /** By address: those that relay, and to which nothing is being done. */
-  readonly #well = new Map<string, Started>();
+  readonly #well = new Map<string, Running>();
 
   constructor(place: Place) {
     this.#place = place;
@@ -54,24 +55,23 @@ export class Tier {
     const routers = this.#take(addresses);
     if (routers.length === 0) return undefined;
     if (this.isDown) this.outages++;
-    for (const router of routers) router.kill("SIGKILL");
-    await Promise.all(routers.map(({ ended }) => ended));
+    await Promise.all(routers.map((router) => router.stop("SIGKILL")));
     return { what: addresses.join(" "), heal: () => this.start(addresses) };
   }
 
   #freeze(address: string): Promise<Injected | undefined> {
     const [router] = this.#take([address]);
     if (router === undefined) return Promise.resolve(undefined);
-    router.kill("SIGSTOP");
+    router.child.kill("SIGSTOP");
     const heal = (): void => {
-      router.kill("SIGCONT");
+      router.child.kill("SIGCONT");
       this.#well.set(address, router);
     };
     return Promise.resolve({ what: address, heal });
   }
 
   /** None unless all are well. */
-  #take(addresses: readonly string[]): readonly Started[] {
+  #take(addresses: readonly string[]): readonly Running[] {
     if (this.#well.size < this.addresses.length) return [];
     const routers = addresses.flatMap((address) => this.#well.get(address) ?? []);
     for (const address of addresses) this.#well.delete(address);
@@ -80,12 +80,12 @@ export class Tier {
 
   async #start(address: string): Promise<void> {
     const { cleanups, endpoints } = this.#place;
-    const args = [BINARY, "router", "--listen", address, "--endpoints", endpoints.join(",")];
-    const router = startProcess({ file: process.execPath, args, cleanups });
+    const args = ["router", "--listen", address, "--endpoints", endpoints.join(",")];
+    const router = start(BINARY, args, { cleanups, keepsTail: true });
     const accuse = (what: string): void => {
-      this.violations.push({ check: "servers", what: `a router ${what}: ${router.lastWords()}` });
+      this.violations.push({ check: "servers", what: `a router ${what}: ${router.output()}` });
     };
-    const isRelaying = (): boolean => router.lastWords().includes("relaying");
+    const isRelaying = (): boolean => router.output().includes("relaying");
     if (!(await comesTrue(isRelaying, RELAYING_MS))) return accuse("does not relay");
     this.#well.set(address, router);
     void router.ended.then(() => this.#well.get(address) === router && accuse("has ended"));

@@ -7,10 +7,12 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import type { Routes } from "../../../src/index.ts";
-import { start, until } from "../../integration/cli/processes.ts";
-import { delay, freePorts } from "../../integration/support/real-cluster.ts";
-import { untilSaid, type Verbs, WAIT_MS } from "../../integration/support/verbs.ts";
-import { KEYSPACE, type NodeProgram } from "../replicated/nodes.ts";
+import { start } from "../../kit/processes/child.ts";
+import type { NodeProgram } from "../../kit/processes/nodes.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
+import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { KEYSPACE } from "../replicated/nodes.ts";
 
 /** Written by record-data.ts. */
 export const COUNTERS_DATA: string = fileURLToPath(new URL("data", import.meta.url));
@@ -33,10 +35,11 @@ export interface Increment extends Operation {
 export type Send = (method: string, operation: Operation, body?: string) => Promise<number>;
 
 export function counterNode(...databaseUrl: [] | [string]): NodeProgram {
-  return async ({ build, dataDir, endpoints, id, port }) => {
-    const words = [build.root, endpoints.join(), id, `${port}`, dataDir, ...databaseUrl];
+  return async ({ address, build, dataDir, endpoints, id }) => {
+    const { port } = new URL(`http://${address}`);
+    const words = [build.root, endpoints.join(), id, port, dataDir, ...databaseUrl];
     const node = start(PROGRAM, words);
-    await untilSaid(node, "listening");
+    await node.says("listening");
     return node;
   };
 }
@@ -54,7 +57,7 @@ export function throughRoutes(routes: Routes): Send {
 
 /** Returns the URL to which a key is appended. */
 export async function startGateway(verbs: Verbs): Promise<string> {
-  const address = `127.0.0.1:${(await freePorts(1)).join()}`;
+  const address = await freeAddress();
   verbs.spawn(`gateway --keyspace ${KEYSPACE} --key-path /c/:key --listen ${address}`);
   const isUp = () => fetch(`http://${address}`).then(Boolean, () => false);
   await until(isUp, "the gateway answers", WAIT_MS);

@@ -8,15 +8,11 @@
 
 import path from "node:path";
 import type * as library from "../../../src/index.ts";
-import {
-  cleanUp,
-  freshFolder,
-  type Running,
-  start,
-  until,
-} from "../../integration/cli/processes.ts";
-import { DevCluster, moduleOf, WAIT_MS } from "../dev-cluster.ts";
-import { releasedBuild } from "../released-build.ts";
+import { moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { DevCluster } from "../dev-cluster.ts";
 import { BASE_PORT, ONE_SERVER } from "../replicated/contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../replicated/nodes.ts";
 import { killAndSave } from "../replicated/recording.ts";

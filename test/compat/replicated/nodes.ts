@@ -1,75 +1,25 @@
 /**
  * Storage nodes of any build that replicate the keyspace "kv", and the operator's part in
- * it. `cleanUp` of integration/cli/processes.ts ends them.
+ * it. `cleanUp` ends them.
  */
 
-import path from "node:path";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Client, Descriptor } from "../../../src/client/index.ts";
-import type { Running } from "../../integration/cli/processes.ts";
-import { comesTrue, delay, freePorts } from "../../integration/support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../../integration/support/verbs.ts";
+import { NodeGroup } from "../../kit/processes/nodes.ts";
+import { comesTrue, delay, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
-import type { Build } from "../released-build.ts";
 
 export const KEYSPACE = "kv";
 export const NODE_IDS: readonly string[] = ["a", "b", "c"];
 
 const POLL_MS = 100;
 
-/** Starts a node, and resolves when it can be granted ranges. */
-export type NodeProgram = (node: {
-  readonly id: string;
-  readonly build: Build;
-  readonly endpoints: readonly string[];
-  readonly port: number;
-  readonly dataDir: string;
-}) => Promise<Running>;
-
-const demoNode: NodeProgram = ({ build, dataDir, endpoints, id, port }) =>
-  new Verbs(build.binary, endpoints).startNode(
-    `demo node ${id} --listen 127.0.0.1:${port}`,
-    dataDir,
-  );
-
-export class ReplicatedNodes {
+export class ReplicatedNodes extends NodeGroup {
   readonly #client: Client;
-  readonly #endpoints: readonly string[];
-  readonly #folder: string;
-  readonly #program: NodeProgram;
-  readonly #running = new Map<string, Running>();
 
-  /** Each node keeps its data in a subfolder that is named like the node. */
-  constructor(
-    client: Client,
-    endpoints: readonly string[],
-    folder: string,
-    program: NodeProgram = demoNode,
-  ) {
+  constructor(client: Client, ...group: ConstructorParameters<typeof NodeGroup>) {
+    super(...group);
     this.#client = client;
-    this.#endpoints = endpoints;
-    this.#folder = folder;
-    this.#program = program;
-  }
-
-  async start(id: string, build: Build): Promise<void> {
-    const [port = 0] = await freePorts(1);
-    const [endpoints, dataDir] = [this.#endpoints, path.join(this.#folder, id)];
-    this.#running.set(id, await this.#program({ id, build, endpoints, port, dataDir }));
-  }
-
-  /** The ids of the nodes that a signal has ended, and that have not been started again. */
-  ended(): string[] {
-    return [...this.#running]
-      .filter(([, { child }]) => child.signalCode !== null)
-      .map(([id]) => id);
-  }
-
-  /** Returns the exit code. */
-  async stop(id: string, signal: "SIGTERM" | "SIGKILL"): Promise<number | null> {
-    const { child, ended } = there(this.#running.get(id));
-    child.kill(signal);
-    return (await ended).code;
   }
 
   async ranges(keyspace: string = KEYSPACE): Promise<Descriptor[]> {
@@ -111,10 +61,7 @@ export class ReplicatedNodes {
     const ranges = (await this.ranges()).map(({ rangeId, owner, replicas }) =>
       JSON.stringify({ rangeId, owner, replicas }),
     );
-    const outputs = [...this.#running].map(
-      ([id, node]) => `node ${id}:\n${node.output().slice(-2_000)}`,
-    );
-    throw new Error([`timed out waiting until ${what}`, ...ranges, ...outputs].join("\n"));
+    throw new Error([`timed out waiting until ${what}`, ...ranges, ...this.outputs()].join("\n"));
   }
 }
 

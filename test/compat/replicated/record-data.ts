@@ -8,9 +8,10 @@
  */
 
 import path from "node:path";
-import { cleanUp, freshFolder } from "../../integration/cli/processes.ts";
-import { DevCluster, libraryOf, WAIT_MS } from "../dev-cluster.ts";
-import { releasedBuild } from "../released-build.ts";
+import { libraryOf, releasedBuild } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
+import { DevCluster } from "../dev-cluster.ts";
 import { KEYS } from "../stored-contents.ts";
 import { BASE_PORT, DATA, type Expected, ONE_SERVER } from "./contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "./nodes.ts";

@@ -3,8 +3,9 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { Client } from "../../../src/client/index.ts";
-import { isAlive, until } from "../../integration/cli/processes.ts";
-import { type DevCluster, WAIT_MS } from "../dev-cluster.ts";
+import { isAlive } from "../../kit/processes/child.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import type { DevCluster } from "../dev-cluster.ts";
 import { isData, toJson } from "../stored-contents.ts";
 import { clusterContents } from "./contents.ts";
 import { NODE_IDS, type ReplicatedNodes } from "./nodes.ts";

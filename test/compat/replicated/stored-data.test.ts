@@ -5,7 +5,9 @@ import path from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../src/client/grpc/index.ts";
 import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
-import { cleanUp, freshFolder } from "../../integration/cli/processes.ts";
+import { TODAY } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 import {
   counterNode,
   Counters,
@@ -15,7 +17,7 @@ import {
   startGateway,
   throughGateway,
 } from "../counters/counters.ts";
-import { DevCluster, TODAY, WAIT_MS } from "../dev-cluster.ts";
+import { DevCluster } from "../dev-cluster.ts";
 import { toJson } from "../stored-contents.ts";
 import { BASE_PORT, clusterContents, DATA, type Expected, ONE_SERVER } from "./contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "./nodes.ts";

@@ -4,11 +4,12 @@ import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from
 import path from "node:path";
 import { promisify } from "node:util";
 import { build } from "vite";
-import { afterAll, describe, expect, test } from "vitest";
-import { freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { describe, expect, test } from "vitest";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
 
 const cluster = await RealCluster.start(1);
-afterAll(() => cluster.stop());
 
 const { exports } = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8")) as {
   exports: Record<string, unknown>;

@@ -5,15 +5,18 @@ import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { codeBlocks } from "../../docs/markdown.ts";
 import { startPostgres } from "../../postgres/server.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder, isAlive, type Running, start, until } from "../cli/processes.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { isAlive, type Running, startProgram } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { call } from "../sidecar-load/callers.ts";
-import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
 
 const INSTALL_TIMEOUT_MS = 600_000;
 const read = (file: string): string => readFileSync(path.resolve(ROOT, file), "utf8");
@@ -37,7 +40,6 @@ beforeAll(async () => {
   const setup = SETUP.replace(/\b(express|ws|pg)\b/g, (it) => `${it}@${pins.devDependencies[it]}`);
   folder = await shell(app, `{ npm install ./${tarball}\n${setup}\n} >&2\npwd`);
 }, INSTALL_TIMEOUT_MS);
-afterAll(() => Promise.all([cleanUp(), cluster.stop()]));
 
 interface Instance extends Running {
   /** The port or the id that ends its command. */
@@ -55,8 +57,7 @@ async function commandsOf(file: string): Promise<[first: string, second: string,
 
 /** Runs a command in a process group of its own, as a terminal does. */
 function type(command: string, env: Record<string, string> = {}): Instance {
-  const running = start("", [], {
-    by: ["sh", "-c", `exec ${command}`],
+  const running = startProgram("sh", ["-c", `exec ${command}`], {
     cwd: folder,
     detached: true,
     env: { CADASTRE_ENDPOINTS: cluster.endpoints.join(), ...env },
@@ -125,7 +126,7 @@ async function enterLobby({ argument }: Instance) {
 
 test("websocket-rooms.mjs joins members from both ports, and moves their room", async () => {
   // Otherwise balancing could move the room in the middle of the conversation.
-  const verbs = new Verbs(BINARY, cluster.endpoints);
+  const { verbs } = cluster;
   await verbs.must("balancer pause --for 30m");
   onTestFinished(async () => void (await verbs.must("balancer resume")));
   const [first, second] = await commandsOf("websocket-rooms.mjs");
@@ -151,11 +152,11 @@ test("postgres-workers.mjs counts without a gap or a repeat across hand-overs", 
   const [first, second] = await commandsOf("postgres-workers.mjs");
   const partitions = [0, 1, 2, 3].map((partition) => `partition ${partition} is at `);
   const a = type(first, { DATABASE_URL: postgres.url });
-  for (const words of partitions) await untilSaid(a, words);
+  for (const words of partitions) await a.says(words);
   const b = type(second, { DATABASE_URL: postgres.url });
-  await untilSaid(b, " is at ");
+  await b.says(" is at ");
   expect(await stop(a, "SIGINT")).toBe("SIGINT");
-  for (const words of partitions) await untilSaid(b, words);
+  for (const words of partitions) await b.says(words);
   expect(await stop(b, "SIGTERM")).toBe("SIGTERM");
   for (const words of partitions) {
     const counts = (a.output() + b.output()).match(new RegExp(`(?<=${words})\\d+`, "g")) ?? [];

@@ -5,10 +5,13 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { readClusterFile } from "../../../src/cli/dev/cluster-file.ts";
-import { cleanUp, freeClusterPort, freshFolder, isAlive, until } from "../cli/processes.ts";
-import { freePorts, ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { isAlive } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const INSTALL_TIMEOUT_MS = 600_000;
 const SOURCES = ["package.json", "package-lock.json", ".npmrc", ".gitignore", "tsconfig.json"];
@@ -35,7 +38,6 @@ beforeAll(async () => {
   await run(repository, "git", "add", ".");
   await run(repository, "git", ...author, "commit", "--quiet", "--no-gpg-sign", "--message=all");
 });
-afterAll(cleanUp);
 
 const SPECS: Record<string, () => Promise<string>> = {
   "npm pack of a clean clone": async () => {

@@ -10,8 +10,12 @@ import { positionOf } from "../../../src/keys/index.ts";
 import { openLevelStore } from "../../../src/level/index.ts";
 import { activeSpanId, registerSdk } from "../../api/observe/sdk.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder, scriptPath, start, until } from "../cli/processes.ts";
-import { freePorts, RealCluster } from "../support/real-cluster.ts";
+import { scriptPath } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddress, freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 let cluster: RealCluster;
 let cadastre: Cadastre;
@@ -20,10 +24,7 @@ beforeAll(async () => {
   cadastre = connect(cluster.endpoints);
 });
 afterEach(cleanUp);
-afterAll(async () => {
-  await cadastre.close();
-  await cluster.stop();
-});
+afterAll(() => cadastre.close());
 
 /** A node, and a keyspace of the same name that only this node serves. */
 async function soleNode(id: string): Promise<{ node: StorageNode; port: number }> {
@@ -46,7 +47,7 @@ test.each([
   async ({ mode, signal, ...then }) => {
     const id = `${mode}-${signal}`;
     const args = [cluster.endpoints.join(","), id, mode];
-    const app = start(scriptPath("../api/signalled-node.mjs"), args, { cwd: freshFolder() });
+    const app = start(scriptPath("api/signalled-node.mjs"), args, { cwd: freshFolder() });
     await app.says("acquired");
     app.child.kill(signal);
     const ended = await app.ended;
@@ -164,7 +165,7 @@ test("routes.scan lists a hash keyspace over sockets, across a split", async () 
   const node = await cadastre.join({
     id: "listed",
     address: `127.0.0.1:${port}`,
-    transferAddress: `127.0.0.1:${(await freePorts(1))[0]}`,
+    transferAddress: await freeAddress(),
     keyspaces: ["listed"],
     dataDir: freshFolder(),
     mover: store,

@@ -1,13 +1,12 @@
 // A deployment as an orchestrator does it: each storage node gets SIGTERM and is started again.
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
 import { Writers } from "../../../src/cli/demo/tour/writers.ts";
 import { connect } from "../../../src/index.ts";
-import { freeBasePort } from "../../bench/ports.ts";
-import { cleanUp, freshFolder, until } from "../cli/processes.ts";
-import { RealCluster } from "../support/real-cluster.ts";
-
-afterAll(cleanUp);
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 test("a rolling restart of all storage nodes under load fails no request", async () => {
   const cluster = await RealCluster.start(3);

@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { Client, status } from "@grpc/grpc-js";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { openChannel } from "../../../src/channel/channel.ts";
 import { type Claim, connect, type StorageNode } from "../../../src/index.ts";
 import { openLevelStore } from "../../../src/level/index.ts";
@@ -16,22 +16,19 @@ import { channelCredentials } from "../../../src/tls/dial.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
-import { cleanUp } from "../cli/processes.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
-
-afterAll(cleanUp);
 
 test("only an admin exports and imports, with a certificate or a token", async () => {
   const pki = await Pki.create();
   const peers = await Promise.all([1, 2, 3].map((id) => pki.issue(`peer/${id}`)));
   const auth = { keySet: pki.keySet };
   const cluster = await RealCluster.prepare(3, ({ id }) => ({ tls: peers[id - 1], auth }));
-  onTestFinished(() => cluster.stop().then(() => pki.remove()));
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
-  const [admin, verbs] = [await pki.issue("admin/ann"), new Verbs(BINARY, cluster.endpoints)];
+  onTestFinished(() => pki.remove());
+  await cluster.startServers();
+  const [admin, verbs] = [await pki.issue("admin/ann"), cluster.verbs];
   const asAdmin = flagsOf(admin);
   const withToken = async (role: string): Promise<string[]> =>
     flagsOf({ ca: pki.ca, tokenFile: pki.write(await pki.token({ cadastre_role: role })) });

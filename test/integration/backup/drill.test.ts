@@ -10,9 +10,13 @@ import { LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/certs/folder.ts";
 import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { type KeyValues, Writers } from "../../../src/cli/demo/tour/writers.ts";
 import { type Cadastre, connect } from "../../../src/index.ts";
-import { cleanUp, freshFolder, type Running } from "../cli/processes.ts";
-import { BINARY, delay, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import type { Running } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import { GrantLedger } from "./grant-ledger.ts";
 
@@ -37,8 +41,6 @@ afterAll(async () => {
   await Promise.all(connections.map((one) => one.close()));
   await writers?.stop().catch(() => {});
   await fleet.close();
-  await Promise.all(clusters.map((one) => one.stop()));
-  await cleanUp();
 });
 
 function tlsOf(name: string): { ca: string; cert: string; key: string } {
@@ -78,30 +80,23 @@ async function prepareCluster(more: () => object = () => ({})): Promise<RealClus
   return cluster;
 }
 
-/** On a busy machine a process can take longer to load than the cluster's own waits allow. */
-async function untilReady(cluster: RealCluster, ...ids: number[]): Promise<void> {
-  for (const id of ids)
-    await until(async () => (await cluster.get(id, "/livez"))?.ok === true, WAIT_MS);
-  await cluster.waitReady(ids);
-}
-
 async function startServers(cluster: RealCluster): Promise<Cadastre> {
-  for (const { id } of cluster.servers) await cluster.startServer(id);
-  await untilReady(cluster, 1, 2, 3);
+  await cluster.startServers();
+  await cluster.waitReady();
   const cadastre = connect(cluster.endpoints, { tls: tlsOf("admin"), timeoutMs: WAIT_MS });
   connections.push(cadastre);
   return cadastre;
 }
 
 async function startNode(cluster: RealCluster, id: string): Promise<void> {
-  const node = new Verbs(BINARY, cluster.endpoints).spawn(
+  const node = cluster.verbs.spawn(
     `demo node ${id} --keyspace kv`,
     `--listen=127.0.0.1:${ports[NODES.indexOf(id)]}`,
     `--data-dir=${path.join(folder, id)}`,
     ...tlsFlags(id),
   );
   nodes.set(id, node);
-  await untilSaid(node, "session open");
+  await node.says("session open");
 }
 
 async function stopNode(id: string, signal: NodeJS.Signals): Promise<void> {
@@ -162,7 +157,7 @@ test("no acknowledged write is lost and no epoch repeats", { timeout: 600_000 },
   for (const { id } of first.servers) {
     expect(await first.terminate(id)).toBe(0);
     await first.startServer(id);
-    await untilReady(first, id);
+    await first.waitReady([id]);
   }
   await expectService("restarting every server", 0);
 
@@ -189,7 +184,7 @@ test("no acknowledged write is lost and no epoch repeats", { timeout: 600_000 },
   await operate(first, "cluster recover --yes --owners-stopped");
   await expectService("recovering from the loss of two servers", 1);
   await operate(first, `cluster add ${(await first.join()).grpc}`);
-  await untilReady(first, 5);
+  await first.waitReady([5]);
   await expectService("adding a server to the recovered cluster", 1);
 
   // From here on node b's copies are stale, although the backup has them in sync.

@@ -1,15 +1,9 @@
 // The recovery of a placed shard on real processes, where fences are files and peers shake hands.
-import { afterAll, expect, test } from "vitest";
-import { cleanUp } from "../cli/processes.ts";
-import { BINARY, RealCluster, until } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { expect, test } from "vitest";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const cluster = await RealCluster.prepare(5);
-
-afterAll(async () => {
-  await cluster.stop();
-  await cleanUp();
-});
 
 async function untilReadyzSays(id: number, words: string): Promise<void> {
   const says = async () => (await (await cluster.get(id, "/readyz"))?.text())?.includes(words);
@@ -20,10 +14,9 @@ test(
   "a placed shard is recovered, and no old server runs again",
   { timeout: 300_000 },
   async () => {
-    for (const { id } of cluster.servers) await cluster.startServer(id);
-    for (const { id } of cluster.servers) await untilReadyzSays(id, "");
+    await cluster.startServers();
     await cluster.waitReady();
-    const verbs = new Verbs(BINARY, cluster.endpoints);
+    const { verbs } = cluster;
     await verbs.must("keyspace create k --data none --split-at m");
     await verbs.must("shard move --group 1 --to 3,4,5 --wait");
     await Promise.all([cluster.kill(4), cluster.kill(5)]);

@@ -3,26 +3,23 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, expect, test } from "vitest";
-import { cleanUp, freeClusterPort, freshFolder } from "../cli/processes.ts";
-import { BINARY, CLUSTER_ID, RealCluster, until } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+import { expect, test } from "vitest";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { CLUSTER_ID, RealCluster } from "../../kit/processes/cluster.ts";
+import { freeClusterPort } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const STORED = fileURLToPath(new URL("../../backup/format-1.backup", import.meta.url));
 const offline = new Verbs(BINARY, []);
 const folder = freshFolder();
-let cluster: RealCluster | undefined;
-
-afterAll(async () => {
-  await cluster?.stop();
-  await cleanUp();
-});
 
 test("dev --restore runs a backup under a new id, and --fresh spares the data if it is damaged", async () => {
   const [port, dataDir] = [await freeClusterPort(), path.join(folder, "dev")];
   const line = `dev --servers 1 --base-port ${port} --data-dir`;
   const dev = offline.spawn(line, dataDir, "--restore", STORED, "--generation=5");
-  await untilSaid(dev, "is ready");
+  await dev.says("is ready");
   const verbs = new Verbs(BINARY, [`127.0.0.1:${port}`]);
   const json = async (words: string, ...more: string[]): Promise<unknown> =>
     JSON.parse(await verbs.must(words, ...more, "-o", "json"));
@@ -48,7 +45,7 @@ test("dev --restore runs a backup under a new id, and --fresh spares the data if
 }, 300_000);
 
 test("a server that was restored differently is kept out, and quarantined if it is forced in", async () => {
-  const real = (cluster = await RealCluster.prepare(3, { integrity: { checkEveryMs: 500 } }));
+  const real = await RealCluster.prepare(3, { integrity: { checkEveryMs: 500 } });
   await Promise.all(
     real.servers.map(({ id }) => {
       const file = path.join(folder, `${id}.yaml`);

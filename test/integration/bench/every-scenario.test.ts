@@ -1,11 +1,8 @@
 // The whole benchmark, each scenario for a moment.
-import { afterAll, test } from "vitest";
+import { test } from "vitest";
 import { SCENARIOS } from "../../bench/options.ts";
 import { leftOutOf } from "../../chaos/host/instruments.ts";
-import { cleanUp } from "../cli/processes.ts";
 import { expectMeasured } from "./measured.ts";
-
-afterAll(cleanUp);
 
 const SLOW = SCENARIOS.filter(({ name }) =>
   /^(shards|sidecar|gray-failures|balance|replicated-.*|rolling-restart)$/.test(name),

@@ -1,11 +1,9 @@
 // What the benchmark's command says and leaves behind when it is not understood or stopped.
 import { readdirSync, readFileSync } from "node:fs";
-import { afterAll, expect, test } from "vitest";
-import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
-
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
-
-afterAll(cleanUp);
+import { expect, test } from "vitest";
+import { BOOTSTRAP } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 function run(folder: string, ...args: string[]) {
   return start(BOOTSTRAP, ["bench", ...args], { env: { TMPDIR: folder } });

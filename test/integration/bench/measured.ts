@@ -6,9 +6,9 @@ import { expect } from "vitest";
 import { z } from "zod";
 import type { Scenario } from "../../bench/bench.ts";
 import { JsonRow } from "../../bench/report/results.ts";
-import { freshFolder, scriptPath, start } from "../cli/processes.ts";
-
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
+import { BOOTSTRAP } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 const Rows = z.array(JsonRow);
 

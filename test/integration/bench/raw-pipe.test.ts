@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type Server as TcpServer } from "node:net";
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { openRawPipe } from "../../bench/load/raw-pipe.ts";
 import type { Pipe } from "../../bench/load/pipe.ts";
 

@@ -1,10 +1,7 @@
 // The short form of the benchmark: one scenario each of writes, reads and watches.
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { SCENARIOS } from "../../bench/options.ts";
-import { cleanUp } from "../cli/processes.ts";
 import { expectMeasured } from "./measured.ts";
-
-afterAll(cleanUp);
 
 test("grants, look-ups and watches are measured without a failed call", async () => {
   const names = ["grant-1", "lookups-256-grpcjs", "watch-fanout"];

@@ -4,9 +4,10 @@ import path from "node:path";
 import { expect, onTestFailed } from "vitest";
 import { z } from "zod";
 import { DISTURBANCES } from "../../chaos/disturbances.ts";
-import { freshFolder, scriptPath, start } from "../cli/processes.ts";
+import { BOOTSTRAP } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
 /** Starting, healing, and the judge's work, on a machine that has other work as well. */
 export const TIMEOUT_MS = 300_000;
 

@@ -2,15 +2,14 @@
 // stopped. It runs alone: starved of the processor, the second owner may go unaccused.
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { PLANTED } from "../../chaos/planted.ts";
-import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
+import { BOOTSTRAP } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
 const Accusations = z.object({ violations: z.array(z.object({ check: z.string() })) });
-
-afterAll(cleanUp);
 
 function run(folder: string, ...args: string[]) {
   return start(BOOTSTRAP, ["chaos", ...args], { env: { TMPDIR: folder } });

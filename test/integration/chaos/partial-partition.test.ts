@@ -17,8 +17,8 @@ import type { GroupStatus } from "../../../src/wire/api.ts";
 import { ChaosCluster } from "../../chaos/chaos-cluster.ts";
 import { between, type Way } from "../../chaos/links.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1 as never;
 const CUT = { kind: "swallowed" } as const;

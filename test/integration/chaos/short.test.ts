@@ -1,9 +1,6 @@
 // The short form of chaos: two rounds, with membership changes.
-import { afterAll, expect, test } from "vitest";
-import { cleanUp } from "../cli/processes.ts";
+import { expect, test } from "vitest";
 import { expectCleanRun, TIMEOUT_MS } from "./clean-run.ts";
-
-afterAll(cleanUp);
 
 test("two minutes of faults break nothing", { timeout: TIMEOUT_MS }, async () => {
   const report = await expectCleanRun(2);

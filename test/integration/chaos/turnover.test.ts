@@ -1,11 +1,12 @@
 // A round may replace every server. Who makes a new client then must find those that are there.
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { Prng } from "../../../src/base/prng.ts";
 import { LoadWatcher } from "../../chaos/load-watcher.ts";
 import { Owners } from "../../chaos/owners.ts";
 import { KEYSPACE, prepareKeyspace, RECOVERY_MS } from "../../chaos/round.ts";
 import { RoundHistory } from "../../chaos/round-history.ts";
-import { comesTrue, RealCluster } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { comesTrue } from "../../kit/processes/waiting.ts";
 
 const GONE = "127.0.0.1:1";
 
@@ -15,8 +16,6 @@ beforeAll(async () => {
   cluster = await RealCluster.start(1);
   await prepareKeyspace(cluster.endpoints);
 });
-
-afterAll(() => cluster.stop());
 
 /** It begins with a server that is of no use later. */
 function roundWithTurnover() {

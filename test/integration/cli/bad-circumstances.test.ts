@@ -6,10 +6,13 @@ import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { COMMANDS } from "../../../src/cli/command-table.ts";
 import { run } from "../../cli/run-cli.ts";
-import { BINARY, freePorts } from "../support/real-cluster.ts";
-import { cleanUp, freshFolder, start, until, type Running } from "./processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start, type StartOptions } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { CLUSTER_ID } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
-const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
 /** No permission stops root, unless it gives that power up. */
 const POWERLESS =
   process.getuid?.() === 0 ? { by: ["setpriv", "--bounding-set=-dac_override"] } : {};
@@ -43,7 +46,7 @@ function configure(changes: Readonly<Record<string, unknown>>): void {
 }
 
 const dataDir = (): string => path.join(folder, "data of one");
-const serve = (options: Parameters<typeof start>[2] = {}): Running =>
+const serve = (options: StartOptions = {}): Running =>
   start(BINARY, ["serve", "--config", configFile], options);
 
 async function running(): Promise<Running> {

@@ -9,8 +9,8 @@ import { methodRows } from "../../../src/wire/methods.ts";
 import { serviceOf } from "../../../src/wire/public-protos.ts";
 import { fromGrpcError } from "../../../src/wire/status-details.ts";
 import { run } from "../../cli/run-cli.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 type Case = readonly [method: string, request: Plain, field: string];
@@ -32,10 +32,7 @@ beforeAll(async () => {
   expect((await cli("keyspace", "create", "demo", "--split-at", "g,m")).code).toBe(0);
 });
 
-afterAll(async () => {
-  raw.close();
-  await cluster.stop();
-});
+afterAll(() => raw.close());
 
 async function cli(...args: string[]): Promise<{ code: number; text: string }> {
   const ended = await run([...args, "--endpoints", cluster.endpoints.join(",")], COMMANDS);

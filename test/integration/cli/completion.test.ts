@@ -1,7 +1,7 @@
 // The bash completion script, in a real bash and against the built binary.
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { scriptPath } from "./processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
 
 const SESSION = `
   cadastre() { "$NODE" "$BINARY" "$@"; }
@@ -19,7 +19,7 @@ test.each([
   [["zzz"], "0: \n"],
   [["serve", "--config", ""], "compopt -o default\n0: \n"],
 ])("bash completes %j", (words, expected) => {
-  const binary = scriptPath("../../../src/cli/cadastre.cjs");
+  const binary = BINARY;
   const env = { ...process.env, NODE: process.execPath, BINARY: binary };
   const output = execFileSync("bash", ["-c", SESSION, "bash", ...words], { env, encoding: "utf8" });
   expect(output).toBe(expected);

@@ -1,23 +1,16 @@
 // `cadastre dev` with real servers: health when some of them are gone, and data that stay.
-import { execSync, spawn } from "node:child_process";
+import { execSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { readClusterFile, type ClusterServerEntry } from "../../../src/cli/dev/cluster-file.ts";
-import {
-  cleanUp,
-  freeClusterPort,
-  freshFolder,
-  isAlive,
-  scriptPath,
-  start,
-  timed,
-  until,
-  type Running,
-} from "./processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { isAlive, type Running, start, startProgram } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeClusterPort } from "../../kit/processes/ports.ts";
+import { timed, until } from "../../kit/processes/waiting.ts";
 
-const BINARY = scriptPath("../../../src/cli/cadastre.cjs");
 const STOP_MS_MAX = 3_000 + 1_000;
 /** A probe that hangs is as bad as one that lies. */
 const PROBE_MS_MAX = 1_000;
@@ -31,8 +24,6 @@ beforeAll(async () => {
   launcher = start(BINARY, ["dev", "--data-dir", folder, "--base-port", port]);
   await until(() => launcher.output().includes("Ctrl-C stops the cluster"), "ready", 60_000);
 });
-
-afterAll(cleanUp);
 
 function server(id: number): ClusterServerEntry {
   const found = readClusterFile(folder)?.servers.find((one) => one.id === id);
@@ -72,13 +63,9 @@ test("the three commands that it ends with work as they stand", async () => {
   expect(execSync(create, { cwd: os.tmpdir(), encoding: "utf8" })).toMatch(
     /^Created keyspace demo/,
   );
-  const watching = spawn(`exec ${watch.trim()}`, { shell: true, cwd: os.tmpdir() });
-  let said = "";
-  watching.stdout.on("data", (text: Buffer) => (said += text.toString()));
-  const ended = new Promise<number | null>((resolve) => void watching.once("exit", resolve));
-  await until(() => said.includes("snapshot  demo: 1 range"), "the watch has begun");
-  watching.kill("SIGINT");
-  expect(await ended).toBe(0);
+  const watching = startProgram("sh", ["-c", `exec ${watch.trim()}`]);
+  await watching.says("snapshot  demo: 1 range");
+  expect((await watching.stop("SIGINT")).code).toBe(0);
 });
 
 test("a node killed and started again has its ranges at once, and hands them over (laws 12, 13)", async () => {
@@ -90,8 +77,7 @@ test("a node killed and started again has its ranges at once, and hands them ove
   await first.says("session open");
   expect((await cli("grant", "--keyspace", "restarts", "--all", "--to", "n1", ...at)).code).toBe(0);
   await first.says("serving    restarts");
-  first.child.kill("SIGKILL");
-  await first.ended;
+  await first.stop("SIGKILL");
   const second = run();
   await second.says("serving    restarts");
   expect(second.output()).toMatch(/registered as n1, incarnation \d+, replacing \d+, which is/);

@@ -5,19 +5,13 @@ import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { readClusterFile, type ClusterFile } from "../../../src/cli/dev/cluster-file.ts";
 import { isPaused } from "../../../src/cli/dev/processes.ts";
-import {
-  cleanUp,
-  freeClusterPort,
-  freshFolder,
-  isAlive,
-  scriptPath,
-  start,
-  timed,
-  until,
-  type Running,
-} from "./processes.ts";
+import { scriptPath } from "../../kit/processes/builds.ts";
+import { isAlive, type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeClusterPort } from "../../kit/processes/ports.ts";
+import { timed, until } from "../../kit/processes/waiting.ts";
 
-const LAUNCHER = scriptPath("stub-launcher.mjs");
+const LAUNCHER = scriptPath("cli/stub-launcher.mjs");
 /** Three seconds from the signal to the last process, and what a busy machine adds. */
 const STOP_MS_MAX = 3_000 + 1_000;
 
@@ -159,8 +153,7 @@ test("a paused server that a killed launcher left behind is named with the cure"
   const launcher = await startCluster(folder, ["--servers", "1"]);
   const [pid = 0] = pidsOf(folder);
   process.kill(pid, "SIGSTOP");
-  launcher.child.kill("SIGKILL");
-  await launcher.ended;
+  await launcher.stop("SIGKILL");
   const { code, output } = await dev(folder);
   process.kill(pid, "SIGKILL");
   expect(code).toBe(1);

@@ -4,9 +4,12 @@ import { afterEach, expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
 import { onCleanup } from "../grpc/harness.ts";
-import { BINARY, freePorts } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeAddresses, freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { isReady, startLoneServer } from "./lone-server.ts";
-import { cleanUp, freeClusterPort, freshFolder, type Running, start, until } from "./processes.ts";
 
 const TO_FULL_DISK = ["sh", "-c", 'exec "$@" >/dev/full', "sh"];
 
@@ -26,7 +29,7 @@ function clientOf(address: string): Client {
 
 test("a server and a router serve and stop with their log on a full disk", async () => {
   const server = await startLoneServer({ by: TO_FULL_DISK });
-  const [grpc = "", http = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [grpc = "", http = ""] = await freeAddresses(2);
   const flags = ["--listen", grpc, "--http", http, "--endpoints", server.grpc];
   const router = start(BINARY, ["router", ...flags], { by: TO_FULL_DISK });
   await until(() => isReady(http), "the router is ready");

@@ -3,9 +3,13 @@ import { readdirSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { rawSession, rawStream, silentSocket, UNFINISHED_UPLOAD } from "../grpc/crowding.ts";
-import { BINARY, freePorts, residentBytes } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { freeAddresses } from "../../kit/processes/ports.ts";
+import { residentBytes } from "../../kit/processes/usage.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { isReady, startLoneServer } from "./lone-server.ts";
-import { cleanUp, start, until } from "./processes.ts";
 
 const FEW_DESCRIPTORS = ["sh", "-c", 'ulimit -n 256 && exec "$@"', "sh"];
 const MIB = 1024 * 1024;
@@ -21,7 +25,7 @@ test("under ulimit -n 256, leaked connections stop neither a server nor a router
   // Small checkpoints, so that the server opens files while the connections are there.
   const env = { CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024" };
   const server = await startLoneServer({ by: FEW_DESCRIPTORS, env });
-  const [grpc = "", http = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [grpc = "", http = ""] = await freeAddresses(2);
   const flags = ["--listen", grpc, "--http", http, "--endpoints", server.grpc];
   const router = start(BINARY, ["router", ...flags], { by: FEW_DESCRIPTORS });
   await until(() => isReady(http), "the router is ready");
@@ -44,7 +48,7 @@ test("under ulimit -n 256, leaked connections stop neither a server nor a router
 
 test("a thousand stalled uploads on one connection take bounded memory", async () => {
   const server = await startLoneServer({ env: { NODE_OPTIONS: "--max-old-space-size=128" } });
-  const before = await residentBytes(server.running.pid);
+  const before = residentBytes(server.running.pid);
   const session = rawSession(server.grpc);
   let sent = 0;
   const uploads = Array.from({ length: 1_000 }, () => {
@@ -53,7 +57,7 @@ test("a thousand stalled uploads on one connection take bounded memory", async (
     return stream;
   });
   await until(() => sent === uploads.length, "all is sent or refused", 90_000);
-  expect((await residentBytes(server.running.pid)) - before).toBeLessThan(400 * MIB);
+  expect(residentBytes(server.running.pid) - before).toBeLessThan(400 * MIB);
   // 80 MiB hold 83 of them. The HTTP/2 library of Node 24 closes such a connection altogether.
   await until(() => uploads.filter(({ closed }) => !closed).length <= 83, "the rest is refused");
   await expectVerb(server.grpc, "keyspace", "create", "k");

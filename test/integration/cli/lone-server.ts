@@ -1,6 +1,9 @@
 // One real server as a cluster of its own, started through a wrapper that sets its surroundings.
-import { BINARY, freePorts } from "../support/real-cluster.ts";
-import { freshFolder, type Running, start, until } from "./processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start, type StartOptions } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeAddresses } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 export interface LoneServer {
   readonly running: Running;
@@ -10,10 +13,8 @@ export interface LoneServer {
 }
 
 /** Resolves when the server is ready. `cleanUp` ends it. */
-export async function startLoneServer(
-  options: Parameters<typeof start>[2] = {},
-): Promise<LoneServer> {
-  const [grpc = "", peer = "", http = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+export async function startLoneServer(options: StartOptions = {}): Promise<LoneServer> {
+  const [grpc = "", peer = "", http = ""] = await freeAddresses(3);
   const dataDir = freshFolder();
   const flags = ["--id", "1", "--data-dir", dataDir, "--grpc", grpc, "--peer", peer];
   const running = start(BINARY, ["serve", ...flags, "--http", http], options);

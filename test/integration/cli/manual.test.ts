@@ -4,12 +4,14 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { freeBasePort } from "../../bench/ports.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeAddress, freeAddresses, freeBasePort } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { documentedLines, type Line, wordsOf } from "../../docs/commands/lines.ts";
 import { Service } from "../../sidecar/support.ts";
 import { there } from "../../there.ts";
-import { BINARY, freePorts } from "../support/real-cluster.ts";
-import { cleanUp, freshFolder, type Running, start, until } from "./processes.ts";
 
 const START_MS = 90_000;
 /** The ports of up to nine development servers, from the base port. */
@@ -130,13 +132,13 @@ class Folder {
 
   async #addressFor(documented: string): Promise<string> {
     const port = documented.replace(/.*:/, "");
-    const address = this.#addresses.get(port) ?? `127.0.0.1:${(await freePorts(1)).join()}`;
+    const address = this.#addresses.get(port) ?? (await freeAddress());
     this.#addresses.set(port, address);
     return address;
   }
 
   async #writeConfig(): Promise<string> {
-    const [grpc, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const [grpc, peer, http] = await freeAddresses(3);
     const cluster = { name: "new", id: "1".repeat(32), servers: [{ id: 1, grpc, peer, http }] };
     const file = path.join(this.#cwd, "server.yaml");
     writeFileSync(file, JSON.stringify({ server: { id: 1, dataDir: "server" }, cluster }));

@@ -1,10 +1,12 @@
 // `cadastre serve` as a process around a stand-in server: how it stops, and what it says when it
 // cannot go on.
 import { afterEach, expect, test } from "vitest";
-import { cleanUp, scriptPath, start, timed, type Running } from "./processes.ts";
+import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { timed } from "../../kit/processes/waiting.ts";
 
-const SERVE = scriptPath("stub-serve.mjs");
-const BINARY = scriptPath("../../../src/cli/cadastre.cjs");
+const SERVE = scriptPath("cli/stub-serve.mjs");
 
 afterEach(cleanUp);
 

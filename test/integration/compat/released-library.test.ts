@@ -1,27 +1,34 @@
 // A client, a watch and storage nodes of each release, against today's servers: through a
 // server's failover, a node's failover, a drain and the deletion of their keyspace. The tests are
 // the steps of one story, and the watch runs through all of them.
-import path from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../src/client/grpc/index.ts";
 import type { Client, Descriptor } from "../../../src/client/index.ts";
 import type { DemoClient } from "../../../src/demo/client.ts";
 import type { WatchFrame } from "../../../src/wire/api.ts";
-import { DevCluster, libraryOf, TODAY, untilSaid, WAIT_MS } from "../../compat/dev-cluster.ts";
-import { type Build, type Release, releasedBuild, RELEASES } from "../../compat/released-build.ts";
+import {
+  type Build,
+  libraryOf,
+  type Release,
+  releasedBuild,
+  RELEASES,
+} from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { demoNodeWithStore, NodeGroup } from "../../kit/processes/nodes.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYS, toJson } from "../../compat/stored-contents.ts";
-import { cleanUp, freshFolder, type Running, start, until } from "../cli/processes.ts";
-import { freePorts } from "../support/real-cluster.ts";
 
 const KEYSPACE = "keyspace create fruit --split-at g,m,t --data shared --lease 5s";
 const NODE_IDS = ["n1", "n2", "n3"];
 
 let released: Build;
-let cluster: DevCluster;
+let cluster: RealCluster;
 let operator: Client;
 let old: Client;
 let oldClient: DemoClient;
-const nodes = new Map<string, Running>();
+let nodes: NodeGroup;
 const closers: (() => void)[] = [];
 /** The ranges as the released watch has told them, by id. */
 const watched = new Map<string, Descriptor>();
@@ -30,16 +37,12 @@ let watchEnded: Promise<unknown>;
 async function setUp(release: Release): Promise<void> {
   released = await releasedBuild(release);
   const folder = freshFolder();
-  cluster = await DevCluster.start(TODAY, path.join(folder, "dev"));
+  cluster = await RealCluster.start(3);
   operator = connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
-  await cluster.must(KEYSPACE);
-  const [store, ...addresses] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
-  runReleased(`demo store --listen ${store} --data-dir`, path.join(folder, "store"));
-  for (const [at, id] of NODE_IDS.entries()) {
-    const line = `demo node ${id} --listen ${addresses[at]} --store ${store} --data-dir`;
-    nodes.set(id, runReleased(line, path.join(folder, id)));
-  }
-  await Promise.all([...nodes.values()].map((node) => untilSaid(node, "session open")));
+  await cluster.verbs.must(KEYSPACE);
+  const program = await demoNodeWithStore(new Verbs(released.binary, cluster.endpoints), folder);
+  nodes = new NodeGroup(cluster.endpoints, folder, program);
+  await Promise.all(NODE_IDS.map((id) => nodes.start(id, released)));
 
   const library = libraryOf(released);
   old = library.connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
@@ -57,14 +60,9 @@ async function setUp(release: Release): Promise<void> {
 
 async function tearDown(): Promise<void> {
   for (const close of closers.splice(0)) close();
-  nodes.clear();
   watched.clear();
   await cleanUp();
-}
-
-function runReleased(line: string, ...more: string[]): Running {
-  const flags = ["--endpoints", cluster.endpoints.join(), "--timeout", "60s"];
-  return start(released.binary, [...line.split(" "), ...more, ...flags]);
+  await cluster.stop();
 }
 
 async function follow(frames: AsyncIterable<WatchFrame>): Promise<void> {
@@ -106,9 +104,9 @@ async function expectService(before: string | undefined, next: string): Promise<
 
 /** The nodes that run, with the owner of the first range in front. */
 async function ownerFirst(): Promise<[string, ...string[]]> {
-  const [first] = await untilOwnedBy([...nodes.keys()]);
+  const [first] = await untilOwnedBy(nodes.running());
   const owner = first?.owner?.nodeId ?? "";
-  return [owner, ...[...nodes.keys()].filter((id) => id !== owner)];
+  return [owner, ...nodes.running().filter((id) => id !== owner)];
 }
 
 describe.each(RELEASES)("release %s", (release) => {
@@ -116,7 +114,7 @@ describe.each(RELEASES)("release %s", (release) => {
   afterAll(tearDown);
 
   test("released nodes take the ranges that automatic placement grants them", async () => {
-    await cluster.must("keyspace update fruit --placement auto");
+    await cluster.verbs.must("keyspace update fruit --placement auto");
     await untilOwnedBy(NODE_IDS);
     await expectService(undefined, "placed");
   });
@@ -127,20 +125,20 @@ describe.each(RELEASES)("release %s", (release) => {
       ["one", "two"],
     ] as const) {
       const { header } = await old.directory.listRanges({ keyspace: "fruit" });
-      const leader = String(header.leaderServerId);
-      await cluster.must(`dev kill ${leader} --data-dir`, cluster.folder);
+      const leader = Number(header.leaderServerId);
+      await cluster.kill(leader);
       await expectService(before, next);
       const terms = { leaseDurationMs: 5_000, renewIntervalMs: 1_000 };
       await old.keyspaces.updateKeyspace({ keyspace: "fruit", ...terms });
-      await cluster.must(`dev restart ${leader} --data-dir`, cluster.folder);
+      await cluster.startServer(leader);
+      await cluster.waitReady([leader]);
     }
     await untilOwnedBy(NODE_IDS);
   });
 
   test("the ranges of a killed node fail over, and the released client follows them", async () => {
     const [victim, ...others] = await ownerFirst();
-    nodes.get(victim)?.child.kill("SIGKILL");
-    nodes.delete(victim);
+    await nodes.stop(victim, "SIGKILL");
     await expectService("two", "failed over");
     await untilOwnedBy(others);
     const isGone = async (): Promise<boolean> => {
@@ -148,7 +146,7 @@ describe.each(RELEASES)("release %s", (release) => {
       return listed.some(({ nodeId, sessionOpen }) => nodeId === victim && !sessionOpen);
     };
     await until(isGone, "the killed node's session has ended", WAIT_MS);
-    await cluster.must(`node remove ${victim}`);
+    await cluster.verbs.must(`node remove ${victim}`);
     const { nodes: listed } = await old.directory.listNodes({});
     expect(listed.map(({ nodeId }) => nodeId)).toEqual(others);
   });
@@ -156,30 +154,30 @@ describe.each(RELEASES)("release %s", (release) => {
   test("a released node hands its ranges over when it is drained", async () => {
     const [drained, ...others] = await ownerFirst();
     const node = nodes.get(drained);
-    const saidBefore = node?.output().length;
-    const draining = cluster.must(`node drain ${drained} --wait`);
+    const saidBefore = node.output().length;
+    const draining = cluster.verbs.must(`node drain ${drained} --wait`);
     await expectService("failed over", "drained");
     await draining;
     await untilOwnedBy(others);
-    await until(() => node?.output().includes("handed over", saidBefore) === true, "a hand-over");
+    await until(() => node.output().includes("handed over", saidBefore), "a hand-over");
     await expectService("drained", "drained");
   });
 
   test("deleting the keyspace ends the watch with NOT_FOUND, and the nodes live on", async () => {
-    await cluster.must("keyspace delete fruit --yes --force");
+    await cluster.verbs.must("keyspace delete fruit --yes --force");
     expect(await watchEnded).toMatchObject({ name: "CoordinationError", reason: "NOT_FOUND" });
     const lookup = old.directory.lookup({ keyspace: "fruit", key: Buffer.from("apple") });
     await expect(lookup).rejects.toMatchObject({ reason: "NOT_FOUND" });
     expect((await old.keyspaces.listKeyspaces({})).keyspaces).toEqual([]);
-    for (const node of nodes.values()) expect(node.child.exitCode, node.output()).toBeNull();
+    expect(nodes.running(), nodes.outputs().join("\n")).toHaveLength(NODE_IDS.length - 1);
   });
 
   test("the same nodes and route cache serve a new keyspace of the same name", async () => {
-    await cluster.must(`${KEYSPACE} --placement auto`);
+    await cluster.verbs.must(`${KEYSPACE} --placement auto`);
     const watching = new AbortController();
     onTestFinished(() => watching.abort());
     void follow(old.watch({ keyspace: "fruit" }, { signal: watching.signal }));
-    const [first] = await untilOwnedBy([...nodes.keys()]);
+    const [first] = await untilOwnedBy(nodes.running());
     const key = Buffer.from("apple");
     const { route } = await oldClient.put(key, Buffer.from("anew"));
     expect(route.descriptor.rangeId).toBe(first?.rangeId);

@@ -4,8 +4,9 @@ import path from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { there } from "../../there.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 import { launchBrowser } from "./browser.ts";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
@@ -21,7 +22,7 @@ const errors: string[] = [];
 
 beforeAll(async () => {
   cluster = await RealCluster.start();
-  verbs = new Verbs(BINARY, cluster.endpoints);
+  verbs = cluster.verbs;
   origin = `http://${there(cluster.servers[0]).http}`;
   const splitKeys = `${MARKUP},g\\x1b\\xff,m`;
   await verbs.must("keyspace create shop --lease 3s --placement manual --split-at", splitKeys);
@@ -41,11 +42,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const node of nodes) node.child.kill("SIGKILL");
-  try {
-    await browser.close();
-  } finally {
-    await cluster.stop();
-  }
+  await browser.close();
 });
 
 /** Waits until the strip's blocks have these owners, as a screen reader hears them. */

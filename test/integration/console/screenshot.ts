@@ -3,14 +3,16 @@
 // With a folder, it writes there, and adds a range in dark colours, a phone and a dead node.
 import path from "node:path";
 import { there } from "../../there.ts";
-import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
 import { launchBrowser } from "./browser.ts";
 
 const [folder] = process.argv.slice(2);
 const browser = await launchBrowser();
 const cluster = await RealCluster.start();
-const verbs = new Verbs(BINARY, cluster.endpoints);
+const { verbs } = cluster;
 const nodes: Awaited<ReturnType<Verbs["startNode"]>>[] = [];
 try {
   const splitKeys = "b,d,f,g,i,k,m,n,p,r,s,u,w,x,y";

@@ -15,18 +15,14 @@ import {
   startGateway,
   throughGateway,
 } from "../../compat/counters/counters.ts";
-import { TODAY } from "../../compat/dev-cluster.ts";
-import {
-  KEYSPACE,
-  NODE_IDS,
-  type NodeProgram,
-  ReplicatedNodes,
-} from "../../compat/replicated/nodes.ts";
+import { TODAY } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import type { NodeProgram } from "../../kit/processes/nodes.ts";
+import { comesTrue, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
 import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
 import { startPostgres } from "../../postgres/server.ts";
-import { cleanUp, freshFolder, until } from "../cli/processes.ts";
-import { comesTrue, RealCluster } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
 
 const MEBIBYTE = randomBytes(1 << 19).toString("hex");
 /** Twice what the change log of `cadastre/level` holds. */
@@ -60,13 +56,12 @@ async function faultsAfterKills(
   const counters = new Counters();
   onTestFinished(async () => {
     await Promise.allSettled([counters.stop(), cadastre.close(), cleanUp()]);
-    await cluster.stop();
   });
   const nodes = new ReplicatedNodes(cadastre.client, cluster.endpoints, freshFolder(), program);
   await Promise.all(NODE_IDS.map((id) => nodes.start(id, TODAY)));
   await cadastre.ensureKeyspace(KEYSPACE, { partitions: 6, ...terms });
   const routes = await cadastre.routes(KEYSPACE);
-  const url = await startGateway(new Verbs(TODAY.binary, cluster.endpoints));
+  const url = await startGateway(cluster.verbs);
   const send = throughGateway(url);
   counters.startWriters(send, 10);
 

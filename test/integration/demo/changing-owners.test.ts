@@ -1,15 +1,14 @@
 // Real storage nodes take ranges from each other while they are asked for them all the time, and
 // something goes wrong at the worst moment: once the successor has served, nothing may be accepted
 // under the old epoch. DEMO_RUNS sets how often; the short form is a part of the suite.
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import type { Epoch } from "../../../src/fence/index.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster, until } from "../support/real-cluster.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { NodeProcess } from "./node-process.ts";
 import { falseAcceptances, type Heard, Probes } from "./probes.ts";
 
@@ -25,11 +24,10 @@ const PATIENT = { deadlineMs: 30_000 };
 
 let cluster: RealCluster;
 let client: Client;
-let folder: string;
+const folder = freshFolder();
 const nodes: NodeProcess[] = [];
 
 beforeAll(async () => {
-  folder = await mkdtemp(path.join(tmpdir(), "cadastre-demo-"));
   cluster = await RealCluster.start();
   client = realClient(cluster.endpoints, "operator");
 });
@@ -37,8 +35,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.kill()));
   client.close();
-  await cluster.stop();
-  await rm(folder, { recursive: true, force: true });
 });
 
 /** Of what goes wrong, each begins when the range was granted anew; answers how it ends. */

@@ -1,7 +1,5 @@
 // An operator gives a range to another node at once, and its old owner hears nothing of it (law
 // 12): its lease still runs, so its guard admits. The epoch alone stops it, at the store.
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
@@ -12,8 +10,11 @@ import { type RunningNode, startNode } from "../../../src/demo/node.ts";
 import { KeyValueStub, serveKeyValue } from "../../../src/demo/wire.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { ClientWays } from "../../chaos/client-ways.ts";
-import { realClient } from "../support/clients.ts";
-import { freePorts, RealCluster, until } from "../support/real-cluster.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const KEY = utf8ToBytes("apple");
 /** The old lease must outlast the test. */
@@ -21,17 +22,14 @@ const LEASE = { leaseDurationMs: 600_000, renewIntervalMs: 1_000 };
 
 /** Run at the end, the last one first. */
 const closing: (() => unknown)[] = [];
-let folder: string;
+const folder = freshFolder();
 let cluster: RealCluster;
 let operator: Client;
 let ways: ClientWays;
 let storeAddress: string;
 
 beforeAll(async () => {
-  folder = await mkdtemp(path.join(tmpdir(), "cadastre-deaf-"));
-  closing.push(() => rm(folder, { recursive: true, force: true }));
   cluster = await RealCluster.start(1);
-  closing.push(() => cluster.stop());
   operator = realClient(cluster.endpoints, "operator");
   closing.push(() => operator.close());
   ways = await ClientWays.start(cluster.endpoints, Prng.fromSeed(1));

@@ -10,7 +10,8 @@ import { connect } from "../../../src/index.ts";
 import { Tmpfs } from "../../chaos/host/tmpfs.ts";
 import { ALL, at, freshFolder, open } from "../../level/stores.ts";
 import { there } from "../../there.ts";
-import { freePorts, RealCluster } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
 
 function smallDisk({ skip }: TestContext): Tmpfs {
   try {
@@ -68,7 +69,6 @@ test("a demo node outlives a full disk, and loses no write", async (context) => 
   onTestFinished(async () => {
     await fleet.close();
     await cadastre.close();
-    await cluster.stop();
   });
   await cadastre.ensureKeyspace("kv", { kind: "range" });
   await fleet.start("a", there((await freePorts(1))[0]));

@@ -1,21 +1,18 @@
 // Load reports on real processes: three servers, three demo nodes and the CLI.
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { keyOfRank } from "../../../src/demo/load.ts";
 import { connect } from "../../../src/index.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-
-const WAIT_MS = 60_000;
-
-afterAll(cleanUp);
+import { BINARY } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 test("after a skewed `demo load`, `top keys` names the hottest key through any server", async () => {
   const cluster = await RealCluster.start(3);
-  onTestFinished(() => cluster.stop());
   const { endpoints } = cluster;
   const cadastre = connect(endpoints);
   onTestFinished(() => cadastre.close());
@@ -28,10 +25,8 @@ test("after a skewed `demo load`, `top keys` names the hottest key through any s
     const { ranges } = await cadastre.client.directory.listRanges({ keyspace: "kv" });
     return ranges.every(({ descriptor }) => descriptor.owner !== undefined);
   }, WAIT_MS);
-  const run = async (words: string, endpoint = there(endpoints[0])): Promise<string> => {
-    const args = [BINARY, ...words.split(" "), "--endpoints", endpoint, "--timeout", "60s"];
-    return (await promisify(execFile)(process.execPath, args)).stdout;
-  };
+  const run = (line: string, endpoint = there(endpoints[0])): Promise<string> =>
+    new Verbs(BINARY, [endpoint]).must(line, "--timeout", "60s");
   const hottest = new RegExp(`^KEY .*\\n${keyOfRank(0)} `, "m");
 
   // An election empties the windows, so the load is repeated until every server has answered.

@@ -1,16 +1,17 @@
 // A range of 1 GB moves between two real demo nodes, whose memory must not grow with it.
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { connect } from "../../../src/index.ts";
 import { inParallel } from "../../bench/writes/grant-pool.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
-
-afterAll(cleanUp);
+import { BINARY } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 /** 64,000 bytes that do not compress. */
 const VALUE = randomBytes(48_000).toString("base64");
@@ -24,7 +25,6 @@ function ownMemoryMb(pid: number | undefined): number {
 
 test("a range of 1 GB moves whole, in bounded memory", async () => {
   const cluster = await RealCluster.start(1);
-  onTestFinished(() => cluster.stop());
   const { endpoints } = cluster;
   const verbs = new Verbs(BINARY, endpoints);
   const cadastre = connect(endpoints);

@@ -4,15 +4,17 @@
  * answers kept back.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { Prng } from "../../../src/base/prng.ts";
 import { ClientWays } from "../../chaos/client-ways.ts";
-import { BINARY, freePorts, until } from "../support/real-cluster.ts";
-import { setWallClock, wallClockEnv } from "../support/wall-clock.ts";
+import { TODAY } from "../../kit/processes/builds.ts";
+import type { Running } from "../../kit/processes/child.ts";
+import { demoNode } from "../../kit/processes/nodes.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
+import { setWallClock, wallClockEnv } from "../../kit/processes/wall-clock.ts";
 
-const READY_TIMEOUT_MS = 60_000;
 /** The shortest lease is well over then, and a successor serves. */
 export const BLOCK_MS = 4_000;
 const UNDER_TROUBLE = fileURLToPath(new URL("under-trouble.mjs", import.meta.url));
@@ -22,9 +24,8 @@ export class NodeProcess {
   readonly address: string;
   /** To the directory; the node's alone. */
   readonly ways: ClientWays;
-  readonly #child: ChildProcess;
+  readonly #running: Running;
   readonly #wallClockFile: string;
-  #output = "";
   #isFrozen = false;
   /** It has looked at nothing between the two, the last time. */
   #asleepMs: { readonly from: number; readonly to: number } = { from: 0, to: 0 };
@@ -33,18 +34,14 @@ export class NodeProcess {
     readonly nodeId: string;
     readonly address: string;
     readonly ways: ClientWays;
-    readonly child: ChildProcess;
+    readonly running: Running;
     readonly wallClockFile: string;
   }) {
-    const { child } = options;
     this.nodeId = options.nodeId;
     this.address = options.address;
     this.ways = options.ways;
-    this.#child = child;
+    this.#running = options.running;
     this.#wallClockFile = options.wallClockFile;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.on("data", (chunk: Buffer) => (this.#output += chunk.toString()));
-    }
   }
 
   /** Resolves when it may be granted ranges. Without a store it keeps its values itself. */
@@ -57,41 +54,32 @@ export class NodeProcess {
     readonly keyspace?: string;
   }): Promise<NodeProcess> {
     const { endpoints, folder, nodeId } = options;
-    const [port] = await freePorts(1);
-    const address = `127.0.0.1:${port}`;
+    const address = await freeAddress();
     const ways = await ClientWays.start(endpoints, Prng.fromSeed(1));
     const wallClockFile = path.join(folder, `${nodeId}.clock`);
     setWallClock(wallClockFile, 0);
-    const words = ["demo", "node", nodeId, "--listen", address];
-    words.push("--data-dir", path.join(folder, nodeId), "--endpoints", endpoints.join(","));
-    if (options.store !== undefined) words.push("--store", options.store);
-    if (options.keyspace !== undefined) words.push("--keyspace", options.keyspace);
-    const child = spawn(process.execPath, [BINARY, ...words, "--timeout", "60s"], {
-      stdio: ["ignore", "pipe", "pipe"],
-      env: {
-        ...process.env,
-        NODE_OPTIONS: `--import ${UNDER_TROUBLE}`,
-        CADASTRE_TEST_WAYS: JSON.stringify([...ways.addresses]),
-        CADASTRE_TEST_BLOCK_MS: String(BLOCK_MS),
-        ...wallClockEnv(wallClockFile),
-      },
-    });
-    const node = new NodeProcess({ nodeId, address, ways, child, wallClockFile });
-    await until(() => {
-      if (child.exitCode !== null) throw new Error(`${nodeId} ended:\n${node.output}`);
-      return node.output.includes("session open");
-    }, READY_TIMEOUT_MS);
-    return node;
+    const flags = ["--timeout", "60s"];
+    if (options.store !== undefined) flags.push("--store", options.store);
+    if (options.keyspace !== undefined) flags.push("--keyspace", options.keyspace);
+    const env = {
+      NODE_OPTIONS: `--import ${UNDER_TROUBLE}`,
+      CADASTRE_TEST_WAYS: JSON.stringify([...ways.addresses]),
+      CADASTRE_TEST_BLOCK_MS: String(BLOCK_MS),
+      ...wallClockEnv(wallClockFile),
+    };
+    const place = { id: nodeId, address, endpoints, dataDir: path.join(folder, nodeId) };
+    const running = await demoNode(flags, { env })({ ...place, build: TODAY });
+    return new NodeProcess({ nodeId, address, ways, running, wallClockFile });
   }
 
   /** What it has printed of its leases, for failures. */
   get output(): string {
-    return this.#output;
+    return this.#running.output();
   }
 
   /** SIGSTOP: it hears nothing, its leases run, and what is sent to it waits in its sockets. */
   freeze(): void {
-    this.#child.kill("SIGSTOP");
+    this.#running.child.kill("SIGSTOP");
     this.#isFrozen = true;
     this.#asleepMs = { from: performance.now(), to: Number.POSITIVE_INFINITY };
   }
@@ -100,16 +88,16 @@ export class NodeProcess {
     if (!this.#isFrozen) return;
     this.#isFrozen = false;
     this.#asleepMs = { from: this.#asleepMs.from, to: performance.now() };
-    this.#child.kill("SIGCONT");
+    this.#running.child.kill("SIGCONT");
   }
 
   /** For BLOCK_MS nothing runs in its main thread; all else of the process goes on. */
   async blockLoop(): Promise<void> {
     const to = performance.now() + BLOCK_MS;
-    const saidBefore = this.#output.length;
-    this.#child.kill("SIGUSR2");
+    const saidBefore = this.output.length;
+    this.#running.child.kill("SIGUSR2");
     // A signal waits for its turn in the loop, and requests that were sent after it may go first.
-    await until(() => this.#output.includes("loop blocked", saidBefore));
+    await until(() => this.output.includes("loop blocked", saidBefore));
     this.#asleepMs = { from: performance.now(), to };
   }
 
@@ -125,13 +113,7 @@ export class NodeProcess {
   }
 
   async kill(): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) {
-      const exited = new Promise((resolve) => {
-        this.#child.once("exit", resolve);
-      });
-      this.#child.kill("SIGKILL");
-      await exited;
-    }
+    await this.#running.stop("SIGKILL");
     await this.ways.close();
   }
 }

@@ -4,7 +4,7 @@ import { ok } from "../../../src/base/result.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import { KeyValueStub, serveKeyValue } from "../../../src/demo/wire.ts";
 import type { Epoch } from "../../../src/fence/index.ts";
-import { freePorts } from "../support/real-cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -8,11 +8,12 @@ import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import { type Cadastre, connect } from "../../../src/index.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { freePorts, RealCluster, until } from "../support/real-cluster.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const IDS = ["a", "b", "c"];
-const WAIT_MS = 60_000;
 
 let cluster: RealCluster;
 let cadastre: Cadastre;
@@ -35,8 +36,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await fleet.close();
   await cadastre.close();
-  await cluster.stop();
-  await cleanUp();
 });
 
 /** Waits for two copies in sync, on other nodes than `dead`. */

@@ -11,8 +11,12 @@ import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import type { HistoryEntry } from "../../../src/demo/load.ts";
 import { type ReplicatedNode, startReplicatedNode } from "../../../src/demo/replicated/node.ts";
 import { type Cadastre, connect as connectNode } from "../../../src/index.ts";
-import { cleanUp, freshFolder, start } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const KEY = Buffer.from("apple");
 
@@ -25,33 +29,20 @@ let address: string;
 beforeAll(async () => {
   cluster = await RealCluster.start(1);
   directory = connect(cluster.endpoints);
-  address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  await cadastre("keyspace create hashed --kind hash --lease 1m");
+  address = await freeAddress();
+  await cluster.verbs.must("keyspace create hashed --kind hash --lease 1m");
   connection = connectNode(cluster.endpoints);
   const options = { id: "n1", address, dataDir: freshFolder(), leaveOnSignals: false } as const;
   running = await startReplicatedNode(connection, options);
   await until(async () => (await directory.directory.listNodes({})).nodes[0]?.sessionOpen === true);
-  await cadastre("grant --keyspace hashed --all --to n1");
+  await cluster.verbs.must("grant --keyspace hashed --all --to n1");
 });
 
 afterAll(async () => {
   directory.close();
   await running.close();
   await connection.close();
-  await cluster.stop();
-  await cleanUp();
 });
-
-async function cadastre(words: string, ...more: string[]): Promise<string> {
-  const run = start(BINARY, [
-    ...words.split(" "),
-    ...more,
-    "--endpoints",
-    cluster.endpoints.join(),
-  ]);
-  expect((await run.ended).code, run.output()).toBe(0);
-  return run.output();
-}
 
 function connected(endpoints: readonly string[] = cluster.endpoints): Client {
   const client = connect(endpoints);
@@ -60,9 +51,9 @@ function connected(endpoints: readonly string[] = cluster.endpoints): Client {
 }
 
 test("the load generator writes and reads hashed keys, and keeps every operation", async () => {
-  await cadastre("demo put apple red");
+  await cluster.verbs.must("demo put apple red");
   const file = path.join(freshFolder(), "history.jsonl");
-  const told = await cadastre(
+  const told = await cluster.verbs.must(
     "demo load --duration 1s --keys 5 --clients 1 -o json --history",
     file,
   );

@@ -1,16 +1,15 @@
 // A move with its data in a keyspace that is not in the first metadata shard.
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
-
-afterAll(cleanUp);
+import { BINARY } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
 
 test("a range of the second shard moves with its data, and its move is found there", async () => {
   const cluster = await RealCluster.start(1, { shards: 2 });
-  onTestFinished(() => cluster.stop());
   const { endpoints } = cluster;
   const verbs = new Verbs(BINARY, endpoints);
   await verbs.must("shard enable --yes");

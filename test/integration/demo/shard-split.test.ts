@@ -1,21 +1,21 @@
 // A shard is split from the command line while storage nodes take writes, and then restarted.
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
 import { Writers } from "../../../src/cli/demo/tour/writers.ts";
 import { keyText } from "../../../src/cli/render/keys.ts";
 import { connect } from "../../../src/index.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { BINARY, delay, freePorts, RealCluster } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
-
-afterAll(cleanUp);
+import { BINARY } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 
 const LEASE_MS = 10_000;
 
 test("a split under load ends no lease and loses no write, and outlasts a restart", async () => {
   const cluster = await RealCluster.start(3);
-  onTestFinished(() => cluster.stop());
   const { endpoints } = cluster;
   const verbs = new Verbs(BINARY, endpoints);
   const cadastre = connect(endpoints);
@@ -52,7 +52,7 @@ test("a split under load ends no lease and loses no write, and outlasts a restar
 
   await verbs.must(`move start ${before.rangeId} --to b --wait`);
   for (const { id } of cluster.servers) await cluster.kill(id);
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
+  await cluster.startServers();
   await cluster.waitReady();
   expect((await rangeAt(2)).epoch).toBeGreaterThan(before.epoch);
   expect(JSON.parse(await verbs.must("shard list -o json"))).toMatchObject({

@@ -3,17 +3,19 @@ import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { freeBasePort } from "../../bench/ports.ts";
-import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
+import { BOOTSTRAP, ROOT } from "../../kit/processes/builds.ts";
+import { start, startProgram } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
 
-const BOOTSTRAP = scriptPath("../../../src/cli/bootstrap.mjs");
 const PORT_OFFSETS = Array.from({ length: 23 }, (_, offset) => offset);
 
 afterEach(cleanUp);
 
 test("the demo narrates a kill, a join, a drain, a move and a lost disk, and loses no write", async () => {
   const [port, folder] = [await freeBasePort(PORT_OFFSETS), freshFolder()];
-  const demo = start(BOOTSTRAP, ["demo", "--base-port", String(port), "--data-dir", folder]);
+  const words = ["run", "demo", "--", "--base-port", String(port), "--data-dir", folder];
+  const demo = startProgram("npm", words, { cwd: ROOT });
   expect(await demo.ended, demo.output()).toEqual({ code: 0, signal: null });
   expect(demo.output()).toMatch(
     /Killing node b.*a 12, c 12.*Adding node d.*a 8, c 8, d 8.*Draining node a.*c 12, d 12/s,

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
 import { TlsFiles } from "../../../src/tls/tls-files.ts";
 import { Pki } from "../../tls/pki.ts";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
 const echo = async () => FRAME;

@@ -1,15 +1,13 @@
 // The transfer port between storage nodes, with certificates from two authorities.
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { initFolder, issueInto, LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/certs/folder.ts";
 import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
 import type { ServeTransfer, TransferEndpoint } from "../../../src/mover/ports.ts";
 import type { Role } from "../../../src/tls/identity.ts";
 import { TlsFiles } from "../../../src/tls/tls-files.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
-
-afterAll(cleanUp);
 
 test("only nodes of the same cluster exchange frames, and each knows the other", async () => {
   const [ours, foreign] = [freshFolder(), freshFolder()];

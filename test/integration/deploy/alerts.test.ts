@@ -1,9 +1,8 @@
 // The alert rules, evaluated by promtool: none fires for a healthy cluster, and each fires for the
 // fault that it is about.
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { ProblemKind } from "../../../src/verdict/problems.ts";
 import { alertRules } from "../../deploy/monitoring.ts";
-import { cleanUp } from "../cli/processes.ts";
 import { alertNames, evaluate, firing, type Samples } from "./promtool.ts";
 
 /** `S` stands for the labels of server 1. */
@@ -90,8 +89,6 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["StateMismatch", { 'cadastre_digest_checks_total{S,group="1",result="mismatch"}': "0x28 1x2" }],
   ["RestoreBlocked", { 'cadastre_restore_blocked{S,group="1",reason="generation"}': "1x30" }],
 ];
-
-afterAll(cleanUp);
 
 test("every alert has a fault here", () => {
   const covered = new Set(FAULTS.flatMap(([names]) => alertNames(names)));

@@ -1,15 +1,13 @@
 // Values as people write them in a file or a parent chart, rendered by the real Helm.
 import { cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { tool } from "./stage.ts";
 
 const CHART = path.join(ROOT, "deploy/helm/cadastre");
-
-afterAll(cleanUp);
 
 /** The manifests as JSON, in which a string differs from a number. */
 function render(values: string, chart = CHART, ...flags: string[]): string {

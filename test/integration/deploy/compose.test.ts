@@ -5,8 +5,8 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { dashboardQueries } from "../../deploy/monitoring.ts";
 import { there } from "../../there.ts";
-import { until } from "../cli/processes.ts";
-import { ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { type Machine, Stage, tool } from "./stage.ts";
 
 const WAIT_MS = 90_000;

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { there } from "../../there.ts";
-import { until } from "../cli/processes.ts";
-import { httpsGet } from "../support/https.ts";
+import { httpsGet } from "../../kit/processes/https.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { type Machine, Stage, tool } from "./stage.ts";
 
 const CHART = "deploy/helm/cadastre";

@@ -5,12 +5,13 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
+import { eventually, Service } from "../../sidecar/support.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freeClusterPort, freshFolder, start } from "../cli/processes.ts";
-import { httpsGet } from "../support/https.ts";
-import { BINARY, ROOT } from "../support/real-cluster.ts";
-import { untilSaid } from "../support/verbs.ts";
+import { BINARY, ROOT } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { httpsGet } from "../../kit/processes/https.ts";
+import { freeAddress, freeClusterPort } from "../../kit/processes/ports.ts";
 
 type Probe = { httpGet: Record<"scheme" | "port" | "path", string> };
 interface Container extends Record<"readinessProbe" | "livenessProbe", Probe> {
@@ -34,7 +35,7 @@ test("the manifest's pods route over TLS, and a new pod takes over its node id",
   };
   await must("certs init --dir certs");
   const dev = `dev --servers 1 --tls certs --base-port ${basePort}`;
-  await untilSaid(start(BINARY, dev.split(" "), { cwd }), "Ctrl-C stops");
+  await start(BINARY, dev.split(" "), { cwd }).says("Ctrl-C stops");
   const [create, issue] = there(MANIFEST.match(/(?<=^# +cadastre ).*/gm) ?? undefined);
   await must(`${create} ${ADMIN}`);
   for (const n of "01") await must(there(issue).replace("$n", n).replace(/\S+$/, "127.0.0.1"));
@@ -68,7 +69,7 @@ async function startPod(name: string, cwd: string, clusterPort: number) {
       .replace("/var/lib/cadastre", () => freshFolder()),
   );
   const running = start(BINARY, args, { cwd });
-  await untilSaid(running, '"event":"listening"');
+  await running.says('"event":"listening"');
   const tls = { ca: path.join(cwd, "certs/ca.pem") };
   for (const { httpGet } of [CONTAINER.livenessProbe, CONTAINER.readinessProbe]) {
     const url = `${httpGet.scheme}://${addresses.get(httpGet.port)}${httpGet.path}`;

@@ -1,8 +1,8 @@
 // Evaluates queries over given series with promtool, while the shipped alert rules run on them.
 import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { freshFolder } from "../cli/processes.ts";
-import { ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { tool } from "./stage.ts";
 
 /** The values of each series in promtool's notation, one a minute for half an hour. */

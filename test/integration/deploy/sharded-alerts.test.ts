@@ -1,6 +1,6 @@
 // The alerts and panels in promtool, on what seven servers export in virtual time. Keyspace "wide"
 // is split: one range is in shard 1, on servers 4 to 6, and three are in shard 3, on 1 to 3.
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { metricsText } from "../../../src/admin/metrics.ts";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
@@ -9,10 +9,7 @@ import { dashboardQueries } from "../../deploy/monitoring.ts";
 import { Placed } from "../../server/placement/placed.ts";
 import { Sharded } from "../../server/shards/sharded.ts";
 import { there } from "../../there.ts";
-import { cleanUp } from "../cli/processes.ts";
 import { type Check, evaluate, firing, type Samples } from "./promtool.ts";
-
-afterAll(cleanUp);
 
 async function start(): Promise<{ cluster: Sharded; placed: Placed }> {
   const cluster = new Sharded({ count: 7, shards: 2, tracksLinks: true });

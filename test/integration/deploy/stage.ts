@@ -1,14 +1,14 @@
 // Runs the command lines of a deployment as processes of this machine. Each host name becomes a
 // loopback address of its own and each mount point a temporary folder; nothing else is changed.
 // Linux only: other systems have a single loopback address.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { onTestFailed, onTestFinished } from "vitest";
-import { BINARY, ROOT } from "../support/real-cluster.ts";
+import { BINARY, ROOT } from "../../kit/processes/builds.ts";
+import { type Running, startProgram } from "../../kit/processes/child.ts";
+import { Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 
 export interface Machine {
   readonly host: string;
@@ -35,22 +35,20 @@ export function tool(program: string, ...args: string[]): string {
 
 /** Create it inside a test. It stops its processes when the test ends. */
 export class Stage {
-  readonly #dir = mkdtempSync(path.join(tmpdir(), "cadastre-stage-"));
+  readonly #cleanups = new Cleanups();
+  readonly #dir = temporaryFolder("stage", this.#cleanups);
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
   readonly #hosts: readonly string[];
-  readonly #children = new Map<ChildProcess, { host: string; output: string }>();
+  readonly #started: (Running & { readonly host: string })[] = [];
 
   constructor(hosts: readonly string[]) {
     this.#hosts = hosts;
     symlinkSync(BINARY, path.join(this.volume("bin"), "cadastre"));
     onTestFailed(() => {
-      for (const { host, output } of this.#children.values())
-        process.stderr.write(`${host}: ${output.slice(-1_500)}\n`);
+      for (const { host, output } of this.#started)
+        process.stderr.write(`${host}: ${output().slice(-1_500)}\n`);
     });
-    onTestFinished(async () => {
-      await Promise.all([...this.#children.keys()].map(end));
-      rmSync(this.#dir, { recursive: true, force: true });
-    });
+    onTestFinished(() => this.#cleanups.run());
   }
 
   addressOf(host: string): string {
@@ -87,17 +85,14 @@ export class Stage {
     const env = Object.entries(machine.env ?? {}).map(
       ([name, value]) => [name, this.translate(machine, value)] as const,
     );
-    const child = spawn(program, args, {
+    const running = startProgram(program, args, {
       cwd: this.#dir,
       env: { PATH: `${this.volume("bin")}:${process.env["PATH"]}`, ...Object.fromEntries(env) },
+      isEnvWhole: true,
+      cleanups: this.#cleanups,
     });
-    const record = { host: machine.host, output: "" };
-    this.#children.set(child, record);
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding("utf8").on("data", (text: string) => (record.output += text));
-    }
-    await once(child, "close");
-    return { exit: child.exitCode, output: record.output };
+    this.#started.push({ ...running, host: machine.host });
+    return { exit: (await running.ended).code, output: running.output() };
   }
 
   /** The output of a command that must succeed. */
@@ -111,12 +106,6 @@ export class Stage {
   }
 
   async kill(host: string): Promise<void> {
-    for (const [child, record] of this.#children) {
-      if (record.host === host) await end(child);
-    }
+    for (const one of this.#started) if (one.host === host) await one.stop("SIGKILL");
   }
-}
-
-async function end(child: ChildProcess): Promise<void> {
-  if (child.kill("SIGKILL")) await once(child, "exit");
 }

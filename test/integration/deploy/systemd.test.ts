@@ -5,7 +5,7 @@ import path from "node:path";
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { there } from "../../there.ts";
-import { ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
 import { Stage, tool } from "./stage.ts";
 
 const UNIT = path.join(ROOT, "deploy/systemd/cadastre.service");

@@ -1,21 +1,22 @@
 // Real processes: a storage node whose event loop stands still for longer than its lease lasts by
 // itself. Another thread renews for it, and for half a lease only.
-import { type ChildProcess, spawn } from "node:child_process";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster, ROOT, until } from "../support/real-cluster.ts";
+import { scriptPath } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 
 const LEASE_MS = 6_000;
 /** For what takes a moment on a quiet machine. */
 const WAIT_MS = 30_000;
 const WAIT = { deadlineMs: WAIT_MS };
-const SCRIPT = path.join(ROOT, "test/integration/fence/busy-owner.mjs");
+const SCRIPT = scriptPath("fence/busy-owner.mjs");
 
 let cluster: RealCluster;
 let client: Client;
-const owners: ChildProcess[] = [];
 
 beforeAll(async () => {
   cluster = await RealCluster.start();
@@ -23,9 +24,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  for (const owner of owners) owner.kill("SIGKILL");
+  await cleanUp();
   client.close();
-  await cluster.stop();
 });
 
 /** What a node says that is granted a keyspace of its own, and blocks for so long. */
@@ -34,23 +34,17 @@ async function linesOf(name: string, blockMs: number): Promise<readonly string[]
   const lease = { leaseDurationMs: LEASE_MS, renewIntervalMs: LEASE_MS / 3 };
   await client.keyspaces.createKeyspace({ name, ...kind, dataKind: "none", ...lease }, WAIT);
   const dataDir = path.join(cluster.dir, name);
-  const args = [SCRIPT, cluster.endpoints.join(","), name, dataDir, String(blockMs)];
-  const owner = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
-  owners.push(owner);
-  let output = "";
-  owner.stdout.setEncoding("utf8").on("data", (text: string) => {
-    output += text;
-  });
-  await until(() => output.includes("renewed"), WAIT_MS);
+  const owner = start(SCRIPT, [cluster.endpoints.join(), name, dataDir, String(blockMs)]);
+  await owner.says("renewed");
   const [range] = (await client.directory.listRanges({ keyspace: name }, WAIT)).ranges;
   if (range === undefined) throw new Error("a keyspace has a range");
   const { epoch, descriptorRevision, group, rangeId } = range.descriptor;
   const expected = { expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
   const item = { rangeId, ...expected, nodeId: name, incarnation: undefined };
   await client.ownership.grant({ group, items: [item], onlyUnowned: true }, WAIT);
-  await until(() => output.includes("blocked"), blockMs + WAIT_MS);
-  owner.kill("SIGKILL");
-  return output.trim().split("\n");
+  await owner.says("blocked");
+  await owner.stop("SIGKILL");
+  return owner.stdout().trim().split("\n");
 }
 
 test("a process that stands still for longer than its lease keeps it, and knows it at once", async () => {

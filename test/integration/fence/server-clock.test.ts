@@ -3,9 +3,10 @@ import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { keyOf, killOwner, makeRanges, startOwner } from "../soak/owners.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster, until } from "../support/real-cluster.ts";
-import { setWallClock, wallClockEnv } from "../support/wall-clock.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
+import { setWallClock, wallClockEnv } from "../../kit/processes/wall-clock.ts";
 
 const LEASE_MS = 6_000;
 const HOUR_S = 3_600;
@@ -14,7 +15,6 @@ const PATIENT = { deadlineMs: 30_000 };
 test("a server's wall clock neither ends a lease nor makes it longer", async () => {
   const file = (): string => path.join(cluster.dir, "clock");
   const cluster = await RealCluster.prepare(1, {}, { envOf: () => wallClockEnv(file()) });
-  onTestFinished(() => cluster.stop());
   setWallClock(file(), 0);
   await cluster.startServer(1);
   await cluster.waitReady();

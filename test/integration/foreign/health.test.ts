@@ -1,27 +1,15 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { publicServices } from "../../../src/wire/methods.ts";
-import { RealCluster, until } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { findPython, type Script, startScript } from "./python.ts";
 
 const SERVICES = ["", ...publicServices()];
-const scripts: Script[] = [];
 let python = "";
-let cluster: RealCluster | undefined;
 
 beforeAll(async () => {
   python = await findPython();
 });
-
-afterAll(async () => {
-  for (const { child } of scripts) child.kill();
-  await cluster?.stop();
-});
-
-function start(...args: string[]): Script {
-  const script = startScript(python, args);
-  scripts.push(script);
-  return script;
-}
 
 function all(status: string): Record<string, string> {
   return Object.fromEntries(SERVICES.map((service) => [service, status]));
@@ -33,19 +21,20 @@ interface Line {
 }
 
 function lastStatus({ lines }: Script): string | undefined {
-  return (lines.at(-1) as Line | undefined)?.status;
+  return (lines().at(-1) as Line | undefined)?.status;
 }
 
 test("a foreign client's checks and watches say what /readyz says, through the loss of the quorum, its return, and the stop", async () => {
-  const servers = (cluster = await RealCluster.start(3));
+  const servers = await RealCluster.start(3);
   const address = servers.endpoints[0] ?? "";
   const unknown = { "cadastre.v1.Nothing": "NOT_FOUND", "cadastre.peer.v1.Peer": "NOT_FOUND" };
   const names = [...SERVICES, ...Object.keys(unknown)];
-  const health = async (): Promise<unknown> => (await start("health", address, ...names).done)[0];
+  const health = async (): Promise<unknown> =>
+    (await startScript(python, ["health", address, ...names]).done)[0];
   const isReady = async (): Promise<boolean> => (await servers.get(1, "/readyz"))?.ok === true;
-  const whole = start("watch", address, "");
-  const one = start("watch", address, "cadastre.v1.Directory");
-  const none = start("watch", address, "cadastre.v1.Nothing");
+  const whole = startScript(python, ["watch", address, ""]);
+  const one = startScript(python, ["watch", address, "cadastre.v1.Directory"]);
+  const none = startScript(python, ["watch", address, "cadastre.v1.Nothing"]);
   const both = async (status: string): Promise<void> =>
     until(() => lastStatus(whole) === status && lastStatus(one) === status);
   await both("SERVING");

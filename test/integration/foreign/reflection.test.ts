@@ -1,12 +1,13 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { publicServices } from "../../../src/wire/methods.ts";
 import { DescriptorSet } from "../../../src/wire/standard/descriptor-set.ts";
 import { parseProtoSource, readProtoSources } from "../../../src/wire/standard/proto-source.ts";
 import { publicDescriptors } from "../../../src/wire/standard/reflection.ts";
-import { RealCluster, ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 import { findPython, startScript } from "./python.ts";
 
 const PROTO = path.join(ROOT, "proto");
@@ -14,17 +15,10 @@ const FIXTURES = path.join(ROOT, "test/fixtures/protos");
 const FIXTURE = "every-feature.proto";
 
 let python = "";
-let directory = "";
-let cluster: RealCluster | undefined;
+const directory = freshFolder();
 
 beforeAll(async () => {
   python = await findPython();
-  directory = await mkdtemp(path.join(tmpdir(), "cadastre-descriptors-"));
-});
-
-afterAll(async () => {
-  await cluster?.stop();
-  if (directory !== "") await rm(directory, { recursive: true });
 });
 
 /** Has protoc's descriptors compared with ours. */
@@ -77,7 +71,7 @@ const REFLECTION = ["grpc/reflection/v1/reflection.proto"];
 const DETAILS = ["google/rpc/error_details.proto", "google/protobuf/duration.proto"];
 
 test("a client without proto files finds everything that the port serves by both reflection services, and nothing of the peer port", async () => {
-  cluster = await RealCluster.start(1);
+  const cluster = await RealCluster.start(1);
   const address = cluster.endpoints[0] ?? "";
   const seen = (await startScript(python, ["reflect", address, PROTO]).done) as Seen[];
   expect(seen.map((one) => one.package)).toEqual(["grpc.reflection.v1", "grpc.reflection.v1alpha"]);

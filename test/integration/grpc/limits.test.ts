@@ -9,7 +9,7 @@ import { GRPC_STATUS } from "../../../src/wire/errors.ts";
 import { LOOKUP_STREAM } from "../../../src/wire/lookup-stream.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { framed, rawSession, rawStream, silentSocket, UNFINISHED_UPLOAD } from "./crowding.ts";
 import { frameOf, HEADER, LOOKUP, nextNumber, startHarness, WATCH } from "./harness.ts";
 

@@ -19,7 +19,7 @@ import type * as api from "../../../src/wire/api.ts";
 import type { OwnershipService } from "../../../src/wire/api-services.ts";
 import { GROUP } from "../../machine/shard/harness.ts";
 import { startProxy } from "../net/support.ts";
-import { realClient } from "../support/clients.ts";
+import { realClient } from "../../kit/processes/clients.ts";
 import { SAMPLES } from "../../wire/arbitraries.ts";
 import { HEADER, onCleanup, sample, startHarness } from "./harness.ts";
 

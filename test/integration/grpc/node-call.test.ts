@@ -14,7 +14,7 @@ import type { Signal } from "../../../src/client/signals.ts";
 import { unary } from "../../../src/fence/grpc/unary.ts";
 import type { Refusal } from "../../../src/wire/api.ts";
 import { record, refusal } from "../../client/support.ts";
-import { freePorts } from "../support/real-cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
 
 const PATH = "/shop.v1.Shelf/Put";
 const asText = { serialize: (text: string) => Buffer.from(text), deserialize: String };

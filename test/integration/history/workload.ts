@@ -15,8 +15,8 @@ import type {
   RangeRecord,
   RevisionChanges,
 } from "../../../src/wire/api.ts";
-import { realClient } from "../support/clients.ts";
-import { delay } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import { askGrant, ignoreFailure } from "../../history/ask-grant.ts";
 import type { GrantOutcome, Operation, Witness } from "../../history/judge.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";

@@ -1,15 +1,16 @@
 // Every HTTP route and curl command in the manual, found by reading its pages, and every route of
 // the OpenAPI document, against a real server.
-import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { ROUTE_ROLES } from "../../../src/admin/server.ts";
 import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
 import { there } from "../../there.ts";
-import { cleanUp } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { startProgram } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const PAGES = ["../README.md", ...readdirSync(path.join(ROOT, "docs"))]
   .filter((name) => name.endsWith(".md"))
@@ -33,23 +34,18 @@ let ids: Readonly<Record<string, string>>;
 beforeAll(async () => {
   cluster = await RealCluster.start(1);
   server = there(cluster.servers[0]).http;
-  const verbs = new Verbs(BINARY, cluster.endpoints);
+  const { verbs } = cluster;
   await verbs.must("keyspace create users --placement manual");
   await verbs.startNode("node run n1", path.join(cluster.dir, "n1"));
   const [grpc, http] = await freePorts(2);
   router = `127.0.0.1:${http}`;
-  await untilSaid(verbs.spawn(`router --listen 127.0.0.1:${grpc} --http ${router}`), "relaying");
+  await verbs.spawn(`router --listen 127.0.0.1:${grpc} --http ${router}`).says("relaying");
   const found = await fetch(`http://${server}/v1/directory/lookup?keyspace=users`);
   const { header, route } = (await found.json()) as {
     header: { revision: string };
     route: { descriptor: { rangeId: string } };
   };
   ids = { revision: header.revision, rangeId: route.descriptor.rangeId };
-});
-
-afterAll(async () => {
-  await cleanUp();
-  await cluster.stop();
 });
 
 test("the manual's routes are found, and include those outside the JSON API", () => {
@@ -73,12 +69,11 @@ test.each(ROUTES)("%s in %s answers GET and HEAD", async (route, page) => {
 test.each(COMMANDS)("%s in %s succeeds", async (command) => {
   expect(command, "an example calls the server at $HTTP_ADDRESS").toContain("//$HTTP_ADDRESS/");
   const env = { PATH: process.env["PATH"], HTTP_ADDRESS: server };
-  const child = spawn("sh", ["-c", command.replace("curl", "exec curl -si")], { env });
-  onTestFinished(() => void child.kill());
-  let output = "";
-  child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  await expect.poll(() => output, { timeout: WAIT_MS }).toMatch(/\r\n\r\n./);
-  expect(output).toMatch(/^HTTP\/1.1 200/);
+  const line = command.replace("curl", "exec curl -si");
+  const curl = startProgram("sh", ["-c", line], { env, isEnvWhole: true });
+  onTestFinished(async () => void (await curl.stop("SIGKILL")));
+  await expect.poll(curl.stdout, { timeout: WAIT_MS }).toMatch(/\r\n\r\n./);
+  expect(curl.stdout()).toMatch(/^HTTP\/1.1 200/);
 });
 
 test.each(apiRoutes())("$path answers without a shard in its query", async (route) => {

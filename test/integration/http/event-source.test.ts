@@ -2,13 +2,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { there } from "../../there.ts";
 import { launchBrowser } from "../console/browser.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 test("an EventSource outlasts a lost quorum, and resumes without a snapshot", async () => {
   const cluster = await RealCluster.start();
-  onTestFinished(() => cluster.stop());
-  const verbs = new Verbs(BINARY, cluster.endpoints);
+  const { verbs } = cluster;
   await verbs.must("keyspace create users");
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());

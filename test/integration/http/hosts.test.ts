@@ -1,16 +1,16 @@
 // The Host check on the HTTP ports of `dev`, a router and a demo node. Every request goes to
 // 127.0.0.1, and only its header has another name, as after DNS rebinding.
 import { get } from "node:http";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { readClusterFile } from "../../../src/cli/dev/cluster-file.ts";
 import { startHttpNode } from "../../../src/demo/http-node.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { there } from "../../there.ts";
-import { cleanUp, freeClusterPort, freshFolder, start } from "../cli/processes.ts";
-import { BINARY, freePorts } from "../support/real-cluster.ts";
-import { untilSaid, Verbs } from "../support/verbs.ts";
-
-afterAll(cleanUp);
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeAddresses, freeClusterPort } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
 
 function statusOf(url: string, host: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
@@ -26,7 +26,7 @@ test.each([
 ])("dev and a router with the flags $flags", async ({ flags, named, atRouter }) => {
   const folder = freshFolder();
   const place = ["--data-dir", folder, "--base-port", String(await freeClusterPort())];
-  await untilSaid(start(BINARY, ["dev", "--servers", "1", ...place, ...flags]), "Ctrl-C stops");
+  await start(BINARY, ["dev", "--servers", "1", ...place, ...flags]).says("Ctrl-C stops");
   const { grpc, http } = there(readClusterFile(folder)?.servers[0]);
   for (const route of ["/", "/metrics", "/v1/status", "/v1/directory/listNodes"]) {
     const hosts = ["localhost:1", "a.test", "other.test"];
@@ -35,9 +35,9 @@ test.each([
   }
   expect(await statusOf(`${http}/livez`, "other.test")).toBe(200);
 
-  const [listen, router] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [listen, router] = await freeAddresses(2);
   const line = `router --listen ${listen} --http ${router}`;
-  await untilSaid(new Verbs(BINARY, [grpc]).spawn(line, ...flags), "relaying");
+  await new Verbs(BINARY, [grpc]).spawn(line, ...flags).says("relaying");
   expect(await statusOf(`${router}/metrics`, "a.test")).toBe(200);
   expect(await statusOf(`${router}/metrics`, "other.test")).toBe(atRouter);
 });
@@ -47,7 +47,7 @@ test("a demo node on loopback answers to no other name", async () => {
   onTestFinished(() => cluster.close());
   const cadastre = cluster.connect();
   await cadastre.ensureKeyspace("kv", { data: "shared" });
-  const [address = "", storeAddress = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [address = "", storeAddress = ""] = await freeAddresses(2);
   const options = { id: "a", dataDir: "a", keyspace: "kv", address, storeAddress };
   const node = await startHttpNode(cadastre, options);
   onTestFinished(() => node.abandon());

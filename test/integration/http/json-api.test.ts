@@ -1,24 +1,22 @@
 // The JSON API of a real server, as curl and a browser use it.
 import { once } from "node:events";
 import { connect } from "node:net";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { HTTP_WATCHES_MAX } from "../../../src/server/transport/http/json-api.ts";
 import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
 import { there } from "../../there.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
 
 let cluster: RealCluster;
 let verbs: Verbs;
 
 beforeAll(async () => {
   cluster = await RealCluster.start(1);
-  verbs = new Verbs(BINARY, cluster.endpoints);
+  verbs = cluster.verbs;
   await verbs.must("keyspace create users");
   await verbs.must("split m --keyspace users --at m");
 }, 120_000);
-
-afterAll(() => cluster.stop());
 
 function get(path: string, init?: RequestInit): Promise<Response> {
   return fetch(`http://${there(cluster.servers[0]).http}/v1/${path}`, init);

@@ -3,7 +3,6 @@
  * also when the leader is killed in the middle.
  */
 
-import { spawn } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -11,8 +10,10 @@ import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
 import { generateMapLines } from "../../fixtures/generate-map.ts";
-import { realClient } from "../support/clients.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 
 const RANGES = 200_000;
 const SHARD = 1;
@@ -36,10 +37,7 @@ beforeAll(async () => {
   await writeMap(lines);
 });
 
-afterAll(async () => {
-  client.close();
-  await cluster.stop();
-});
+afterAll(() => client.close());
 
 test("a generated map of 200,000 ranges is imported, and every range is where it was put", async () => {
   const { code, stderr } = await runImport("whole");
@@ -130,17 +128,10 @@ async function runImport(
 ): Promise<{ code: number | null; stderr: string }> {
   const words = ["import", file, "--keyspace", keyspace, "--format", "jsonl", "--apply"];
   const endpoints = cluster.endpoints.join(",");
-  const child = spawn(process.execPath, [BINARY, ...words, "--endpoints", endpoints], {
-    stdio: ["ignore", "ignore", "pipe"],
-  });
-  let stderr = "";
-  child.stderr.on("data", (chunk: Buffer) => {
-    stderr += chunk.toString();
-    const last = [...stderr.matchAll(/staged ([\d,]+) of/g)].at(-1)?.[1];
+  const onOutput = (): void => {
+    const last = [...verb.stderr().matchAll(/staged ([\d,]+) of/g)].at(-1)?.[1];
     if (last !== undefined) onStaged(Number(last.replaceAll(",", "")));
-  });
-  const code = await new Promise<number | null>((resolve) => {
-    child.once("close", (exitCode) => resolve(exitCode));
-  });
-  return { code, stderr };
+  };
+  const verb = start(BINARY, [...words, "--endpoints", endpoints], { onOutput });
+  return { code: (await verb.ended).code, stderr: verb.stderr() };
 }

@@ -1,11 +1,10 @@
 // The binary under a heap cap: input far larger than the heap is streamed, or refused by name.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { expect, test } from "vitest";
 import { generateMapLines } from "../../fixtures/generate-map.ts";
-import { BINARY } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { startProgram } from "../../kit/processes/child.ts";
 
 const MEGABYTE = "a".repeat(1024 * 1024);
 
@@ -15,16 +14,12 @@ async function dryRun(
   words = "import - --keyspace k",
 ): Promise<{ code: unknown; output: string }> {
   const argv = [`--max-old-space-size=${heapMb}`, BINARY, ...words.split(" ")];
-  const child = spawn(process.execPath, argv);
-  let output = "";
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  }
+  const { child, ended, output } = startProgram(process.execPath, argv, { hasInput: true });
   // The child closes the pipe when it stops at a limit.
-  const fed = pipeline(Readable.from(input), child.stdin).catch(() => undefined);
-  const [code] = (await once(child, "close")) as unknown[];
+  const fed = pipeline(Readable.from(input), child.stdin ?? expect.fail()).catch(() => undefined);
+  const { code } = await ended;
   await fed;
-  return { code, output };
+  return { code, output: output() };
 }
 
 function* endlessAfter(start: string): Generator<string> {

@@ -4,21 +4,16 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { bytesToHex } from "../../../src/base/bytes.ts";
 import { positionOf } from "../../../src/keys/index.ts";
 import { fixture } from "../../importers/maps.ts";
 import { CASSANDRA_KEYS, cassandraRing, REDIS_KEYS } from "../../importers/oracles.ts";
-import { realClient } from "../support/clients.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 
-let cluster: RealCluster;
-
-beforeAll(async () => {
-  cluster = await RealCluster.start(1);
-});
-
-afterAll(() => cluster.stop());
+const cluster = await RealCluster.start(1);
 
 function cadastre(line: string, input = ""): unknown {
   const argv = [BINARY, ...line.split(" "), "-o", "json", "--endpoints", cluster.endpoints.join()];

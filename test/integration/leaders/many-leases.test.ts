@@ -8,8 +8,9 @@ import type { Client } from "../../../src/client/client.ts";
 import { median, percentile } from "../../bench/statistics.ts";
 import { grantItem } from "../../server/services/harness.ts";
 import { keyOf, killOwner, makeRanges, type SoakOwner, startOwner } from "../soak/owners.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1 as GroupId;
 const OWNERS = ["a", "b", "c", "d"];
@@ -142,6 +143,5 @@ test("2,000 leases are no cliff: not for a fail-over, and not when all of them e
   } finally {
     client.close();
     for (const owner of owners) if (owner.deadAtMs === undefined) await killOwner(owner);
-    await cluster.stop();
   }
 }, 120_000);

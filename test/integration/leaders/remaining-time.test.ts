@@ -9,8 +9,9 @@ import type { Client } from "../../../src/client/client.ts";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
 import type { ReadOptions, RangeRecord } from "../../../src/wire/api.ts";
 import { killOwner, startOwner } from "../soak/owners.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1 as GroupId;
 const KEYSPACE = "b04";
@@ -211,6 +212,5 @@ test("what is left of a lease stays within it over five transfers and two dead l
     await poller?.stop();
     client.close();
     if (owner.deadAtMs === undefined) await killOwner(owner);
-    await cluster.stop();
   }
 }, 120_000);

@@ -2,7 +2,8 @@
 // was killed and has come back, it gets its share without anybody's doing.
 
 import { expect, test } from "vitest";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 
 const GROUPS = [0, 1, 2, 3, 4];
 /** Short ticks, so that a settling time of eight election timeouts is less than four seconds. */
@@ -24,21 +25,15 @@ async function shares(cluster: RealCluster): Promise<number[] | undefined> {
 
 test("a server that comes back gets its share of five groups, and then nothing moves", async () => {
   const cluster = await RealCluster.start(3, CONFIG);
-  try {
-    const gone = await cluster.leaderOf(4);
-    if (gone === undefined) throw new Error("somebody leads");
-    await cluster.kill(gone);
-    await until(async () =>
-      (await leaders(cluster)).every((id) => id !== undefined && id !== gone),
-    );
-    await cluster.startServer(gone);
-    await cluster.waitReady();
-    // Four moves at most, each after a settling time and up to one more for each fuller server.
-    await until(async () => (await shares(cluster))?.join() === "2,2,1", 10 * SETTLE_MS);
-    const settled = await leaders(cluster);
-    await delay(2 * SETTLE_MS);
-    expect(await leaders(cluster)).toEqual(settled);
-  } finally {
-    await cluster.stop();
-  }
+  const gone = await cluster.leaderOf(4);
+  if (gone === undefined) throw new Error("somebody leads");
+  await cluster.kill(gone);
+  await until(async () => (await leaders(cluster)).every((id) => id !== undefined && id !== gone));
+  await cluster.startServer(gone);
+  await cluster.waitReady();
+  // Four moves at most, each after a settling time and up to one more for each fuller server.
+  await until(async () => (await shares(cluster))?.join() === "2,2,1", 10 * SETTLE_MS);
+  const settled = await leaders(cluster);
+  await delay(2 * SETTLE_MS);
+  expect(await leaders(cluster)).toEqual(settled);
 }, 120_000);

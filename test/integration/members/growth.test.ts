@@ -4,7 +4,8 @@
  */
 
 import { expect, test } from "vitest";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 import { change, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
 
@@ -42,6 +43,5 @@ test("a cluster grows from one to three and five and shrinks to three, and write
     throw error;
   } finally {
     await writer.stop();
-    await cluster.stop();
   }
 }, 180_000);

@@ -1,7 +1,6 @@
-/** What operators do and see, by the real binary. */
+/** What operators do and see. */
 
-import { execFile } from "node:child_process";
-import { BINARY, type RealCluster } from "../support/real-cluster.ts";
+import type { RealCluster } from "../../kit/processes/cluster.ts";
 
 export interface ChangeJson {
   readonly groups: readonly {
@@ -11,30 +10,12 @@ export interface ChangeJson {
   }[];
 }
 
-export interface Ran {
-  readonly exit: number;
-  readonly out: string;
-  readonly err: string;
-}
-
-export function cadastre(cluster: RealCluster, ...args: readonly string[]): Promise<Ran> {
-  const endpoints = ["--endpoints", cluster.endpoints.join(",")];
-  return new Promise((resolve) => {
-    const argv = [BINARY, ...args, ...endpoints];
-    execFile(process.execPath, argv, (error, out, err) => {
-      resolve({ exit: typeof error?.code === "number" ? error.code : 0, out, err });
-    });
-  });
-}
-
 /** `cadastre cluster ...`; throws what it says when it fails. */
 export async function change(
   cluster: RealCluster,
   ...args: readonly string[]
 ): Promise<ChangeJson> {
-  const { exit, out, err } = await cadastre(cluster, "cluster", ...args, "-o", "json");
-  if (exit !== 0) throw new Error(`cluster ${args.join(" ")}: ${err}`);
-  return JSON.parse(out) as ChangeJson;
+  return JSON.parse(await cluster.verbs.must("cluster", ...args, "-o", "json")) as ChangeJson;
 }
 
 /** Of each group. */

@@ -8,8 +8,9 @@ import { rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { type ConfigOf, delay, RealCluster, until } from "../support/real-cluster.ts";
-import { cadastre, change, leaderships, learners, notReadyText, voters } from "./operator.ts";
+import { type ConfigOf, RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
+import { change, leaderships, learners, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
 
 /** The longest election timeout of the usual configuration, and what a call takes beside it. */
@@ -28,12 +29,8 @@ async function withCluster(
     const { gapMs, failures } = await writer.stop();
     expect(failures).toEqual([]);
     expect(gapMs).toBeLessThan(GAP_MS_MAX);
-  } catch (error) {
-    process.stdout.write(cluster.output.slice(-60).join(""));
-    throw error;
   } finally {
     await writer.stop();
-    await cluster.stop();
   }
 }
 
@@ -82,14 +79,14 @@ test(
         await rm(snapshots, { recursive: true, force: true });
         await writeFile(snapshots, "");
         expect(learners(await change(cluster, "add", grpc))).toEqual([[2], [2]]);
-        const early = await cadastre(cluster, "cluster", "promote", "2");
-        expect(early.err).toMatch(/2 lacks \d+ of \d+ entries/);
-        expect(Number(/lacks (\d+)/.exec(early.err)?.[1])).toBeGreaterThan(ENTRIES / 2);
+        const early = await cluster.verbs.run("cluster", "promote", "2");
+        expect(early.stderr).toMatch(/2 lacks \d+ of \d+ entries/);
+        expect(Number(/lacks (\d+)/.exec(early.stderr)?.[1])).toBeGreaterThan(ENTRIES / 2);
         await cluster.kill(id);
         await rm(snapshots);
         await delay(1_500);
-        const away = await cadastre(cluster, "cluster", "promote", "2", "--dry-run");
-        expect(away.err).toMatch(/2 is unreachable|lacks \d+ of \d+ entries/);
+        const away = await cluster.verbs.run("cluster", "promote", "2", "--dry-run");
+        expect(away.stderr).toMatch(/2 is unreachable|lacks \d+ of \d+ entries/);
         expect(away.exit).not.toBe(0);
         await cluster.move(id);
         await cluster.startServer(id);
@@ -118,7 +115,7 @@ test(
       // One leadership each, and pinned: nobody moves one meanwhile.
       for (const group of [0, 1]) {
         const to = ["--to", String(group + 1)];
-        await cadastre(cluster, "cluster", "transfer-leader", "--group", String(group), ...to);
+        await cluster.verbs.run("cluster", "transfer-leader", "--group", String(group), ...to);
       }
       await until(
         async () => (await cluster.leaderOf(0)) === 1 && (await cluster.leaderOf(1)) === 2,

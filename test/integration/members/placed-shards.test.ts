@@ -1,14 +1,11 @@
 // Shards on some of the servers, with real stores, handshakes and verbs.
-import { afterAll, expect, onTestFinished, test } from "vitest";
-import { cleanUp } from "../cli/processes.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { untilSaid, Verbs } from "../support/verbs.ts";
-
-afterAll(cleanUp);
+import { expect, test } from "vitest";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
 
 test("a shard leaves a server, splits, comes back, and follows a replacement", async () => {
   const cluster = await RealCluster.start(3, { shardReplicas: 3 });
-  onTestFinished(() => cluster.stop());
   const verbs = new Verbs(BINARY, cluster.endpoints.slice(0, 1));
   const restartFirst = async (): Promise<void> => {
     await cluster.kill(1);
@@ -21,7 +18,7 @@ test("a shard leaves a server, splits, comes back, and follows a replacement", a
   // Its peers remember what it acknowledged in the log that it has deleted.
   await restartFirst();
   const watch = verbs.spawn("watch --keyspace kv --full -o json");
-  await untilSaid(watch, "rangeId");
+  await watch.says("rangeId");
   await verbs.must("shard split --keyspace kv --at m --yes --wait");
   await verbs.must("shard move --group 1 --to 1,2,4 --wait");
   await restartFirst();

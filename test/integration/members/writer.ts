@@ -1,8 +1,9 @@
 /** A client that writes all the time, and notes how long it went without an answer. */
 
 import type { Client } from "../../../src/client/client.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, type RealCluster } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import type { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 
 const EVERY_MS = 20;
 const FILLERS = 64;

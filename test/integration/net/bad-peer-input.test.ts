@@ -13,8 +13,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { ChaosCluster } from "../../chaos/chaos-cluster.ts";
-import { realClient } from "../support/clients.ts";
-import { until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const EMPTY_SETTINGS = frame({ type: 4, stream: 0, payload: Buffer.alloc(0) });

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { latch } from "../../api/world.ts";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { type Path, PATHS, type Request } from "./paths.ts";
 
 const REFUSED = "409 EXPIRED_ID unknown";

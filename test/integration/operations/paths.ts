@@ -11,7 +11,7 @@ import { createTestCluster } from "../../../src/testing/index.ts";
 import { listen, OPTIONS, send, withSockets } from "../../api/proxy/fleet.ts";
 import { freshFolder, open } from "../../level/stores.ts";
 import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { newPool } from "../postgres/database.ts";
 
 export type Work = () => Promise<string>;

@@ -5,10 +5,13 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Client, RouteCache } from "../../../src/client/index.ts";
 import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
-import { cleanUp, type Running } from "../cli/processes.ts";
-import { realClient } from "../support/clients.ts";
-import { BINARY, freePorts, RealCluster, ROOT, until } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import type { Running } from "../../kit/processes/child.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { NodeGroup } from "../../kit/processes/nodes.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const RING = path.join(ROOT, "test/fixtures/maps/invented-ring-3-nodes-96-tokens.txt");
 const RANGE_COUNT = 97;
@@ -23,24 +26,21 @@ let victim: Running;
 
 beforeAll(async () => {
   cluster = await RealCluster.start(1, { log: { level: "info", format: "json" } });
-  cli = new Verbs(BINARY, cluster.endpoints);
+  cli = cluster.verbs;
   client = realClient(cluster.endpoints, "test");
   await cli.must("import --keyspace ring --data none --apply", RING);
   // Until the nodes run, each range waits for the owner that the ring names.
   await cli.must("keyspace update ring --placement auto --reassign-after 10m");
-  const ports = await freePorts(3);
-  const startNode = (id: string, at: number): Promise<Running> =>
-    cli.startNode(`demo node ${id} --listen 127.0.0.1:${ports[at]}`, path.join(cluster.dir, id));
-  [victim] = await Promise.all([startNode(VICTIM, 0), startNode(FIRST, 1), startNode(SECOND, 2)]);
+  const nodes = new NodeGroup(cluster.endpoints, cluster.dir);
+  await Promise.all([VICTIM, FIRST, SECOND].map((id) => nodes.start(id)));
+  victim = nodes.get(VICTIM);
   await cli.must("keyspace update ring --reassign-after 0");
   routes = await client.routes({ keyspace: "ring" });
 });
 
-afterAll(async () => {
+afterAll(() => {
   stubs.close();
   (client as Client | undefined)?.close();
-  await cleanUp();
-  await cluster.stop();
 });
 
 async function rangesOf(nodeId: string): Promise<Descriptor[]> {
@@ -92,8 +92,7 @@ describe("an imported ring with automatic placement", { timeout: 240_000 }, () =
 
   test("after kill -9 of a node every key is served again, with no command", async () => {
     const lost = new Set((await rangesOf(VICTIM)).map(({ rangeId }) => rangeId));
-    victim.child.kill("SIGKILL");
-    await victim.ended;
+    await victim.stop("SIGKILL");
     expect(await readEveryRange()).toEqual(new Set([FIRST, SECOND]));
     // The ranges of one batch are granted by one log entry, so they share an epoch.
     const ranges = [...(await rangesOf(FIRST)), ...(await rangesOf(SECOND))];

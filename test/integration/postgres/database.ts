@@ -10,7 +10,7 @@ import {
   postgresFence,
 } from "../../../src/postgres/index.ts";
 import { startPostgres } from "../../postgres/server.ts";
-import { until } from "../cli/processes.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 export const server = await startPostgres();
 export const admin = new pg.Client(server.url);

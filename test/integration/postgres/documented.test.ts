@@ -6,7 +6,7 @@ import { beforeEach, expect, test } from "vitest";
 import { postgresFence } from "../../../src/postgres/index.ts";
 import { codeBlocks } from "../../docs/markdown.ts";
 import { postgresProgram } from "../../postgres/server.ts";
-import { ROOT } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
 import { admin, increment, newPool, range, request, server } from "./database.ts";
 
 const page = readFileSync(path.join(ROOT, "docs/postgres.md"), "utf8");

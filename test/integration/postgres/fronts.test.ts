@@ -5,8 +5,9 @@ import express from "express";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, type RequestContext } from "../../../src/index.ts";
 import { postgresFence } from "../../../src/postgres/index.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { freePorts, RealCluster } from "../support/real-cluster.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
 import { admin, increment, newPool, range } from "./database.ts";
 
 async function serve(port: number, listener: RequestListener): Promise<void> {
@@ -20,7 +21,7 @@ test("the middleware's context and the proxy's headers name the same operation a
   const cadastre = connect(cluster.endpoints);
   onTestFinished(async () => {
     await cadastre.close();
-    await Promise.all([cluster.stop(), cleanUp()]);
+    await cleanUp();
   });
   const [app = 0, proxy = 0, service = 0] = await freePorts(3);
   await cadastre.ensureKeyspace("kv", { partitions: 2, data: "shared" });

@@ -4,8 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
 import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
-import { cleanUp, freshFolder, type Running, scriptPath, start, until } from "../cli/processes.ts";
-import { freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
+import { ROOT, scriptPath } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { admin, countOf, server } from "./database.ts";
 
 const PATIENCE_MS = 60_000;
@@ -23,14 +27,14 @@ beforeEach(() =>
     CREATE TABLE steps (key text, count integer, epoch bigint, owner text, id serial)`),
 );
 afterEach(cleanUp);
-afterAll(() => cadastre.close().then(() => cluster.stop()));
+afterAll(() => cadastre.close());
 
 async function startOwners(keyspace: string): Promise<Running[]> {
   await cadastre.ensureKeyspace(keyspace, { kind: "range", data: "shared", leaseMs: 2_000 });
   const owners = (await freePorts(3)).map((port, at) => {
     const args = [cluster.endpoints.join(), keyspace, `${keyspace}${at}`, `${port}`];
     const options = { cwd: freshFolder(), env: server.env, ipc: true };
-    return start(scriptPath("../postgres/owner.mjs"), args, options);
+    return start(scriptPath("postgres/owner.mjs"), args, options);
   });
   await Promise.all(owners.map((owner) => owner.says("joined")));
   return owners;

@@ -8,9 +8,11 @@ import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { there } from "../../there.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
-import { cleanUp, until } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, ROOT } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
 const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
@@ -25,11 +27,11 @@ const cluster = await RealCluster.prepare(
   ({ id }) => ({ tls: serverFiles[id - 1], auth: { keySet: pki.keySet, revoked } }),
   { tls: readerFiles },
 );
-const verbs = new Verbs(BINARY, cluster.endpoints);
+const { verbs } = cluster;
 const admin = connect(cluster.endpoints, { tls: adminFiles, timeoutMs: WAIT_MS });
 
 beforeAll(async () => {
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
+  await cluster.startServers();
   for (const name of ["mine", "theirs"])
     await admin.ensureKeyspace(name, { partitions: 2, data: "none" });
 });
@@ -146,11 +148,10 @@ test("a storage node acts only as itself, and on its own ranges", async () => {
 });
 
 test("an identity that is limited to a keyspace sees and changes no other, also through a router", async () => {
-  const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
-  await untilSaid(
-    verbs.spawn(`router --listen ${listen}`, ...flags(await pki.issue("router/r"))),
-    "relaying",
-  );
+  const listen = await freeAddress();
+  await verbs
+    .spawn(`router --listen ${listen}`, ...flags(await pki.issue("router/r")))
+    .says("relaying");
   const [mine, theirs] = [there((await rangesOf("mine"))[0]), there((await rangesOf("theirs"))[0])];
   const scoped = await pki.issue("operator/o?keyspace=mine");
   for (const endpoints of [cluster.endpoints, [listen]]) {

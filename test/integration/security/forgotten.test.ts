@@ -5,7 +5,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
 import { Pki } from "../../tls/pki.ts";
 import { startRelay } from "../net/relay.ts";
-import { RealCluster, ROOT, until } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
 const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
@@ -14,10 +16,8 @@ const LEASE_MS = 10_000;
 test("a node with a renewal thread keeps its leases, and calls go on", async () => {
   const pki = await Pki.create();
   const [admin, peer] = [await pki.issue("admin/root"), await pki.issue("peer/1")];
-  const cluster = await RealCluster.prepare(1, { tls: peer }, { tls: admin });
-  onTestFinished(() => cluster.stop().then(() => pki.remove()));
-  await cluster.startServer(1);
-  await cluster.waitReady();
+  const cluster = await RealCluster.start(1, { tls: peer }, { tls: admin });
+  onTestFinished(() => pki.remove());
   const relay = await startRelay(cluster.endpoints.join());
   const cadastre = connect([relay.address], { tls: admin, timeoutMs: 20_000 });
   onTestFinished(() => cadastre.close());

@@ -5,8 +5,8 @@ import { expectedOf } from "../../../src/client/expected-range.ts";
 import { connect } from "../../../src/index.ts";
 import { podClaims } from "../../server/auth/pod-claims.ts";
 import { Pki } from "../../tls/pki.ts";
-import { RealCluster } from "../support/real-cluster.ts";
-import { WAIT_MS } from "../support/verbs.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 test("a pod acts only as the node of its name, and the history names each subject", async () => {
   const pki = await Pki.create();
@@ -17,7 +17,7 @@ test("a pod acts only as the node of its name, and the history names each subjec
   ];
   const config = { tls: await pki.issue("peer/1"), auth: { keySet: pki.keySet, subjects } };
   const cluster = await RealCluster.prepare(1, config);
-  onTestFinished(() => cluster.stop().then(() => pki.remove()));
+  onTestFinished(() => pki.remove());
   await cluster.startServer(1);
   const open = async (claims: object) => {
     const tokenFile = pki.write(await pki.token({ ...claims, cadastre_role: undefined }));

@@ -6,9 +6,7 @@ import { text } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
 import { WebSocket } from "ws";
 import { there } from "../../there.ts";
-import { until } from "../cli/processes.ts";
-import { delay } from "../support/real-cluster.ts";
-import { WAIT_MS } from "../support/verbs.ts";
+import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 /** What service.mjs answers. */
 export interface Stamp {

@@ -3,12 +3,12 @@ import { createHash } from "node:crypto";
 import http from "node:http";
 import { pipeline } from "node:stream/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { memoryMbOf } from "../../bench/processes.ts";
-import { cleanUp, until } from "../cli/processes.ts";
-import { delay, RealCluster } from "../support/real-cluster.ts";
-import { WAIT_MS } from "../support/verbs.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { memoryMbOf } from "../../kit/processes/usage.ts";
+import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { answerOf, call, type Load, openStreams, responseOf, type Streams } from "./callers.ts";
-import { Fleet, type Pod } from "./fleet.ts";
+import { ProxiedKeyspace, type Pod } from "./proxied-keyspace.ts";
 
 /** For the tests that wait for a lease to expire. */
 const SHORT_LEASE_MS = 4_000;
@@ -21,16 +21,16 @@ let cluster: RealCluster;
 beforeEach(async () => {
   cluster = await RealCluster.start(1);
 });
-afterEach(() => Promise.all([cleanUp(), cluster.stop()]));
+afterEach(cleanUp);
 
 async function startFleet(keyspace: string, leaseMs: number) {
-  const fleet = await Fleet.create(cluster.endpoints, keyspace, leaseMs);
+  const fleet = await ProxiedKeyspace.create(cluster.endpoints, keyspace, leaseMs);
   const [gateway, a, b] = await Promise.all([fleet.gateway(), fleet.pod("a"), fleet.pod("b")]);
   const [keyOfA = "", keyOfB = ""] = await fleet.balanced(a, b);
   return { fleet, gateway, a, b, keyOfA, keyOfB };
 }
 
-function expectConsistent(fleet: Fleet, load: Load): void {
+function expectConsistent(fleet: ProxiedKeyspace, load: Load): void {
   expect(load.wrong).toEqual([]);
   const run = fleet.postsRun().toSorted((one, other) => one.localeCompare(other));
   expect(run.filter((url, at) => url === run[at - 1])).toEqual([]);
@@ -160,7 +160,7 @@ const SLOW_MS = 4_000;
 const GROWTH_MB_MAX = 150;
 
 test("a gibibyte goes up and down through a gateway and a sidecar in bounded memory", async () => {
-  const fleet = await Fleet.create(cluster.endpoints, "large", LONG_LEASE_MS);
+  const fleet = await ProxiedKeyspace.create(cluster.endpoints, "large", LONG_LEASE_MS);
   const [gateway, a] = await Promise.all([fleet.gateway(), fleet.pod("a")]);
   const url = `${gateway.origin}/tenants/k0`;
   expect(await call(`${url}/echo`)).toMatchObject({ outcome: "200" });

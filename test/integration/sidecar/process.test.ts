@@ -15,7 +15,8 @@ import { createTestCluster } from "../../../src/testing/index.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
-import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import { eventually, Service } from "../../sidecar/support.ts";
 
 async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
   const [cluster, stop] = [createTestCluster(), new AbortController()];

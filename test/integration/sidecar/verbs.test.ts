@@ -2,27 +2,21 @@
 
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { splitAddress } from "../../../src/server/config/schema.ts";
-import { freeBasePort } from "../../bench/ports.ts";
-import { eventually, freeAddress, Service } from "../../sidecar/support.ts";
-import { cleanUp, freshFolder, start } from "../cli/processes.ts";
-import { BINARY, RealCluster } from "../support/real-cluster.ts";
-import { untilSaid, Verbs } from "../support/verbs.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddress, freeBasePort } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { eventually, Service } from "../../sidecar/support.ts";
 
 const SUITABLE = "--kind hash --partitions 2 --data none --placement auto";
-let cluster: RealCluster;
-let verbs: Verbs;
+const cluster = await RealCluster.start(1);
+const { verbs } = cluster;
 
-beforeAll(async () => {
-  cluster = await RealCluster.start(1);
-  verbs = new Verbs(
-    BINARY,
-    cluster.servers.map(({ grpc }) => grpc),
-  );
-});
 afterEach(cleanUp);
-afterAll(() => cluster.stop());
 
 async function spawn(line: string, given?: string) {
   const listen = given ?? (await freeAddress());
@@ -60,7 +54,7 @@ test("a gateway waits for its cluster, is not ready meanwhile, and can be stoppe
   const gateway = await spawn(
     `gateway --keyspace t --http ${http} --endpoints ${silent} --timeout 1s`,
   );
-  await untilSaid(gateway, "waiting for the cluster");
+  await gateway.says("waiting for the cluster");
   expect((await fetch(`http://${http}/readyz`)).status).toBe(503);
   gateway.child.kill("SIGTERM");
   expect(await gateway.ended).toMatchObject({ code: 0 });
@@ -73,10 +67,10 @@ test("a sidecar joins once its service answers, and the largest head passes two 
     `sidecar late --keyspace late --upstream ${service.address} --zone z9`,
   );
   const gateway = await spawn("gateway --keyspace late");
-  await untilSaid(sidecar, "waiting for service");
+  await sidecar.says("waiting for service");
   expect(await verbs.must("node list")).not.toContain("z9");
   await service.listen();
-  for (const one of [sidecar, gateway]) await untilSaid(one, "listening");
+  for (const one of [sidecar, gateway]) await one.says("listening");
   expect(await verbs.must("node list")).toContain("z9");
 
   // Each ! takes three bytes in the header cadastre-key.
@@ -96,11 +90,11 @@ test("keys leave a frozen service without waiting for a drain, and come back to 
   const [first, second] = [await Service.start(), await Service.start()];
   const flags = "--keyspace t --health-path /healthz --hooks-path /hooks --drain 1h --deadline 1m";
   const a = await spawn(`sidecar a ${flags} --upstream ${first.address} --health-timeout 2s`);
-  await untilSaid(a, "listening");
+  await a.says("listening");
   expect(await ownerAt(a)).toBe("a");
   const thaw = first.freeze();
   const stuck = ownerAt(a);
-  await untilSaid(a, "answered nothing");
+  await a.says("answered nothing");
   const b = await spawn(`sidecar b ${flags} --upstream ${second.address}`);
   expect(await stuck).toBe("b");
   await eventually(() => expect(second.hooks).toHaveLength(3));
@@ -120,7 +114,7 @@ test("a gateway ends when its endpoints answer for another cluster", async () =>
     const running = start(BINARY, `dev --servers 1 --data-dir d --base-port ${port}`.split(" "), {
       cwd: freshFolder(),
     });
-    await untilSaid(running, `127.0.0.1:${port}`);
+    await running.says(`127.0.0.1:${port}`);
     return running;
   };
   const first = await dev();
@@ -128,7 +122,7 @@ test("a gateway ends when its endpoints answer for another cluster", async () =>
     `keyspace create t ${SUITABLE} --timeout 60s`,
   );
   const gateway = await spawn(`gateway --keyspace t --endpoints 127.0.0.1:${port}`);
-  await untilSaid(gateway, "listening");
+  await gateway.says("listening");
   first.child.kill("SIGTERM");
   await first.ended;
   await dev();

@@ -10,9 +10,10 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { ServerId } from "../../../src/base/brands.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { realClient } from "../support/clients.ts";
-import { CLUSTER_ID, RealCluster, until } from "../support/real-cluster.ts";
-import { type StoredGroup, storedGroups } from "../support/stored-state.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { CLUSTER_ID, RealCluster } from "../../kit/processes/cluster.ts";
+import { type StoredGroup, storedGroups } from "../../kit/processes/stored-state.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1;
 const KEY_BYTES = 200;
@@ -33,10 +34,7 @@ beforeAll(async () => {
   client = realClient(cluster.endpoints, "catch-up");
 });
 
-afterAll(async () => {
-  client.close();
-  await cluster.stop();
-});
+afterAll(() => client.close());
 
 /** One entry of the shard, and a state that is larger by as much. */
 async function addRanges(): Promise<void> {

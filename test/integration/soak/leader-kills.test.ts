@@ -8,8 +8,9 @@ import type { Epoch } from "../../../src/base/brands.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { RangeChange, RangeRecord } from "../../../src/wire/api.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 import { believesMs, killOwner, makeRanges, type SoakOwner, startOwner } from "./owners.ts";
 
 const SECONDS = Number(process.env["SOAK_SECONDS"] ?? 24);
@@ -39,7 +40,6 @@ test(
       expect(report.kills).toBeGreaterThanOrEqual(KILLS_MIN);
     } finally {
       await soak.stop();
-      await cluster.stop();
     }
   },
   SECONDS * 1_000 + 240_000,

@@ -13,8 +13,10 @@ import type { Client } from "../../../src/client/client.ts";
 import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
 import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/wire/api.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
-import { realClient } from "../support/clients.ts";
-import { delay, RealCluster, residentBytes } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { residentBytes } from "../../kit/processes/usage.ts";
+import { delay } from "../../kit/processes/waiting.ts";
 import type { Pipe } from "../../bench/load/pipe.ts";
 import { openRawPipe } from "../../bench/load/raw-pipe.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
@@ -101,7 +103,6 @@ test(
       }
     } finally {
       load.stop();
-      await cluster.stop();
     }
   },
   REQUESTS + 240_000,
@@ -260,7 +261,7 @@ class Load {
       requests: this.#done,
       seconds,
       diskBytes: await Promise.all(ids.map((id) => folderBytes(this.#cluster.dataDir(id)))),
-      memoryBytes: await Promise.all(ids.map((id) => residentBytes(this.#cluster.pid(id)))),
+      memoryBytes: ids.map((id) => residentBytes(this.#cluster.pid(id))),
     };
   }
 }

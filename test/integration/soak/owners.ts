@@ -13,7 +13,7 @@ import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epo
 import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
-import { realClient } from "../support/clients.ts";
+import { realClient } from "../../kit/processes/clients.ts";
 
 export interface SoakOwner {
   readonly nodeId: string;

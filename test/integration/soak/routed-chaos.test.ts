@@ -1,17 +1,17 @@
 // The short form of chaos from route caches to the shared store, by a seed that is drawn anew.
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { RoutedReport } from "../../chaos/routed/run.ts";
-import { cleanUp, freshFolder, scriptPath, start } from "../cli/processes.ts";
-
-afterAll(cleanUp);
+import { BOOTSTRAP } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 test("no write is lost or taken twice, and nobody stays with a dead owner", async () => {
   const temporary = freshFolder();
   const jsonFile = path.join(freshFolder(), "report.json");
   const words = ["chaos", "--routed", "--minutes", "0.4", "--json", jsonFile];
-  const chaos = start(scriptPath("../../../src/cli/bootstrap.mjs"), words, {
+  const chaos = start(BOOTSTRAP, words, {
     env: { TMPDIR: temporary },
   });
   expect(await chaos.ended, chaos.output()).toEqual({ code: 0, signal: null });

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import type { Owner } from "../../../src/wire/api.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 
 const SHARD = 1;
 /** Elections take longer than this; moving leadership takes some round trips and writes. */
@@ -77,6 +77,5 @@ test("the leader stops while clients write: no call fails, and none waits for an
     expect(await cluster.leaderOf(SHARD)).not.toBe(leader);
   } finally {
     client.close();
-    await cluster.stop();
   }
 }, 60_000);

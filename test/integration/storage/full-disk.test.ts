@@ -21,8 +21,9 @@ import {
   storageErrorOf,
   submitAndWait,
 } from "../../storage/level-harness.ts";
-import { realClient } from "../support/clients.ts";
-import { RealCluster, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { type SmallDisk, withSmallDisk } from "./small-disk.ts";
 
 const MIB = 2 ** 20;

@@ -1,12 +1,13 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openStore, storageErrorOf, withUsedStore } from "../../storage/level-harness.ts";
 import { startLoneServer } from "../cli/lone-server.ts";
-import { cleanUp, start } from "../cli/processes.ts";
-import { BINARY } from "../support/real-cluster.ts";
+import { BINARY, ROOT } from "../../kit/processes/builds.ts";
+import { startProgram } from "../../kit/processes/child.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 /** Opens a LevelDB, says so or why not, and holds it until its input ends. */
 const HOLDER = `
@@ -21,14 +22,14 @@ const HOLDER = `
 async function openElsewhere(
   dir: string,
 ): Promise<{ readonly answer: string; readonly end: () => Promise<void> }> {
-  const holder = spawn(process.execPath, ["-e", HOLDER, join(dir, "raft")]);
-  const hasEnded = once(holder, "exit");
+  const args = ["-e", HOLDER, join(dir, "raft")];
+  const holder = startProgram(process.execPath, args, { cwd: ROOT, hasInput: true });
   const end = async (): Promise<void> => {
-    holder.stdin.end();
-    await hasEnded;
+    holder.child.stdin?.end();
+    await holder.ended;
   };
-  const data: unknown[] = await once(holder.stdout, "data");
-  return { answer: String(data[0]), end };
+  await until(() => holder.stdout() !== "");
+  return { answer: holder.stdout(), end };
 }
 
 test("a data directory that another process uses is refused, until that process ends", async () => {
@@ -66,17 +67,7 @@ test("a running server still holds its lock after its start-up checks and a chec
   };
   const server = await startLoneServer({ env });
   const keys = Array.from({ length: 200 }, (_, at) => `key-${1_000 + at}`).join(",");
-  start(BINARY, [
-    "keyspace",
-    "create",
-    "k",
-    "--split-at",
-    keys,
-    "--endpoints",
-    server.grpc,
-    "--timeout",
-    "20s",
-  ]);
+  await new Verbs(BINARY, [server.grpc]).must("keyspace create k --split-at", keys);
   await server.running.says("checkpointTaken");
   const other = await openElsewhere(server.dataDir);
   await other.end();

@@ -3,19 +3,15 @@
  * name, and takes no part, while the others go on; and a new server waits until all have met it.
  */
 
-import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { realClient } from "../support/clients.ts";
-import { BINARY, RealCluster, until } from "../support/real-cluster.ts";
+import { realClient } from "../../kit/processes/clients.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 let cluster: RealCluster;
-
-afterEach(async () => {
-  await cluster.stop();
-});
 
 interface Status {
   readonly abstention: { readonly reason: string; readonly details: string } | null;
@@ -23,9 +19,8 @@ interface Status {
 }
 
 /** What a server says of itself over HTTP. */
-async function statusOf(id: number): Promise<Status | undefined> {
-  const response = await cluster.get(id, "/v1/status");
-  return response?.ok === true ? ((await response.json()) as Status) : undefined;
+function statusOf(id: number): Promise<Status | undefined> {
+  return cluster.status<Status>(id);
 }
 
 async function waitForReason(id: number, reason: string): Promise<string> {
@@ -76,8 +71,7 @@ async function expectQuarantined(id: number, reason: string): Promise<string> {
   const lines = cluster.output.join("").split("\n");
   const line = lines.find((one) => one.includes("quarantined") && one.includes(reason));
   expect(line).toContain(details.slice(0, 40));
-  const args = [BINARY, "status", "--endpoints", cluster.endpoints.join(","), "-o", "json"];
-  const shown = execFileSync(process.execPath, args, { encoding: "utf8" });
+  const shown = await cluster.verbs.must("status -o json");
   expect(JSON.parse(shown)).toMatchObject({
     verdict: "degraded",
     canLose: 0,

@@ -1,10 +1,10 @@
 // A real bash that takes one command at a time, so that `&`, `%1`, `npm` and `npx` do what they do
 // for a reader. Each command writes to a file of its own.
 
-import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { comesTrue, until } from "../support/real-cluster.ts";
+import { type Running, startProgram } from "../../kit/processes/child.ts";
+import { comesTrue, until } from "../../kit/processes/waiting.ts";
 
 /** A command that has printed nothing for so long is hung. */
 export const COMMAND_TIMEOUT_MS = 90_000;
@@ -16,7 +16,7 @@ export interface Outcome {
 }
 
 export class Terminal {
-  readonly #shell: ChildProcess;
+  readonly #shell: Running;
   readonly #logs: string;
   #count = 0;
 
@@ -33,19 +33,14 @@ export class Terminal {
       npm_config_loglevel: "error",
       npm_config_update_notifier: "false",
     };
-    this.#shell = spawn("bash", [], {
-      cwd,
-      env,
-      detached: true,
-      stdio: ["pipe", "ignore", "ignore"],
-    });
+    const options = { cwd, env, isEnvWhole: true, detached: true, hasInput: true };
+    this.#shell = startProgram("bash", [], options);
   }
 
   async type(command: string): Promise<Outcome> {
     const log = path.join(this.#logs, String(++this.#count));
     const line = command.replace(/ &$|$/, (end) => ` </dev/null >'${log}' 2>&1${end || ";"}`);
-    this.#shell.stdin?.write(`${line} echo $? >'${log}.exit'\n`);
-    // The demo takes a minute or two, depending on the machine, and narrates every step.
+    this.#shell.child.stdin?.write(`${line} echo $? >'${log}.exit'\n`);
     const hasEnded = (): boolean => textOf(`${log}.exit`) !== "";
     while (!hasEnded()) {
       const before = textOf(log);
@@ -62,7 +57,7 @@ export class Terminal {
   }
 
   #signal(signal: NodeJS.Signals | 0): boolean {
-    const { pid } = this.#shell;
+    const { pid } = this.#shell.child;
     try {
       return pid !== undefined && process.kill(-pid, signal);
     } catch {

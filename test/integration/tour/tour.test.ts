@@ -7,8 +7,10 @@
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { cleanUp, freeClusterPort, freshFolder } from "../cli/processes.ts";
-import { freePorts, ROOT, until } from "../support/real-cluster.ts";
+import { ROOT } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { missingLine, stepsOf } from "./steps.ts";
 import { COMMAND_TIMEOUT_MS, type Outcome, Terminal } from "./terminal.ts";
 
@@ -18,6 +20,7 @@ const CHECKOUT = ["package.json", "package-lock.json", "tsconfig.json", "dist", 
 /** Commands that have a test of their own. */
 const RUN_BY: Readonly<Record<string, string>> = {
   "npm install git+file:///path/to/cadastre": "test/integration/api/install.test.ts",
+  "npm run demo": "test/integration/demo/tour.test.ts",
   "npm test": "test/cli/bootstrap.test.ts",
 };
 
@@ -110,7 +113,6 @@ async function follow(command: string, shown: readonly string[]): Promise<void> 
   const otherTest = RUN_BY[command];
   if (otherTest !== undefined) expect(existsSync(path.join(ROOT, otherTest))).toBe(true);
   else if (command === "npm start") await startCluster();
-  else if (command === "npm run demo") await shows(`${command} -- --base-port ${basePort}`, shown);
   else if (command.endsWith(" &")) await printed(await second.type(command), shown);
   else await shows(command, shown);
 }

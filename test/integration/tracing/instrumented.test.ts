@@ -4,11 +4,14 @@ import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
 import { send, webSocket } from "../../api/proxy/fleet.ts";
-import { cleanUp, freshFolder, scriptPath, start, until } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster } from "../support/real-cluster.ts";
-import { WAIT_MS } from "../support/verbs.ts";
+import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
-const APP = scriptPath("../tracing/app.mjs");
+const APP = scriptPath("tracing/app.mjs");
 const TRACE_ID = "ab".repeat(16);
 const TRACEPARENT = `00-${TRACE_ID}-${"cd".repeat(8)}-01`;
 /** An object of headers would regroup these, merge the cookies, and keep one spelling of a name. */
@@ -22,7 +25,7 @@ const [m1, m2, s1, s2, gateway, service] = (await freePorts(6)).map((port) => ({
 }));
 
 function startTraced(script: string, line: string): void {
-  const NODE_OPTIONS = `--require ${JSON.stringify(scriptPath("../tracing/preload.cjs"))}`;
+  const NODE_OPTIONS = `--require ${JSON.stringify(scriptPath("tracing/preload.cjs"))}`;
   const env = { NODE_OPTIONS, CADASTRE_ENDPOINTS: cluster.endpoints.join() };
   start(script, line.split(" "), { cwd: freshFolder(), env });
 }
@@ -51,7 +54,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all([cadastre.close(), cleanUp()]);
-  await cluster.stop();
 });
 
 // Each keyspace has one range, so one instance of each pair forwards to the other.

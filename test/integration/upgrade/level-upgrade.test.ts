@@ -11,12 +11,11 @@ import {
   type Send,
   throughRoutes,
 } from "../../compat/counters/counters.ts";
-import { moduleOf, TODAY } from "../../compat/dev-cluster.ts";
-import { LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
+import { LAST_RELEASE, moduleOf, releasedBuild, TODAY } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { RealCluster } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
 
 const released = await releasedBuild(LAST_RELEASE);
 const binaries = new Map<number, string>();
@@ -25,7 +24,7 @@ const cluster = await RealCluster.prepare(
   {},
   { binaryOf: (id) => binaries.get(id) ?? released.binary },
 );
-const cli = new Verbs(TODAY.binary, cluster.endpoints);
+const cli = cluster.verbs;
 const old = moduleOf<typeof library>(released, "index.js").connect(cluster.endpoints);
 const today = library.connect(cluster.endpoints);
 const nodes = new ReplicatedNodes(today.client, cluster.endpoints, freshFolder(), counterNode());
@@ -33,7 +32,7 @@ const counters = new Counters();
 const clients: Send[] = [];
 
 beforeAll(async () => {
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
+  await cluster.startServers();
   await cluster.waitReady();
   await Promise.all(NODE_IDS.map((id) => nodes.start(id, released)));
   await old.ensureKeyspace(KEYSPACE, { partitions: 2, replicas: 3, minInSync: 2, leaseMs: 5_000 });
@@ -50,7 +49,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.allSettled([counters.stop(), old.close(), today.close(), cleanUp()]);
-  await cluster.stop();
 });
 
 /**

@@ -5,10 +5,8 @@
 
 import { listAllNodes } from "../../../src/cli/directory/nodes.ts";
 import type { Client } from "../../../src/client/index.ts";
-import { libraryOf } from "../../compat/dev-cluster.ts";
-import type { Build } from "../../compat/released-build.ts";
-import { delay, until } from "../support/real-cluster.ts";
-import { WAIT_MS } from "../support/verbs.ts";
+import { type Build, libraryOf } from "../../kit/processes/builds.ts";
+import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const PAUSE_MS = 250;
 

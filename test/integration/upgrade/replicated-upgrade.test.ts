@@ -4,12 +4,12 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type KeyValues, Writers } from "../../../src/cli/demo/tour/writers.ts";
 import type { Client } from "../../../src/client/index.ts";
 import type { NodeStubs } from "../../../src/demo/client.ts";
-import { libraryOf, TODAY } from "../../compat/dev-cluster.ts";
-import { type Build, releasedBuild } from "../../compat/released-build.ts";
+import { type Build, libraryOf, releasedBuild, TODAY } from "../../kit/processes/builds.ts";
+import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import type { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../../compat/replicated/nodes.ts";
-import { cleanUp, freshFolder } from "../cli/processes.ts";
-import { RealCluster, until } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
 
 const SETTINGS = "--kind hash --partitions 3 --placement auto --replicas 3 --lease 5s";
 const RAISE_MINIMUM = `keyspace update ${KEYSPACE} --min-in-sync 2`;
@@ -32,9 +32,9 @@ beforeAll(async () => {
   const library = libraryOf(released);
   client = library.connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
   stubs = new library.NodeStubs();
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
+  await cluster.startServers();
   await cluster.waitReady();
-  cli = new Verbs(TODAY.binary, cluster.endpoints);
+  cli = cluster.verbs;
   nodes = new ReplicatedNodes(client, cluster.endpoints, freshFolder());
   await Promise.all(NODE_IDS.map((id) => nodes.start(id, released)));
   await cli.must(`keyspace create ${KEYSPACE} ${SETTINGS}`);
@@ -49,7 +49,6 @@ afterAll(async () => {
   client.close();
   stubs.close();
   await Promise.allSettled([stopped, cleanUp()]);
-  await cluster.stop();
 });
 
 async function releasedKeyValues(): Promise<KeyValues> {

@@ -3,11 +3,12 @@
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { StatusJson } from "../../../src/admin/status-json.ts";
-import { LAST_RELEASE, releasedBuild } from "../../compat/released-build.ts";
+import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { demoNodeWithStore, NodeGroup } from "../../kit/processes/nodes.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
-import { cleanUp } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
 import { type Load, startLoad } from "./load.ts";
 
 const IDS = [1, 2, 3];
@@ -26,21 +27,21 @@ const cluster = await RealCluster.prepare(3, CONFIG, {
   envOf: () => ({ CADASTRE_MAX_CLUSTER_VERSION: hold }),
 });
 const oldCli = new Verbs(released.binary, cluster.endpoints);
-const newCli = new Verbs(BINARY, cluster.endpoints);
+const newCli = cluster.verbs;
 const at = (name: string): string => path.join(cluster.dir, name);
 let load: Load;
 let firstGrants: string[];
 
 beforeAll(async () => {
-  await Promise.all(IDS.map((id) => cluster.startServer(id)));
+  await cluster.startServers();
   await cluster.waitReady();
   // A range of this manual keyspace would stay unowned after a lapse.
   await oldCli.must("keyspace create kv --kind hash --partitions 4 --data shared");
-  const [store, ...listens] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const program = await demoNodeWithStore(oldCli, cluster.dir);
+  const nodes = new NodeGroup(cluster.endpoints, cluster.dir, program);
   await Promise.all([
-    oldCli.startNode(`demo node old --listen ${listens[0]} --store ${store}`, at("old")),
-    newCli.startNode(`demo node new --listen ${listens[1]} --store ${store}`, at("new")),
-    untilSaid(oldCli.spawn(`demo store --listen ${store} --data-dir`, at("store")), "ready"),
+    nodes.start("old", released),
+    nodes.start("new"),
     oldCli.must("keyspace create padding"),
   ]);
   await oldCli.must("grant --all --keyspace kv --to old,new");
@@ -49,10 +50,8 @@ beforeAll(async () => {
   firstGrants = await grants();
 }, STEP_MS);
 
-afterAll(async () => {
+afterAll(() => {
   (load as Load | undefined)?.close();
-  await cleanUp();
-  await cluster.stop();
 });
 
 async function grants(): Promise<string[]> {

@@ -1,12 +1,13 @@
 // A cluster of the released build is upgraded one server at a time, under load from the released
 // library. The tests are the steps of one upgrade and run in order.
-import path from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { StatusJson } from "../../../src/admin/status-json.ts";
-import { type Build, releasedBuild } from "../../compat/released-build.ts";
-import { cleanUp, type Running } from "../cli/processes.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-import { untilSaid, Verbs, WAIT_MS } from "../support/verbs.ts";
+import { BINARY, type Build, releasedBuild } from "../../kit/processes/builds.ts";
+import type { Running } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { demoNodeWithStore, NodeGroup } from "../../kit/processes/nodes.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { type Load, startLoad } from "./load.ts";
 
 /** Both groups take snapshots often, and drop the log before them. */
@@ -25,30 +26,22 @@ let load: Load;
 beforeAll(async () => {
   released = await releasedBuild("0.1.0");
   const binaryOf = (id: number): string => (upgraded.has(id) ? BINARY : released.binary);
-  cluster = await RealCluster.prepare(3, SMALL_LOG, { binaryOf });
-  await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
-  await cluster.waitReady();
+  cluster = await RealCluster.start(3, SMALL_LOG, { binaryOf });
   oldCli = new Verbs(released.binary, cluster.endpoints);
-  newCli = new Verbs(BINARY, cluster.endpoints);
+  newCli = cluster.verbs;
   // The lease is long because a lapsed range of a manual keyspace would stay unowned.
   await oldCli.must("keyspace create kv --kind hash --partitions 4 --data shared --lease 20s");
-  const [store, ...listens] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const at = (name: string): string => path.join(cluster.dir, name);
-  [oldNode] = await Promise.all([
-    oldCli.startNode(`demo node old --listen ${listens[0]} --store ${store}`, at("old")),
-    newCli.startNode(`demo node new --listen ${listens[1]} --store ${store}`, at("new")),
-    untilSaid(oldCli.spawn(`demo store --listen ${store} --data-dir`, at("store")), "ready"),
-  ]);
+  const program = await demoNodeWithStore(oldCli, cluster.dir);
+  const nodes = new NodeGroup(cluster.endpoints, cluster.dir, program);
+  [oldNode] = await Promise.all([nodes.start("old", released), nodes.start("new")]);
   await oldCli.must("grant --all --to old,new");
   oldWatch = oldCli.spawn("watch --keyspace kv");
   load = await startLoad(released, cluster.endpoints, "kv");
   await load.progress();
 }, STEP_MS);
 
-afterAll(async () => {
+afterAll(() => {
   (load as Load | undefined)?.close();
-  await cleanUp();
-  await cluster.stop();
 });
 
 async function restart(id: number, build: "released" | "current"): Promise<void> {
@@ -151,7 +144,7 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
     const runs = await Promise.all(lines.map((line) => oldCli.run(line)));
     expect(runs).toMatchObject(lines.map(() => ({ exit: 0, stderr: "" })));
     expect(runs[3]?.stdout.match(/ new\b/g)).toHaveLength(4);
-    await untilSaid(oldWatch, " -> new  granted");
+    await oldWatch.says(" -> new  granted");
     oldWatch.child.kill("SIGTERM");
     expect(await oldWatch.ended).toEqual({ code: 0, signal: null });
   });

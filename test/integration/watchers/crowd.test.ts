@@ -11,11 +11,15 @@ import { connect } from "../../../src/client/grpc/process-client.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
 import { GRPC_STATUS } from "../../../src/wire/errors.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
-import { start } from "../cli/processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { residentBytes } from "../../kit/processes/usage.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { onCleanup, WATCH } from "../grpc/harness.ts";
 import { rawCall } from "../grpc/raw-call.ts";
 import { keyOf, makeRanges } from "../soak/owners.ts";
-import { BINARY, freePorts, RealCluster, residentBytes, until } from "../support/real-cluster.ts";
 
 const WATCHERS = 1_000;
 const CONNECTIONS = 10;
@@ -41,10 +45,7 @@ beforeAll(async () => {
   for await (const { descriptor } of operator.scan({ keyspace: KEYSPACE })) ranges.push(descriptor);
 });
 
-afterAll(async () => {
-  operator.close();
-  await cluster.stop();
-});
+afterAll(() => operator.close());
 
 /** Grants the first ranges to a new storage node, at once. Answers the revision. */
 async function change(count: number): Promise<number> {
@@ -107,10 +108,10 @@ function report(what: string, bytes: number): void {
 }
 
 test("1,000 idle watchers cost little, and none lists again when their server restarts", async () => {
-  const before = await residentBytes(cluster.pid(1));
+  const before = residentBytes(cluster.pid(1));
   const all = await crowd(cluster.endpoints.slice(0, 1), WATCHERS);
   expect(await cluster.metric(1, "cadastre_watches")).toBe(WATCHERS);
-  const each = ((await residentBytes(cluster.pid(1))) - before) / WATCHERS;
+  const each = (residentBytes(cluster.pid(1)) - before) / WATCHERS;
   report("resident for each idle watch", each);
   expect(each).toBeLessThan(IDLE_WATCH_BYTES_MAX);
   const revisions: number[] = [];

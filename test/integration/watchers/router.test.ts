@@ -3,18 +3,20 @@
 import { expect, test } from "vitest";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
-import { start } from "../cli/processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddresses } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { onCleanup } from "../grpc/harness.ts";
 import { keyOf, makeRanges } from "../soak/owners.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
 
 const ONE = { keyspace: "map", key: keyOf(1) };
 const read = { kind: "local" } as const;
 
 test("with all servers killed a router answers old and new clients, and says how old that is", async () => {
   const cluster = await RealCluster.start();
-  onCleanup(() => cluster.stop());
-  const [grpc = "", http = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [grpc = "", http = ""] = await freeAddresses(2);
   const flags = ["--listen", grpc, "--http", http, "--max-staleness", "1.5s"];
   const router = start(BINARY, ["router", ...flags, "--endpoints", cluster.endpoints.join()]);
   onCleanup(async () => {

@@ -4,19 +4,21 @@ import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/base/brands.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
 import { SETTINGS } from "../../server/services/harness.ts";
-import { start } from "../cli/processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freeAddresses } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { onCleanup } from "../grpc/harness.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
 
 const SHARDS = [1, 2, 3] as GroupId[];
 
 test("a watch through a router tells of every shard once, across a leader's death", async () => {
   const cluster = await RealCluster.start(3, { shards: SHARDS.length });
-  onCleanup(() => cluster.stop());
   const operator = connect(cluster.endpoints, { defaultDeadlineMs: 30_000 });
   onCleanup(() => operator.close());
   await operator.keyspaces.enableShards({});
-  const [grpc = ""] = (await freePorts(1)).map((port) => `127.0.0.1:${port}`);
+  const [grpc = ""] = await freeAddresses(1);
   const router = start(BINARY, [
     "router",
     "--listen",

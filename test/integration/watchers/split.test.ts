@@ -7,14 +7,15 @@ import { connect } from "../../../src/client/grpc/process-client.ts";
 import { LOCAL, SETTINGS } from "../../server/services/harness.ts";
 import { follow, keyspace, scanned } from "../../spans/world.ts";
 import { there } from "../../there.ts";
-import { start } from "../cli/processes.ts";
+import { BINARY } from "../../kit/processes/builds.ts";
+import { start } from "../../kit/processes/child.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { until } from "../../kit/processes/waiting.ts";
 import { onCleanup } from "../grpc/harness.ts";
-import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";
-import { Verbs } from "../support/verbs.ts";
 
 test("a router's clients, the CLI and the HTTP watch see a split keyspace whole", async () => {
   const cluster = await RealCluster.start(1);
-  onCleanup(() => cluster.stop());
   const operator = connect(cluster.endpoints, { defaultDeadlineMs: 30_000 });
   onCleanup(() => operator.close());
   const key = utf8ToBytes("m");
@@ -52,7 +53,7 @@ test("a router's clients, the CLI and the HTTP watch see a split keyspace whole"
     expect(found.map(({ header }) => header.group)).toEqual([1, 2]);
   }
 
-  const verbs = new Verbs(BINARY, cluster.endpoints);
+  const { verbs } = cluster;
   expect(await verbs.must(`range list ${keyspace}`)).toContain(made.rangeId);
   expect(await verbs.must("balancer status")).toContain("in shard 2");
   expect(await verbs.must("top ranges")).toContain("no storage node has reported");

@@ -23,7 +23,7 @@ import { type AnyStream, type ApiServices, methodOf } from "../../../src/wire/ap
 import { byMethod, methodRows, type NamedRow } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 import { recordingLogger } from "../../integration/net/support.ts";
-import { httpsGet } from "../../integration/support/https.ts";
+import { httpsGet } from "../../kit/processes/https.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
 import { samplesOf } from "../../wire/arbitraries.ts";

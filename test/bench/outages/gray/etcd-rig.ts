@@ -4,7 +4,7 @@
  */
 
 import { Client, credentials } from "@grpc/grpc-js";
-import type { Cleanups } from "../../cleanups.ts";
+import type { Cleanups } from "../../../kit/processes/cleanups.ts";
 import { callEtcd, KV, LEASE } from "../../clusters/etcd-api.ts";
 import { EtcdCluster } from "../../clusters/etcd-cluster.ts";
 import { keyOf } from "../../writes/names.ts";

@@ -2,10 +2,10 @@
 
 import { once } from "node:events";
 import { type Cadastre, connect } from "../../../../src/index.ts";
-import { CLUSTER_ID, RealCluster } from "../../../integration/support/real-cluster.ts";
-import type { Cleanups } from "../../cleanups.ts";
+import { type Cleanups, temporaryFolder } from "../../../kit/processes/cleanups.ts";
+import { CLUSTER_ID, RealCluster } from "../../../kit/processes/cluster.ts";
+import { eventually } from "../../../kit/processes/waiting.ts";
 import { SHARD } from "../../clusters/our-cluster.ts";
-import { eventually, temporaryFolder } from "../../processes.ts";
 import { GrantPool } from "../../writes/grant-pool.ts";
 import { LEASE_MS, LEASES, proxyTo, type Rig, SETUP_MS } from "./rig.ts";
 

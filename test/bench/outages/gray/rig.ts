@@ -2,8 +2,9 @@
 
 import { Prng } from "../../../../src/base/prng.ts";
 import { TcpProxy } from "../../../chaos/tcp-proxy.ts";
-import type { Cleanups } from "../../cleanups.ts";
-import { eventually, startProcess } from "../../processes.ts";
+import { startProgram } from "../../../kit/processes/child.ts";
+import type { Cleanups } from "../../../kit/processes/cleanups.ts";
+import { eventually } from "../../../kit/processes/waiting.ts";
 
 export const LEASES = 6;
 export const LEASE_MS = 10_000;
@@ -41,14 +42,13 @@ export async function proxyTo(address: string, cleanups: Cleanups): Promise<TcpP
 export function slowDisk(pid: number, syncMs: number, cleanups: Cleanups): SlowDisk {
   const injection = `-einject=${SYNCS}:delay_enter=${syncMs}ms`;
   const args = ["-f", "-qq", "-esignal=none", `-etrace=${SYNCS}`, injection, `-p${pid}`];
-  const strace = startProcess({ file: "strace", args, cleanups });
-  const detach = (): void => strace.kill("SIGKILL");
-  cleanups.add(detach);
+  const strace = startProgram("strace", args, { cleanups, keepsTail: true });
+  const detach = (): void => void strace.stop("SIGKILL");
   const isFelt = (): true | undefined => {
-    if (strace.lastWords().includes("(DELAYED)")) return true;
+    if (strace.output().includes("(DELAYED)")) return true;
     if (strace.isRunning()) return undefined;
     const remedy = "install strace, and run as a user who may trace running processes";
-    throw new Error(`no sync can be slowed (${strace.lastWords().trim()}); ${remedy}`);
+    throw new Error(`no sync can be slowed (${strace.output().trim()}); ${remedy}`);
   };
   return { detach, expectFelt: () => eventually("a sync is slowed", FIRST_SYNC_MS, isFelt) };
 }

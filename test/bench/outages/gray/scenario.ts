@@ -4,8 +4,8 @@
  */
 
 import type { Finding, Scenario, Setting } from "../../bench.ts";
-import { Cleanups } from "../../cleanups.ts";
-import { delay, eventually } from "../../processes.ts";
+import { Cleanups } from "../../../kit/processes/cleanups.ts";
+import { delay, eventually } from "../../../kit/processes/waiting.ts";
 import { atMost, type Measured, overRounds, type RowHead } from "../../report/results.ts";
 import { spreadOf } from "../../statistics.ts";
 import { etcdRig } from "./etcd-rig.ts";

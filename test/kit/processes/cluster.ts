@@ -1,20 +1,18 @@
 /**
- * A cluster of real server processes on loopback, for integration tests: started from the built
- * binary, killed with SIGKILL, started again on the same data.
+ * A cluster of real server processes on loopback, for integration tests, chaos and the benchmark.
+ * Its servers start from a built binary, and can be killed and started again on the same data.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
 import type { TlsOptions } from "../../../src/tls/tls-files.ts";
-import { freePort } from "../../bench/ports.ts";
+import { BINARY } from "./builds.ts";
+import { type Running, start } from "./child.ts";
+import { Cleanups, temporaryFolder } from "./cleanups.ts";
 import { httpsGet } from "./https.ts";
-
-export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-export const BINARY = path.join(ROOT, "src/cli/cadastre.cjs");
-const READY_TIMEOUT_MS = 30_000;
+import { freeAddresses } from "./ports.ts";
+import { Verbs } from "./verbs.ts";
+import { until, WAIT_MS } from "./waiting.ts";
 
 export interface ServerAddresses {
   readonly id: number;
@@ -36,7 +34,7 @@ export interface ClusterHooks {
   /** Added to a server's environment when it is started. */
   readonly envOf?: (id: number) => Readonly<Record<string, string>>;
   /** A reader's files, for the HTTP ports of servers whose configuration has `tls`. */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions | undefined;
   readonly onOutput?: (id: number, text: string) => void;
   /** Its process has ended, by a signal of ours or otherwise. */
   readonly onEnded?: (id: number, code: number | null, signal: NodeJS.Signals | null) => void;
@@ -47,6 +45,8 @@ const OUTPUT_CHUNKS_MAX = 10_000;
 const OUTPUT_CHUNKS_SHOWN = 200;
 
 export class RealCluster {
+  /** The clusters of this process that have not been stopped. */
+  static readonly open: Set<RealCluster> = new Set();
   readonly dir: string;
   /** Those that joined later come behind. */
   readonly servers: ServerAddresses[];
@@ -56,32 +56,28 @@ export class RealCluster {
   readonly #hooks: ClusterHooks;
   /** What the cluster begins with. */
   readonly #born: readonly ServerAddresses[];
-  readonly #processes = new Map<number, ChildProcess>();
+  readonly #processes = new Map<number, Running>();
+  readonly #cleanups = new Cleanups();
 
-  private constructor(
-    dir: string,
-    servers: readonly ServerAddresses[],
-    options: { readonly config: ConfigOf; readonly hooks: ClusterHooks },
-  ) {
-    this.dir = dir;
+  private constructor(servers: readonly ServerAddresses[], config: ConfigOf, hooks: ClusterHooks) {
+    RealCluster.open.add(this);
+    this.dir = temporaryFolder("cluster", this.#cleanups);
     this.servers = [...servers];
     this.#born = [...servers];
-    this.#config = options.config;
-    this.#hooks = options.hooks;
+    this.#config = config;
+    this.#hooks = hooks;
   }
 
   /** `config` is added to every server's. */
-  static async start(count = 3, config: ConfigOf = {}): Promise<RealCluster> {
-    const cluster = await RealCluster.prepare(count, config);
-    try {
-      await Promise.all(cluster.servers.map(({ id }) => cluster.startServer(id)));
-      await cluster.waitReady();
-      return cluster;
-    } catch (error) {
-      // Nobody else could stop them: they would take the processor from all later tests.
-      await cluster.stop();
-      throw error;
-    }
+  static async start(
+    count = 3,
+    config: ConfigOf = {},
+    hooks: ClusterHooks = {},
+  ): Promise<RealCluster> {
+    const cluster = await RealCluster.prepare(count, config, hooks);
+    await cluster.startServers();
+    await cluster.waitReady();
+    return cluster;
   }
 
   /** Servers of which none was started yet. */
@@ -90,38 +86,40 @@ export class RealCluster {
     config: ConfigOf = {},
     hooks: ClusterHooks = {},
   ): Promise<RealCluster> {
-    const dir = await mkdtemp(path.join(tmpdir(), "cadastre-test-"));
-    const ports = await freePorts(count * 3);
-    const servers = Array.from({ length: count }, (_, at) => ({
-      id: at + 1,
-      grpc: `127.0.0.1:${ports[at * 3]}`,
-      peer: `127.0.0.1:${ports[at * 3 + 1]}`,
-      http: `127.0.0.1:${ports[at * 3 + 2]}`,
-    }));
-    return new RealCluster(dir, servers, { config, hooks });
+    const servers = await Promise.all(Array.from({ length: count }, (_, at) => newServer(at + 1)));
+    return new RealCluster(servers, config, hooks);
   }
 
   /** Starts a server that waits to be added; answers who it is. */
   async join(): Promise<ServerAddresses> {
     const id = Math.max(...this.servers.map((server) => server.id)) + 1;
-    this.servers.push({ id, ...(await freeAddresses()) });
+    this.servers.push(await newServer(id));
     await this.startServer(id);
-    await until(async () => (await this.get(id, "/livez"))?.ok === true, 2 * READY_TIMEOUT_MS);
+    await until(async () => (await this.get(id, "/livez"))?.ok === true, WAIT_MS);
     return this.#server(id);
   }
 
   /** The next start of this server is at other addresses; no other configuration says so. */
   async move(id: number): Promise<void> {
     const at = this.servers.indexOf(this.#server(id));
-    this.servers[at] = { id, ...(await freeAddresses()) };
+    this.servers[at] = await newServer(id);
   }
 
   get endpoints(): string[] {
     return this.servers.map(({ grpc }) => grpc);
   }
 
+  /** Today's CLI, which knows the servers that the cluster has now. */
+  get verbs(): Verbs {
+    return new Verbs(BINARY, this.endpoints);
+  }
+
   dataDir(id: number): string {
     return path.join(this.dir, `s${id}`);
+  }
+
+  async startServers(): Promise<void> {
+    await Promise.all(this.servers.map(({ id }) => this.startServer(id)));
   }
 
   async startServer(id: number): Promise<void> {
@@ -139,29 +137,24 @@ export class RealCluster {
     // JSON is YAML, too.
     await writeFile(file, JSON.stringify(config));
     const binary = this.#hooks.binaryOf?.(id) ?? BINARY;
-    const child = spawn(process.execPath, [binary, "serve", "--config", file], {
-      stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, ...this.#hooks.envOf?.(id) },
+    const server = start(binary, ["serve", "--config", file], {
+      env: this.#hooks.envOf?.(id),
+      cleanups: this.#cleanups,
+      keepsTail: true,
+      onOutput: (text) => this.#hear(id, text),
     });
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (chunk: Buffer) => this.#hear(id, chunk.toString()));
-    }
-    child.once("close", (code, signal) => this.#hooks.onEnded?.(id, code, signal));
-    this.#processes.set(id, child);
+    void server.ended.then(({ code, signal }) => this.#hooks.onEnded?.(id, code, signal));
+    this.#processes.set(id, server);
   }
 
   /** SIGKILL; resolves when the process is gone. */
   async kill(id: number): Promise<void> {
-    await end(this.#processes.get(id), "SIGKILL");
-    this.#processes.delete(id);
+    await this.#end(id, "SIGKILL");
   }
 
   /** SIGTERM; resolves when the process has ended, with its exit code. */
-  async terminate(id: number): Promise<number | null> {
-    const child = this.#processes.get(id);
-    await end(child, "SIGTERM");
-    this.#processes.delete(id);
-    return child?.exitCode ?? null;
+  terminate(id: number): Promise<number | null> {
+    return this.#end(id, "SIGTERM");
   }
 
   /** The value of one series of /metrics, labels included in its name. */
@@ -172,7 +165,7 @@ export class RealCluster {
   }
 
   signal(id: number, signal: NodeJS.Signals): void {
-    this.#processes.get(id)?.kill(signal);
+    this.#processes.get(id)?.child.kill(signal);
   }
 
   pid(id: number): number {
@@ -180,8 +173,7 @@ export class RealCluster {
   }
 
   isRunning(id: number): boolean {
-    const child = this.#processes.get(id);
-    return child !== undefined && child.exitCode === null && child.signalCode === null;
+    return this.#processes.get(id)?.isRunning() === true;
   }
 
   async waitReady(ids: readonly number[] = this.servers.map(({ id }) => id)): Promise<void> {
@@ -189,7 +181,7 @@ export class RealCluster {
       await until(async () => {
         if (!this.isRunning(id)) throw new Error(`server ${id} ended`);
         return (await this.get(id, "/readyz"))?.ok === true;
-      }, READY_TIMEOUT_MS).catch(async (cause: unknown) => {
+      }, WAIT_MS).catch(async (cause: unknown) => {
         const says = (await (await this.get(id, "/readyz"))?.text()) ?? "no answer";
         const lately = this.output.slice(-OUTPUT_CHUNKS_SHOWN).join("");
         throw new Error(`server ${id} is not ready: ${says}\n${lately}`, { cause });
@@ -226,6 +218,12 @@ export class RealCluster {
     }
   }
 
+  async #end(id: number, signal: NodeJS.Signals): Promise<number | null> {
+    const ended = await this.#processes.get(id)?.stop(signal);
+    this.#processes.delete(id);
+    return ended?.code ?? null;
+  }
+
   #hear(id: number, text: string): void {
     this.output.push(text);
     if (this.output.length > OUTPUT_CHUNKS_MAX) this.output.splice(0, OUTPUT_CHUNKS_MAX / 2);
@@ -239,60 +237,14 @@ export class RealCluster {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#processes.values()].map((child) => end(child, "SIGKILL")));
-    await rm(this.dir, { recursive: true, force: true });
+    RealCluster.open.delete(this);
+    // All die at once, so that none sees the others go.
+    await Promise.all([...this.#processes.values()].map((server) => server.stop("SIGKILL")));
+    await this.#cleanups.run();
   }
 }
 
-export async function residentBytes(pid: number): Promise<number> {
-  const status = await readFile(`/proc/${pid}/status`, "utf8");
-  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? 0) * 1_024;
-}
-
-/** Waits for a condition, looking every 20 ms. */
-export async function until(
-  condition: () => Promise<boolean> | boolean,
-  timeoutMs = 20_000,
-): Promise<void> {
-  if (!(await comesTrue(condition, timeoutMs))) throw new Error(`not so after ${timeoutMs} ms`);
-}
-
-/** The same for what may well not happen. */
-export async function comesTrue(
-  condition: () => Promise<boolean> | boolean,
-  timeoutMs: number,
-): Promise<boolean> {
-  const deadlineMs = performance.now() + timeoutMs;
-  while (!(await condition())) {
-    if (performance.now() > deadlineMs) return false;
-    await delay(20);
-  }
-  return true;
-}
-
-export function delay(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-}
-
-export function freePorts(count: number): Promise<number[]> {
-  return Promise.all(Array.from({ length: count }, freePort));
-}
-
-async function freeAddresses(): Promise<Omit<ServerAddresses, "id">> {
-  const [grpc, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  if (grpc === undefined || peer === undefined || http === undefined) throw new Error("three");
-  return { grpc, peer, http };
-}
-
-async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
-  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise<void>((resolve) => {
-    child.once("exit", () => resolve());
-  });
-  child.kill(signal);
-  // A stopped process does not act on anything but this.
-  if (signal === "SIGKILL") child.kill("SIGCONT");
-  await exited;
+async function newServer(id: number): Promise<ServerAddresses> {
+  const [grpc = "", peer = "", http = ""] = await freeAddresses(3);
+  return { id, grpc, peer, http };
 }

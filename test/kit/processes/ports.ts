@@ -39,6 +39,23 @@ export function freePort(): Promise<number> {
   return freeBasePort([0], SINGLES);
 }
 
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, freePort));
+}
+
+export async function freeAddress(): Promise<string> {
+  return `127.0.0.1:${await freePort()}`;
+}
+
+export function freeAddresses(count: number): Promise<string[]> {
+  return Promise.all(Array.from({ length: count }, freeAddress));
+}
+
+/** A base port for `cadastre dev`, whose three servers have three ports each, ten apart. */
+export function freeClusterPort(): Promise<number> {
+  return freeBasePort([0, 10, 20].flatMap((server) => [0, 1, 2].map((kind) => server + kind)));
+}
+
 async function reserveAll(ports: ReadonlySet<number>): Promise<boolean> {
   const sockets = (await Promise.all([...ports].map(reserve))).filter((one) => one !== undefined);
   // Only reserved ports are probed, because a probe could take a port from a starting server.

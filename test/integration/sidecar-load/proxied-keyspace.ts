@@ -1,16 +1,19 @@
-// One keyspace with its gateways, sidecars and services, each a process of its own. `cleanUp` of
-// cli/processes.ts ends them.
+// One keyspace with its gateways, sidecars and services, each a process of its own. `cleanUp`
+// ends them.
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
 import { connect, type Routes } from "../../../src/index.ts";
 import { there } from "../../there.ts";
-import { freshFolder, type Running, scriptPath, start, until } from "../cli/processes.ts";
-import { BINARY, freePorts } from "../support/real-cluster.ts";
-import { Verbs, WAIT_MS } from "../support/verbs.ts";
+import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
+import { type Running, start } from "../../kit/processes/child.ts";
+import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freePorts } from "../../kit/processes/ports.ts";
+import { Verbs } from "../../kit/processes/verbs.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { call, Load } from "./callers.ts";
 
-const SERVICE = scriptPath("../sidecar-load/service.mjs");
+const SERVICE = scriptPath("sidecar-load/service.mjs");
 
 /** A gateway or a sidecar. */
 export interface Front {
@@ -26,7 +29,7 @@ export interface Pod extends Front {
   restartService(): Promise<void>;
 }
 
-export class Fleet {
+export class ProxiedKeyspace {
   readonly verbs: Verbs;
   /** One key of each range. */
   readonly keys: readonly string[];
@@ -42,12 +45,21 @@ export class Fleet {
     this.#routes = routes;
   }
 
-  static async create(endpoints: string[], keyspace: string, leaseMs: number): Promise<Fleet> {
+  static async create(
+    endpoints: string[],
+    keyspace: string,
+    leaseMs: number,
+  ): Promise<ProxiedKeyspace> {
     const cadastre = connect(endpoints);
     onTestFinished(() => cadastre.close());
     const keys = ["k0", "k1", "k2", "k3", "k4", "k5"];
     await cadastre.ensureKeyspace(keyspace, { data: "none", leaseMs, splitAt: keys.slice(1) });
-    return new Fleet(new Verbs(BINARY, endpoints), keyspace, keys, await cadastre.routes(keyspace));
+    return new ProxiedKeyspace(
+      new Verbs(BINARY, endpoints),
+      keyspace,
+      keys,
+      await cadastre.routes(keyspace),
+    );
   }
 
   async gateway(): Promise<Front> {

@@ -11,7 +11,7 @@ const NODE_IDS = ["n1", "n2", "n3", "n4"];
 
 type Place = Omit<Parameters<typeof NodeProcess.start>[0], "nodeId">;
 
-export class Fleet implements OwnersField {
+export class NodeFaults implements OwnersField {
   /** By address: since when the process there is killed or frozen. */
   readonly deadSinceMs = new Map<string, number>();
   readonly #place: Place;

@@ -1,12 +1,11 @@
 // No port is handed out twice, although nothing listens on it yet.
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { outputOf, startProgram } from "./child.ts";
 import { freeBasePort, freePort, RESERVED_PORTS_MAX } from "./ports.ts";
 
-const TYPESCRIPT = new URL("../typescript.mjs", import.meta.url).href;
+const TYPESCRIPT = new URL("../../typescript.mjs", import.meta.url).href;
 const PORTS = new URL("ports.ts", import.meta.url).href;
 const NONE_FREE = "no free ports found";
 
@@ -14,7 +13,7 @@ const NONE_FREE = "no free ports found";
 async function inOtherProcess(statements: string) {
   const program = `import { freeBasePort, freePort } from "${PORTS}"; ${statements}`;
   const words = ["--import", TYPESCRIPT, "--input-type=module", "--eval", program];
-  return (await promisify(execFile)(process.execPath, words)).stdout.trim();
+  return (await outputOf(startProgram(process.execPath, words))).trim();
 }
 
 async function listenOn(port: number) {

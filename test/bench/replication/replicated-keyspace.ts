@@ -7,8 +7,9 @@ import { there } from "../../there.ts";
 import type { Setting } from "../bench.ts";
 import { startPrograms } from "../clusters/builds.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
-import { freeBasePort } from "../ports.ts";
-import { delay, eventually, temporaryFolder } from "../processes.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { freeBasePort } from "../../kit/processes/ports.ts";
+import { delay, eventually } from "../../kit/processes/waiting.ts";
 import type { NodePlace, NodeSteps } from "./node-program.ts";
 import { send } from "./transport.ts";
 
@@ -18,7 +19,7 @@ const SETTLE_TIMEOUT_MS_PER_RANGE = 150;
 const POLL_MS = 250;
 const POLLS_PER_LINE = 40;
 
-export interface FleetShape {
+export interface KeyspaceShape {
   readonly keyspace: string;
   readonly nodes: number;
   readonly ranges: number;
@@ -26,15 +27,15 @@ export interface FleetShape {
   readonly replicas: 1 | 3;
 }
 
-export class Fleet {
+export class ReplicatedKeyspace {
   readonly #setting: Setting;
-  readonly #shape: FleetShape;
+  readonly #shape: KeyspaceShape;
   readonly #cadastre: Cadastre;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #nodes = new Map<string, { place: NodePlace; steps: NodeSteps; pid: number }>();
   #routes: Routes | undefined;
 
-  private constructor(setting: Setting, shape: FleetShape, cadastre: Cadastre) {
+  private constructor(setting: Setting, shape: KeyspaceShape, cadastre: Cadastre) {
     this.#setting = setting;
     this.#shape = shape;
     this.#cadastre = cadastre;
@@ -42,11 +43,15 @@ export class Fleet {
   }
 
   /** Resolves when every range has all its copies. The setting's cleanups end the nodes. */
-  static async start(setting: Setting, cluster: OurCluster, shape: FleetShape): Promise<Fleet> {
+  static async start(
+    setting: Setting,
+    cluster: OurCluster,
+    shape: KeyspaceShape,
+  ): Promise<ReplicatedKeyspace> {
     const { keyspace, ranges: partitions, replicas } = shape;
-    const endpoints = cluster.servers.map(({ grpc }) => grpc);
+    const endpoints = cluster.endpoints;
     const cadastre = connect(endpoints, { timeoutMs: 30_000 });
-    const fleet = new Fleet(setting, shape, cadastre);
+    const fleet = new ReplicatedKeyspace(setting, shape, cadastre);
     // Placement starts when all nodes have joined, so that it is even from the start.
     await cadastre.ensureKeyspace(keyspace, {
       partitions,

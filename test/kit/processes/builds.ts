@@ -1,16 +1,20 @@
 /**
- * The released versions of Cadastre, built from git history. Each build is cached in a temporary
- * folder and uses this checkout's node_modules, so it needs no network.
+ * Today's build, and the released versions built from git history. Each release is cached in a
+ * temporary folder and uses this checkout's node_modules, so it needs no network.
  */
 
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdtemp, rename, rm, symlink } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { tmpdir, userInfo } from "node:os";
 import path from "node:path";
-import { promisify } from "node:util";
-import { ROOT } from "../integration/support/real-cluster.ts";
+import { fileURLToPath } from "node:url";
+import type * as clientGrpc from "../../../src/client/grpc/index.ts";
+import type * as demoClient from "../../../src/demo/client.ts";
+import type * as demoNode from "../../../src/demo/node.ts";
+import type * as fence from "../../../src/fence/index.ts";
+import { outputOf, start, startProgram } from "./child.ts";
 
 export const RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 export type Release = (typeof RELEASES)[number];
@@ -29,7 +33,11 @@ export interface Build {
   readonly binary: string;
 }
 
-const run = promisify(execFile);
+export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
+export const TODAY: Build = buildAt(ROOT);
+export const BINARY: string = TODAY.binary;
+/** What the npm scripts run. */
+export const BOOTSTRAP: string = path.join(ROOT, "src/cli/bootstrap.mjs");
 
 export function buildAt(root: string): Build {
   return { root, binary: path.join(root, "src/cli/cadastre.cjs") };
@@ -47,7 +55,7 @@ export async function releasedBuild(release: Release): Promise<Build> {
     await extractRelease(commit, draft);
     await symlink(path.join(ROOT, "node_modules"), path.join(draft, "node_modules"));
     const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
-    await run(process.execPath, [compiler, "-p", "tsconfig.json", "--noCheck"], { cwd: draft });
+    await outputOf(start(compiler, ["-p", "tsconfig.json", "--noCheck"], { cwd: draft }));
     await rename(draft, root).catch((cause: unknown) => {
       if (existsSync(path.join(root, "dist/cli/main.js"))) return;
       throw new Error(`${root} holds an incomplete build; delete it`, { cause });
@@ -61,12 +69,33 @@ export async function releasedBuild(release: Release): Promise<Build> {
 async function extractRelease(commit: string, folder: string): Promise<void> {
   const archive = path.join(folder, "release.tar");
   const files = ["package.json", "tsconfig.json", "proto", "src"];
-  await run("git", ["archive", "--output", archive, commit, ...files], {
-    cwd: ROOT,
-  }).catch((cause: unknown) => {
+  const words = ["archive", "--output", archive, commit, ...files];
+  await outputOf(startProgram("git", words, { cwd: ROOT })).catch((cause: unknown) => {
     const remedy = "these tests need git and a full clone (git fetch --unshallow)";
     throw new Error(`cannot read commit ${commit}: ${remedy}`, { cause });
   });
-  await run("tar", ["-xf", archive], { cwd: folder });
+  await outputOf(startProgram("tar", ["-xf", archive], { cwd: folder }));
   await rm(archive);
+}
+
+/**
+ * A compiled module of a build, by its path below dist. The caller states its type. Node loads it:
+ * an `import` would have vitest transform the whole build first.
+ */
+export function moduleOf<Module>(build: Build, file: string): Module {
+  return createRequire(import.meta.url)(path.join(build.root, "dist", file)) as Module;
+}
+
+export type Library = typeof clientGrpc & typeof fence & typeof demoClient & typeof demoNode;
+
+/** The client, fence and demo of a build, under today's types: use only what that build has. */
+export function libraryOf(build: Build): Library {
+  const files = ["client/grpc/index.js", "fence/index.js", "demo/client.js", "demo/node.js"];
+  const modules = files.map((file) => moduleOf<object>(build, file));
+  return Object.assign({}, ...modules) as Library;
+}
+
+/** The path of a script, from the folder test/integration. */
+export function scriptPath(name: string): string {
+  return path.join(ROOT, "test/integration", name);
 }

@@ -1,0 +1,71 @@
+/** The CLI of one build, against given servers. */
+
+import { tmpdir } from "node:os";
+import type * as loaders from "../../../src/cli/command-loaders.ts";
+import type * as program from "../../../src/cli/program.ts";
+import { BINARY, moduleOf, TODAY } from "./builds.ts";
+import { type Finished, type Running, start, type StartOptions } from "./child.ts";
+
+export class Verbs {
+  readonly endpoints: readonly string[];
+  readonly #binary: string;
+  readonly #options: StartOptions;
+
+  constructor(binary: string, endpoints: readonly string[], options: StartOptions = {}) {
+    this.#binary = binary;
+    this.endpoints = endpoints;
+    this.#options = options;
+  }
+
+  /** Starts a process. `line` is split at spaces; `more` are further words, such as paths. */
+  spawn(line: string, ...more: string[]): Running {
+    const env = { ...this.#options.env, CADASTRE_ENDPOINTS: this.endpoints.join() };
+    return start(this.#binary, wordsOf(line, more), { ...this.#options, env });
+  }
+
+  /**
+   * Runs a verb to its end. Today's build runs in this process, because loading it anew would take
+   * longer than most verbs. Use `spawn` where the process is the subject.
+   */
+  async run(line: string, ...more: string[]): Promise<Finished> {
+    if (this.#binary === BINARY) return runHere(wordsOf(line, more), this.endpoints);
+    const running = this.spawn(line, ...more);
+    return { exit: (await running.ended).code, stdout: running.stdout(), stderr: running.stderr() };
+  }
+
+  /** The output of a verb that must succeed. */
+  async must(line: string, ...more: string[]): Promise<string> {
+    const { exit, stderr, stdout } = await this.run(line, ...more);
+    if (exit !== 0) throw new Error(`"${line}" exited with ${exit}: ${stderr}${stdout}`);
+    return stdout;
+  }
+
+  /** Starts `node run` or `demo node`, and waits until it can be granted ranges. */
+  async startNode(line: string, dataDir: string, ...more: string[]): Promise<Running> {
+    const node = this.spawn(line, "--data-dir", dataDir, ...more);
+    await node.says("session open");
+    return node;
+  }
+}
+
+function wordsOf(line: string, more: readonly string[]): string[] {
+  return [...line.split(" "), ...more, ...(more.includes("--timeout") ? [] : ["--timeout", "30s"])];
+}
+
+async function runHere(words: string[], endpoints: readonly string[]): Promise<Finished> {
+  const { loadCommands } = moduleOf<typeof loaders>(TODAY, "cli/command-loaders.js");
+  const { runCli } = moduleOf<typeof program>(TODAY, "cli/program.js");
+  const said = { stdout: "", stderr: "" };
+  const sinkOf = (name: keyof typeof said) => ({
+    write: (text: string) => void (said[name] += text),
+    columns: undefined,
+  });
+  const exit = await runCli(words, {
+    stdout: sinkOf("stdout"),
+    stderr: sinkOf("stderr"),
+    env: { CADASTRE_ENDPOINTS: endpoints.join() },
+    cwd: tmpdir(),
+    commands: await loadCommands(words),
+  });
+  return { exit, ...said };
+}
