@@ -204,7 +204,7 @@ export function checkTests(sources: readonly Source[]): string[] {
 }
 
 function mayWait(filePath: string): boolean {
-  return /^test\/(integration|chaos|bench|disk)\//.test(filePath);
+  return /^test\/(integration|chaos|bench|disk|kit\/processes)\//.test(filePath);
 }
 
 // Where and how the work is done is nobody's business who reads the code. Written in pieces, so
