@@ -74,7 +74,14 @@ const UNIT = {
   execArgv: [...ENGINE_FLAGS, "--enable-source-maps", "--import", TYPESCRIPT],
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
-const WAITING = { env, testTimeout: 120_000, hookTimeout: 120_000, sequence: { groupOrder: 1 } };
+const PROCESS_ENGINE = fileURLToPath(new URL("kit/processes/engine.cjs", import.meta.url));
+const WAITING = {
+  env: { ...env, NODE_OPTIONS: `--require ${JSON.stringify(PROCESS_ENGINE)}` },
+  setupFiles: ["test/kit/processes/setup.ts"],
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  sequence: { groupOrder: 1 },
+};
 const ALONE = { ...WAITING, fileParallelism: false, maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 export default defineConfig({
@@ -102,7 +109,7 @@ export default defineConfig({
       },
       { name: "long-busy", include: BUSY, exclude: VERIFY_PROCESSES, ...ALONE },
       { name: "verify-unit", include: VERIFY_UNIT, ...UNIT },
-      { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE },
+      { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE, env },
     ].map((test) => ({ test })),
   },
 });
