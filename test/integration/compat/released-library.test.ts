@@ -39,7 +39,7 @@ async function setUp(release: Release): Promise<void> {
   const folder = freshFolder();
   cluster = await RealCluster.start(3);
   operator = connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
-  await cluster.verbs.must(KEYSPACE);
+  await cluster.inProcessVerbs.must(KEYSPACE);
   const program = await demoNodeWithStore(new Verbs(released.binary, cluster.endpoints), folder);
   nodes = new NodeGroup(cluster.endpoints, folder, program);
   await Promise.all(NODE_IDS.map((id) => nodes.start(id, released)));
@@ -114,7 +114,7 @@ describe.each(RELEASES)("release %s", (release) => {
   afterAll(tearDown);
 
   test("released nodes take the ranges that automatic placement grants them", async () => {
-    await cluster.verbs.must("keyspace update fruit --placement auto");
+    await cluster.inProcessVerbs.must("keyspace update fruit --placement auto");
     await untilOwnedBy(NODE_IDS);
     await expectService(undefined, "placed");
   });
@@ -146,7 +146,7 @@ describe.each(RELEASES)("release %s", (release) => {
       return listed.some(({ nodeId, sessionOpen }) => nodeId === victim && !sessionOpen);
     };
     await until(isGone, "the killed node's session has ended", WAIT_MS);
-    await cluster.verbs.must(`node remove ${victim}`);
+    await cluster.inProcessVerbs.must(`node remove ${victim}`);
     const { nodes: listed } = await old.directory.listNodes({});
     expect(listed.map(({ nodeId }) => nodeId)).toEqual(others);
   });
@@ -155,7 +155,7 @@ describe.each(RELEASES)("release %s", (release) => {
     const [drained, ...others] = await ownerFirst();
     const node = nodes.get(drained);
     const saidBefore = node.output().length;
-    const draining = cluster.verbs.must(`node drain ${drained} --wait`);
+    const draining = cluster.inProcessVerbs.must(`node drain ${drained} --wait`);
     await expectService("failed over", "drained");
     await draining;
     await untilOwnedBy(others);
@@ -164,7 +164,7 @@ describe.each(RELEASES)("release %s", (release) => {
   });
 
   test("deleting the keyspace ends the watch with NOT_FOUND, and the nodes live on", async () => {
-    await cluster.verbs.must("keyspace delete fruit --yes --force");
+    await cluster.inProcessVerbs.must("keyspace delete fruit --yes --force");
     expect(await watchEnded).toMatchObject({ name: "CoordinationError", reason: "NOT_FOUND" });
     const lookup = old.directory.lookup({ keyspace: "fruit", key: Buffer.from("apple") });
     await expect(lookup).rejects.toMatchObject({ reason: "NOT_FOUND" });
@@ -173,7 +173,7 @@ describe.each(RELEASES)("release %s", (release) => {
   });
 
   test("the same nodes and route cache serve a new keyspace of the same name", async () => {
-    await cluster.verbs.must(`${KEYSPACE} --placement auto`);
+    await cluster.inProcessVerbs.must(`${KEYSPACE} --placement auto`);
     const watching = new AbortController();
     onTestFinished(() => watching.abort());
     void follow(old.watch({ keyspace: "fruit" }, { signal: watching.signal }));

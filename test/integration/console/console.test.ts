@@ -22,7 +22,7 @@ const errors: string[] = [];
 
 beforeAll(async () => {
   cluster = await RealCluster.start();
-  verbs = cluster.verbs;
+  verbs = cluster.inProcessVerbs;
   origin = `http://${there(cluster.servers[0]).http}`;
   const splitKeys = `${MARKUP},g\\x1b\\xff,m`;
   await verbs.must("keyspace create shop --lease 3s --placement manual --split-at", splitKeys);

@@ -30,12 +30,12 @@ beforeAll(async () => {
   cluster = await RealCluster.start(1);
   directory = connect(cluster.endpoints);
   address = await freeAddress();
-  await cluster.verbs.must("keyspace create hashed --kind hash --lease 1m");
+  await cluster.inProcessVerbs.must("keyspace create hashed --kind hash --lease 1m");
   connection = connectNode(cluster.endpoints);
   const options = { id: "n1", address, dataDir: freshFolder(), leaveOnSignals: false } as const;
   running = await startReplicatedNode(connection, options);
   await until(async () => (await directory.directory.listNodes({})).nodes[0]?.sessionOpen === true);
-  await cluster.verbs.must("grant --keyspace hashed --all --to n1");
+  await cluster.inProcessVerbs.must("grant --keyspace hashed --all --to n1");
 });
 
 afterAll(async () => {
@@ -51,9 +51,9 @@ function connected(endpoints: readonly string[] = cluster.endpoints): Client {
 }
 
 test("the load generator writes and reads hashed keys, and keeps every operation", async () => {
-  await cluster.verbs.must("demo put apple red");
+  await cluster.inProcessVerbs.must("demo put apple red");
   const file = path.join(freshFolder(), "history.jsonl");
-  const told = await cluster.verbs.must(
+  const told = await cluster.inProcessVerbs.must(
     "demo load --duration 1s --keys 5 --clients 1 -o json --history",
     file,
   );

@@ -7,7 +7,7 @@ import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 test("an EventSource outlasts a lost quorum, and resumes without a snapshot", async () => {
   const cluster = await RealCluster.start();
-  const { verbs } = cluster;
+  const verbs = cluster.inProcessVerbs;
   await verbs.must("keyspace create users");
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());

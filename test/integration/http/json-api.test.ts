@@ -13,7 +13,7 @@ let verbs: Verbs;
 
 beforeAll(async () => {
   cluster = await RealCluster.start(1);
-  verbs = cluster.verbs;
+  verbs = cluster.inProcessVerbs;
   await verbs.must("keyspace create users");
   await verbs.must("split m --keyspace users --at m");
 }, 120_000);

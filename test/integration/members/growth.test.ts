@@ -38,9 +38,6 @@ test("a cluster grows from one to three and five and shrinks to three, and write
     expect(failures).toEqual([]);
     expect(written).toBeGreaterThan(50);
     expect(gapMs).toBeLessThan(GAP_MS_MAX);
-  } catch (error) {
-    process.stdout.write(cluster.output.slice(-60).join(""));
-    throw error;
   } finally {
     await writer.stop();
   }

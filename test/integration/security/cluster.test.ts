@@ -27,7 +27,7 @@ const cluster = await RealCluster.prepare(
   ({ id }) => ({ tls: serverFiles[id - 1], auth: { keySet: pki.keySet, revoked } }),
   { tls: readerFiles },
 );
-const { verbs } = cluster;
+const verbs = cluster.inProcessVerbs;
 const admin = connect(cluster.endpoints, { tls: adminFiles, timeoutMs: WAIT_MS });
 
 beforeAll(async () => {

@@ -11,7 +11,7 @@ import { type Running, start } from "./child.ts";
 import { Cleanups, temporaryFolder } from "./cleanups.ts";
 import { httpsGet } from "./https.ts";
 import { freeAddresses } from "./ports.ts";
-import { Verbs } from "./verbs.ts";
+import { InProcessVerbs, Verbs } from "./verbs.ts";
 import { until, WAIT_MS } from "./waiting.ts";
 
 export interface ServerAddresses {
@@ -112,6 +112,10 @@ export class RealCluster {
   /** Today's CLI, which knows the servers that the cluster has now. */
   get verbs(): Verbs {
     return new Verbs(BINARY, this.endpoints);
+  }
+
+  get inProcessVerbs(): Verbs {
+    return new InProcessVerbs(this.endpoints);
   }
 
   dataDir(id: number): string {

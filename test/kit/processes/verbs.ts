@@ -23,12 +23,8 @@ export class Verbs {
     return start(this.#binary, wordsOf(line, more), { ...this.#options, env });
   }
 
-  /**
-   * Runs a verb to its end. Today's build runs in this process, because loading it anew would take
-   * longer than most verbs. Use `spawn` where the process is the subject.
-   */
+  /** Runs a verb to its end. */
   async run(line: string, ...more: string[]): Promise<Finished> {
-    if (this.#binary === BINARY) return runHere(wordsOf(line, more), this.endpoints);
     const running = this.spawn(line, ...more);
     return { exit: (await running.ended).code, stdout: running.stdout(), stderr: running.stderr() };
   }
@@ -48,24 +44,35 @@ export class Verbs {
   }
 }
 
-function wordsOf(line: string, more: readonly string[]): string[] {
-  return [...line.split(" "), ...more, ...(more.includes("--timeout") ? [] : ["--timeout", "30s"])];
+/**
+ * Today's CLI, whose verbs run in this process and so save most of a second each. A verb then
+ * follows the test's last step at once, so the test must wait for whatever the verb is to see.
+ */
+export class InProcessVerbs extends Verbs {
+  constructor(endpoints: readonly string[]) {
+    super(BINARY, endpoints);
+  }
+
+  override async run(line: string, ...more: string[]): Promise<Finished> {
+    const { loadCommands } = moduleOf<typeof loaders>(TODAY, "cli/command-loaders.js");
+    const { runCli } = moduleOf<typeof program>(TODAY, "cli/program.js");
+    const words = wordsOf(line, more);
+    const said = { stdout: "", stderr: "" };
+    const sinkOf = (name: keyof typeof said) => ({
+      write: (text: string) => void (said[name] += text),
+      columns: undefined,
+    });
+    const exit = await runCli(words, {
+      stdout: sinkOf("stdout"),
+      stderr: sinkOf("stderr"),
+      env: { CADASTRE_ENDPOINTS: this.endpoints.join() },
+      cwd: tmpdir(),
+      commands: await loadCommands(words),
+    });
+    return { exit, ...said };
+  }
 }
 
-async function runHere(words: string[], endpoints: readonly string[]): Promise<Finished> {
-  const { loadCommands } = moduleOf<typeof loaders>(TODAY, "cli/command-loaders.js");
-  const { runCli } = moduleOf<typeof program>(TODAY, "cli/program.js");
-  const said = { stdout: "", stderr: "" };
-  const sinkOf = (name: keyof typeof said) => ({
-    write: (text: string) => void (said[name] += text),
-    columns: undefined,
-  });
-  const exit = await runCli(words, {
-    stdout: sinkOf("stdout"),
-    stderr: sinkOf("stderr"),
-    env: { CADASTRE_ENDPOINTS: endpoints.join() },
-    cwd: tmpdir(),
-    commands: await loadCommands(words),
-  });
-  return { exit, ...said };
+function wordsOf(line: string, more: readonly string[]): string[] {
+  return [...line.split(" "), ...more, ...(more.includes("--timeout") ? [] : ["--timeout", "30s"])];
 }
