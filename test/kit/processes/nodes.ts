@@ -70,8 +70,9 @@ export class NodeGroup {
     return (await this.get(id).stop(signal)).code;
   }
 
+  /** The ids of the nodes that run, sorted. */
   running(): string[] {
-    return [...this.#nodes.keys()].filter((id) => this.get(id).isRunning());
+    return [...this.#nodes.keys()].filter((id) => this.get(id).isRunning()).toSorted();
   }
 
   /** The ids of the nodes that a signal has ended, and that have not been started again. */
