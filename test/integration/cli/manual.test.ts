@@ -8,6 +8,7 @@ import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddress, freeAddresses, freeBasePort } from "../../kit/processes/ports.ts";
+import { SHORT_LIVED_ENV } from "../../kit/processes/short-lived.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { documentedLines, type Line, wordsOf } from "../../docs/commands/lines.ts";
 import { Service } from "../../sidecar/support.ts";
@@ -118,7 +119,7 @@ class Folder {
     // Without a cluster in this folder, the CLI would fall back on one in the checkout.
     const isAlone = /^(dev($| --)|serve|certs|demo store|backup restore)/.test(text);
     if (!isAlone && this.daemons.length === 0) throw new Error(`"${text}" needs a row in BEFORE`);
-    const running = start(BINARY, words, { cwd: this.#cwd, env });
+    const running = start(BINARY, words, { cwd: this.#cwd, env: { ...SHORT_LIVED_ENV, ...env } });
     const ready = DAEMONS.find(([verb]) => verb.test(text))?.[1];
     if (ready === undefined) {
       expect((await running.ended).code, `${text}: ${running.output()}`).toBe(exitCode);

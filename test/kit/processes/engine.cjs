@@ -1,7 +1,7 @@
-// Loaded into every Node process of the integration tests, through NODE_OPTIONS. Most of these
-// processes live for seconds, and a third of a server's start goes into optimizing code that never
-// runs again. So V8 optimizes later here, and in smaller pieces. That changes nothing that a program
-// does, and nothing that is measured runs so.
+// Loaded through NODE_OPTIONS into processes that live for seconds. A third of a server's start
+// goes into optimizing code that never runs again, so V8 optimizes later here, and in smaller
+// pieces. That changes nothing that a program does. The benchmark, and the tests that run alone
+// because they measure speed, keep V8's own settings.
 "use strict";
 
 const { setFlagsFromString } = require("node:v8");
