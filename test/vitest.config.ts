@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { ENGINE_FLAGS } from "./engine.ts";
+import { SHORT_LIVED_ENV } from "./kit/processes/short-lived.ts";
 
 const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
 
@@ -74,15 +75,20 @@ const UNIT = {
   execArgv: [...ENGINE_FLAGS, "--enable-source-maps", "--import", TYPESCRIPT],
   experimental: { viteModuleRunner: false, nodeLoader: false },
 };
-const PROCESS_ENGINE = fileURLToPath(new URL("kit/processes/engine.cjs", import.meta.url));
 const WAITING = {
-  env: { ...env, NODE_OPTIONS: `--require ${JSON.stringify(PROCESS_ENGINE)}` },
+  env: { ...env, ...SHORT_LIVED_ENV },
   setupFiles: ["test/kit/processes/setup.ts"],
   testTimeout: 120_000,
   hookTimeout: 120_000,
   sequence: { groupOrder: 1 },
 };
-const ALONE = { ...WAITING, fileParallelism: false, maxWorkers: 1, sequence: { groupOrder: 2 } };
+const ALONE = {
+  ...WAITING,
+  env,
+  fileParallelism: false,
+  maxWorkers: 1,
+  sequence: { groupOrder: 2 },
+};
 
 export default defineConfig({
   root: fileURLToPath(new URL("..", import.meta.url)),
@@ -109,7 +115,7 @@ export default defineConfig({
       },
       { name: "long-busy", include: BUSY, exclude: VERIFY_PROCESSES, ...ALONE },
       { name: "verify-unit", include: VERIFY_UNIT, ...UNIT },
-      { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE, env },
+      { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE },
     ].map((test) => ({ test })),
   },
 });
