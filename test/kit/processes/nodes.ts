@@ -72,7 +72,8 @@ export class NodeGroup {
 
   /** The ids of the nodes that run, sorted. */
   running(): string[] {
-    return [...this.#nodes.keys()].filter((id) => this.get(id).isRunning()).toSorted();
+    const ids = [...this.#nodes.keys()].filter((id) => this.get(id).isRunning());
+    return ids.toSorted((a, b) => a.localeCompare(b));
   }
 
   /** The ids of the nodes that a signal has ended, and that have not been started again. */
