@@ -4,7 +4,8 @@
  */
 
 import { expect, test } from "vitest";
-import { delay, RealCluster, until } from "../support/real-cluster.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
 import { change, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
 
@@ -37,11 +38,7 @@ test("a cluster grows from one to three and five and shrinks to three, and write
     expect(failures).toEqual([]);
     expect(written).toBeGreaterThan(50);
     expect(gapMs).toBeLessThan(GAP_MS_MAX);
-  } catch (error) {
-    process.stdout.write(cluster.output.slice(-60).join(""));
-    throw error;
   } finally {
     await writer.stop();
-    await cluster.stop();
   }
 }, 180_000);
