@@ -3,19 +3,16 @@ import { failed } from "../../src/index.ts";
 import type {
   ForwardTarget,
   JoinOptions,
+  KeyspaceOptions,
   Refusal,
   Result,
-  KeyspaceOptions,
   Routes,
-  StorageNode,
 } from "../../src/index.ts";
 import { refusal } from "../../src/client/index.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import { World } from "./world.ts";
+import { World } from "../kit/virtual/world.ts";
 
 export class Application extends World {
-  readonly nodes = new Map<string, StorageNode>();
   readonly log: string[] = [];
   readonly warnings: string[] = [];
   #routes!: Routes;
@@ -61,22 +58,5 @@ export class Application extends World {
     };
     const { value } = await this.#routes.withOwner(key, send, { deadlineMs: 60_000 });
     return { runs, by: value, delayMs: this.clock.nowMs() - startMs - ms };
-  }
-
-  async split(key: string) {
-    const [range] = await this.ranges();
-    const request = { group: range.group, range: expectedOf(range), splitKey: Buffer.from(key) };
-    await this.cadastre.client.ownership.splitRange({ ...request, atOnce: false });
-    await this.until(async () => (await this.ranges())[0]?.span.endKey?.[0] === key.charCodeAt(0));
-  }
-
-  async merge() {
-    const [left, right] = await this.ranges();
-    const sides = { left: expectedOf(left), right: expectedOf(right) };
-    await this.cadastre.client.ownership.mergeRanges({
-      group: left.group,
-      ...sides,
-      atOnce: false,
-    });
   }
 }

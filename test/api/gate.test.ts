@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { type Claim, Rejection, type RequestContext } from "../../src/index.ts";
 import { positionOf } from "../../src/keys/position.ts";
-import { latch, LEASE_MS, World } from "./world.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../kit/virtual/world.ts";
 
 function counter(): { runs: number; readonly run: () => number } {
   const counted = { runs: 0, run: () => ++counted.runs };

@@ -12,8 +12,9 @@ import {
   type StorageNode,
 } from "../../src/index.ts";
 import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../kit/virtual/world.ts";
 import { processWarnings } from "../warnings.ts";
-import { latch, LEASE_MS, World } from "./world.ts";
 
 type Handler = HttpHandler<{ method?: string | undefined; url?: string | undefined }>;
 type Serve = (node: StorageNode, handler: Handler, options?: HttpOptions) => Promise<unknown>;

@@ -6,8 +6,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { localError } from "../../src/api/errors.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
-import { latch, World } from "./world.ts";
 
 test("a node that is cut off during a hand-over hears `lost` before its successor acquires", async () => {
   const world = new World();

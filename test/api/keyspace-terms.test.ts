@@ -1,10 +1,8 @@
 // What `ensureKeyspace` says when the keyspace exists with other terms.
 import { expect, test } from "vitest";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import type { KeyspaceOptions } from "../../src/index.ts";
-import { there } from "../there.ts";
+import { World } from "../kit/virtual/world.ts";
 import { processWarnings } from "../warnings.ts";
-import { World } from "./world.ts";
 
 const MANY = Array.from({ length: 150 }, (_, at) => `k${at}`);
 
@@ -46,9 +44,7 @@ test.each(Object.entries({ gpu: true, rack: 3, started: new Date(0), tags: ["x"]
 test("a later split is no reason to warn", async () => {
   const [world, warnings] = [new World(), processWarnings()];
   await world.keyspace({ splitAt: ["m"] });
-  const first = there((await world.ranges())[0]);
-  const split = { group: first.group, range: expectedOf(first), splitKey: Buffer.from("g") };
-  await world.cadastre.client.ownership.splitRange(split);
+  await world.askSplit("g");
   await world.keyspace({ splitAt: ["m"] });
   expect([(await world.ranges()).length, warnings]).toEqual([3, []]);
 });

@@ -1,15 +1,11 @@
 // A node whose answers come too late keeps its leases in the cluster, and can hardly use them.
 import { expect, onTestFinished, test } from "vitest";
-import { Cadastre } from "../../src/api/cadastre.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { Client } from "../../src/client/client.ts";
 import { FaultyChannels, PERFECT_CHANNELS } from "../../src/testing/faulty-channels.ts";
-import { MemoryHttp } from "../../src/testing/memory-http.ts";
-import { MemoryNodeData } from "../../src/testing/memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "../../src/testing/memory-server.ts";
-import { MemoryTransfers } from "../../src/testing/mover/memory-transfers.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { clientOf, cadastreOf } from "../kit/virtual/clients.ts";
 
 const RANGES = 6;
 const LONG = { timeout: 120_000 };
@@ -29,17 +25,8 @@ async function start(ids: readonly string[]) {
   });
   const joining = ids.map(async (id, at) => {
     const clock = new ProcessClock(world);
-    const time = { clock, timers: clock };
-    const [prng, factory] = [Prng.fromSeed(at), channels.factory({ name: id, clock })];
-    const cadastre = new Cadastre({
-      ...time,
-      client: new Client({ ...time, endpoints: [MEMORY_ENDPOINT], channels: factory, prng }),
-      agent: new MemoryHttp().agent(),
-      openNodeData: (dataDir) => new MemoryNodeData().open(dataDir),
-      openTransfer: new MemoryTransfers(clock).open,
-      startRenewalThread: () => undefined,
-      onSignals: () => () => {},
-    });
+    const factory = channels.factory({ name: id, clock });
+    const cadastre = cadastreOf(clientOf(clock, [MEMORY_ENDPOINT], factory, { seed: at }), clock);
     await cadastre.ensureKeyspace("kv", { partitions: RANGES, data: "none" });
     const node = await cadastre.join({ id, address: `${id}:80`, keyspaces: ["kv"] });
     const step = (): void => {

@@ -7,8 +7,8 @@ import { NO_USAGE } from "../../src/base/usage.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import type { StorageNode } from "../../src/index.ts";
 import type { GetLoadAnswer, ReportLoadRequest } from "../../src/wire/api.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
-import { World } from "./world.ts";
 
 /** 1,000 requests a second to the first range. */
 async function serve(

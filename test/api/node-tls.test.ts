@@ -17,9 +17,9 @@ import { NodeAgent } from "../../src/api/http/node-agent.ts";
 import { transferAddressesOf } from "../../src/api/node/moving/transfer-port.ts";
 import { callTarget, type GrpcTarget } from "../../src/api/routes.ts";
 import { TlsFiles, type TlsOptions } from "../../src/tls/tls-files.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 import { type CertificateFiles, Pki } from "../tls/pki.ts";
-import { World } from "./world.ts";
 
 const [pki, foreign] = [await Pki.create(), await Pki.create()];
 afterAll(() => [pki, foreign].forEach((one) => one.remove()));

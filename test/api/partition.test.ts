@@ -6,38 +6,38 @@ import { expectedOf } from "../../src/client/expected-range.ts";
 import type { KeyspaceRecord } from "../../src/wire/api.ts";
 import { splitShard, STOPPED } from "../backup/operator.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { Placed } from "../server/placement/placed.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 
 const RANGES = { partitions: undefined, splitAt: ["g", "m", "t"], placement: "manual" } as const;
 
-async function recordOf(placed: Placed): Promise<KeyspaceRecord> {
+async function recordOf(placed: VirtualNodes): Promise<KeyspaceRecord> {
   return there((await placed.run(placed.client.keyspaces.listKeyspaces({}))).keyspaces[0]);
 }
 
-async function numbers(placed: Placed, earlier?: KeyspaceRecord): Promise<string> {
+async function numbers(placed: VirtualNodes, earlier?: KeyspaceRecord): Promise<string> {
   const record = earlier ?? (await recordOf(placed));
   return (await placed.ranges())
     .map(({ descriptor }) => partitionOf(record, descriptor) ?? "-")
     .join("");
 }
 
-async function merge(placed: Placed, at: number): Promise<void> {
+async function merge(placed: VirtualNodes, at: number): Promise<void> {
   const ranges = await placed.ranges();
   const [left, right] = [there(ranges[at]).descriptor, there(ranges[at + 1]).descriptor];
   const request = { group: left.group, left: expectedOf(left), right: expectedOf(right) };
   await placed.run(placed.client.ownership.mergeRanges(request));
 }
 
-async function restored(placed: Placed): Promise<Placed> {
+async function restored(placed: VirtualNodes): Promise<VirtualNodes> {
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
-  return new Placed({}, placed);
+  return new VirtualNodes({}, placed);
 }
 
 test.each([{ partitions: 4 }, RANGES])(
   "%j outlasts a shard split and a restore",
   async (options) => {
-    const placed = await Placed.with([], options);
+    const placed = await VirtualNodes.with([], options);
     expect(await numbers(placed)).toBe("0123");
     await splitShard(placed, 2);
     expect(await numbers(await restored(placed))).toBe("0123");
@@ -45,7 +45,7 @@ test.each([{ partitions: 4 }, RANGES])(
 );
 
 test("a split ends the numbering until it is undone, and no number is shared", async () => {
-  const placed = await Placed.with([], RANGES);
+  const placed = await VirtualNodes.with([], RANGES);
   const before = await recordOf(placed);
   const range = there((await placed.ranges())[1]).descriptor;
   const split = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes("h") };
@@ -58,7 +58,7 @@ test("a split ends the numbering until it is undone, and no number is shared", a
 test.each([0, 2])(
   "a merge at range %i ends it, and a newly defined map has it again",
   async (at) => {
-    const before = await Placed.with([], RANGES);
+    const before = await VirtualNodes.with([], RANGES);
     await merge(before, at);
     const placed = await restored(before);
     expect(await numbers(placed)).toBe("---");
@@ -70,7 +70,7 @@ test.each([0, 2])(
 );
 
 test("the numbers of a keyspace of cluster version 3 follow from its range ids", async () => {
-  const placed = await Placed.with([], RANGES, { versionOf: () => 3 });
+  const placed = await VirtualNodes.with([], RANGES, { versionOf: () => 3 });
   expect(await numbers(placed)).toBe("0123");
   await merge(placed, 1);
   expect(await numbers(placed)).toBe("---");

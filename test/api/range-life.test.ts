@@ -4,8 +4,8 @@ import { FIRST_SHARD } from "../../src/base/brands.ts";
 import type { OwnedRange } from "../../src/index.ts";
 import { localError } from "../../src/api/errors.ts";
 import { defined } from "../../src/base/assert.ts";
+import { World } from "../kit/virtual/world.ts";
 import { Application } from "./application.ts";
-import { World } from "./world.ts";
 
 test.each(["an immediate grant", "a crash", "a split and then a grant"])(
   "the signals of a listener and of a running handler abort on %s",

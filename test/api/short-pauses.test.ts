@@ -6,9 +6,10 @@ import type { ForwardTarget, KeyspaceOptions, Refusal, Result } from "../../src/
 import { MemoryServer } from "../../src/testing/memory-server.ts";
 import { type ApiServices, type CallContext, methodOf } from "../../src/wire/api-services.ts";
 import { byMethod } from "../../src/wire/methods.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 import { Application } from "./application.ts";
-import { latch, World } from "./world.ts";
 
 const CALL_MS = 10;
 const KEYS = ["apple", "kiwi", "pear", "yam"];

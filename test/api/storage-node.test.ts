@@ -1,9 +1,9 @@
 // Joining, the events of a storage node, and stopping.
 import { expect, test } from "vitest";
-import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
+import { bytesToUtf8, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { connect, type JoinOptions, type OwnedRange, type StorageNode } from "../../src/index.ts";
-import { latch, LEASE_MS, World } from "./world.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../kit/virtual/world.ts";
 
 function spanText({ span }: OwnedRange): string {
   return `${bytesToUtf8(span.startKey)}..${bytesToUtf8(span.endKey ?? EMPTY_BYTES)}`;
@@ -44,15 +44,10 @@ test("a lease that lapses in a pause is lost, and acquired again when it is rene
 test("a split and a merge lose nothing, and the new ranges are served", async () => {
   const { world, node } = await World.withNode();
   const events = record(node);
-  const { ownership } = world.cadastre.client;
-  for (const range of await world.ranges()) {
-    const splitKey = utf8ToBytes("m");
-    await ownership.splitRange({ group: range.group, range: expectedOf(range), splitKey });
-  }
+  await world.askSplit("m");
   await world.until(() => node.ranges().length === 2);
   expect(await node.run(await world.claim({ key: "x" }), () => 1)).toMatchObject({ ok: true });
-  const [left, right] = (await world.ranges()).map((one) => ({ ...one, ...expectedOf(one) }));
-  if (left && right) await ownership.mergeRanges({ group: left.group, left, right });
+  await world.merge();
   await world.until(() => node.ranges().length === 1);
   expect(events).toEqual(["reshaped ..m m..", "reshaped .."]);
 });

@@ -8,7 +8,7 @@ import { callTarget } from "../../src/api/routes.ts";
 import { Attempt } from "../../src/client/routing/attempts/attempt.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 import { MemoryHttp } from "../../src/testing/memory-http.ts";
-import { latch } from "./world.ts";
+import { latch } from "../kit/virtual/time.ts";
 
 const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1 };
 const TO = { address: "a:80", timeoutMs: 60_000, claim } as never;

@@ -12,8 +12,8 @@ import {
 } from "../../src/index.ts";
 import { spansOf } from "../../src/keys/index.ts";
 import { createTestCluster, MemoryStore, VirtualClock } from "../../src/testing/index.ts";
+import { World } from "../kit/virtual/world.ts";
 import { processWarnings } from "../warnings.ts";
-import { World } from "./world.ts";
 
 type Parts = {
   cadastre: Cadastre;

@@ -4,7 +4,7 @@ import { beginGeneration } from "../../src/backup/generation.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
 import { type Claim, type KeyspaceOptions, namespaceOf, receiptOf } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import { Placed } from "../server/placement/placed.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import { expected, give, makeAutomatic, owners, splitShard, status, STOPPED } from "./operator.ts";
 import { backupOf, diskOf, imageIn, nextOf, restore } from "./support.ts";
@@ -12,7 +12,7 @@ import { backupOf, diskOf, imageIn, nextOf, restore } from "./support.ts";
 const KEY = utf8ToBytes("x");
 const HALVES = { splitAt: ["m"] };
 
-class Site extends Placed {
+class Site extends VirtualNodes {
   readonly stores = new Map<string, MemoryStore>();
 
   async start(ids: string): Promise<this> {
@@ -51,7 +51,7 @@ class Site extends Placed {
   /** Appends to the one key of these tests, and returns its value. */
   async append(mark: string): Promise<string> {
     await this.pass(5_000);
-    const routes = await this.run(new Placed({}, this).cadastre.routes("kv"));
+    const routes = await this.run(new VirtualNodes({}, this).cadastre.routes("kv"));
     const send = ({ claim, nodeId }: { claim: Claim; nodeId: string }) =>
       there(this.nodes.get(nodeId)).run({ ...claim, operationId: mark }, (context) => {
         const [store, namespace] = [there(this.stores.get(nodeId)), namespaceOf(context)];

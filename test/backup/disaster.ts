@@ -2,12 +2,12 @@
 import type { NewStore } from "../../src/backup/data-dir.ts";
 import type { ServerId } from "../../src/base/brands.ts";
 import type { RecoveryPlan } from "../../src/wire/api.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import { CALL, diskOf, untilServed } from "./support.ts";
 
-const REQUEST = {
+export const RECOVERY = {
   apply: true,
   generation: undefined,
   ownersStopped: true,
@@ -17,12 +17,12 @@ const REQUEST = {
 
 export class Disaster {
   readonly stores: NewStore[] = [];
-  readonly placed: Placed;
+  readonly placed: VirtualNodes;
 
   constructor(count: number) {
     const replaceStore = async (store: NewStore): Promise<void> => void this.stores.push(store);
     const backupPortsOf = () => ({ wallNowMs: () => 0, replaceStore, onDiverged() {} });
-    this.placed = new Placed({ count, backupPortsOf });
+    this.placed = new VirtualNodes({ count, backupPortsOf });
   }
 
   /** Starts node a and keyspace kv. Returns the servers that lead nothing. */
@@ -45,7 +45,7 @@ export class Disaster {
 
   ask(id: ServerId, apply = true): Promise<RecoveryPlan> {
     const { cluster } = this.placed;
-    return cluster.answer(cluster.core(id).services.cluster.recover({ ...REQUEST, apply }, CALL));
+    return cluster.answer(cluster.core(id).services.cluster.recover({ ...RECOVERY, apply }, CALL));
   }
 
   async recover(id: ServerId): Promise<RecoveryPlan> {

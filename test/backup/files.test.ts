@@ -16,7 +16,7 @@ import { systemTimers } from "../../src/server/transport/system.ts";
 import { openLogStore } from "../../src/storage/log/log-store.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { refusal } from "../../src/wire/refusal.ts";
-import { Placed } from "../server/placement/placed.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { backupOf, imageIn, nextOf, ONE } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
@@ -26,7 +26,7 @@ const file = join(root, "sound.backup");
 let backup: Bytes;
 
 beforeAll(async () => {
-  backup = await backupOf((await Placed.with(["a"])).cluster);
+  backup = await backupOf((await VirtualNodes.with(["a"])).cluster);
   writeFileSync(file, backup);
 });
 afterAll(() => rmSync(root, { recursive: true }));

@@ -2,22 +2,22 @@
 import { bytesToUtf8 } from "../../src/base/bytes.ts";
 import type { GroupId } from "../../src/base/brands.ts";
 import type { RestoreStatus } from "../../src/wire/api.ts";
-import { Placed } from "../server/placement/placed.ts";
-import type { VirtualClusterOptions } from "../sim/virtual-cluster.ts";
+import type { VirtualClusterOptions } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 
 export const STOPPED = { ownersStopped: true };
 
-export function status(placed: Placed): Promise<RestoreStatus> {
+export function status(placed: VirtualNodes): Promise<RestoreStatus> {
   return placed.run(placed.client.cluster.getRestoreStatus({}));
 }
 
-export async function expected(placed: Placed, at = 0) {
+export async function expected(placed: VirtualNodes, at = 0) {
   const { descriptorRevision, epoch, rangeId } = there((await placed.ranges())[at]).descriptor;
   return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
 }
 
-export async function grantRequest(placed: Placed, nodeId: string, at = 0) {
+export async function grantRequest(placed: VirtualNodes, nodeId: string, at = 0) {
   return {
     group: there((await placed.ranges())[at]).descriptor.group,
     onlyUnowned: false,
@@ -25,13 +25,13 @@ export async function grantRequest(placed: Placed, nodeId: string, at = 0) {
   };
 }
 
-export async function whyNotGranted(placed: Placed, nodeId: string): Promise<string> {
+export async function whyNotGranted(placed: VirtualNodes, nodeId: string): Promise<string> {
   const request = await grantRequest(placed, nodeId);
   return (await placed.error(placed.client.ownership.grant(request))).message;
 }
 
 /** The node comes to hold the range's data, as after a move. */
-export async function give(placed: Placed, at: number, nodeId: string): Promise<void> {
+export async function give(placed: VirtualNodes, at: number, nodeId: string): Promise<void> {
   const { owner, rangeId } = there((await placed.ranges())[at]).descriptor;
   if (owner) await placed.run(there(placed.nodes.get(owner.nodeId)).seat.release([rangeId]));
   const request = await grantRequest(placed, nodeId, at);
@@ -40,28 +40,28 @@ export async function give(placed: Placed, at: number, nodeId: string): Promise<
 }
 
 /** Keyspace "kv" with local data, placed by hand, and its one range on node a. */
-export async function localOnA(options: VirtualClusterOptions = {}): Promise<Placed> {
-  const placed = new Placed(options);
+export async function localOnA(options: VirtualClusterOptions = {}): Promise<VirtualNodes> {
+  const placed = new VirtualNodes(options);
   for (const id of ["a", "b"]) await placed.join(id);
   await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
   await give(placed, 0, "a");
   return placed;
 }
 
-export async function makeAutomatic(placed: Placed): Promise<void> {
+export async function makeAutomatic(placed: VirtualNodes): Promise<void> {
   // Without a read after a restore, the request id would be from before it (law 5).
   await placed.run(placed.client.keyspaces.listKeyspaces({}));
   await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
 }
 
-export async function owners(placed: Placed): Promise<string[]> {
+export async function owners(placed: VirtualNodes): Promise<string[]> {
   return (await placed.ranges()).map(({ descriptor: { owner, span } }) => {
     return `${bytesToUtf8(span.startKey)}:${owner?.nodeId ?? "-"}`;
   });
 }
 
 /** Hands the ranges of "kv" from this position on to a new shard, and waits for the end. */
-export async function splitShard(placed: Placed, at: number): Promise<GroupId> {
+export async function splitShard(placed: VirtualNodes, at: number): Promise<GroupId> {
   const { keyspaces } = placed.client;
   const key = there((await placed.ranges())[at]).descriptor.span.startKey;
   const { group } = await placed.run(keyspaces.splitShard({ keyspace: "kv", key, enable: true }));

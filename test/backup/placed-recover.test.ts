@@ -4,21 +4,14 @@ import type { FenceRecord, NewStore } from "../../src/backup/data-dir.ts";
 import { BackupError } from "../../src/backup/errors.ts";
 import { REVISION_INDEX_LIMIT, type ServerId } from "../../src/base/brands.ts";
 import type { RecoverRequest, RecoveryPlan } from "../../src/wire/api.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { Sharded } from "../server/shards/sharded.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD, VirtualCluster } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
+import { RECOVERY } from "./disaster.ts";
 import { status } from "./operator.ts";
 import { backupOf, CALL, diskOf, restore, servedEpochs, untilServed } from "./support.ts";
 
 const LEASE_MS = 10_000;
-const REQUEST = {
-  apply: true,
-  generation: undefined,
-  ownersStopped: true,
-  acceptDataLoss: false,
-  waitForNodes: [],
-};
 
 /** Shard 1 has keyspace "map" on servers 5 to 7. Shard 2 has "kv" on 1 to 3, served by node a. */
 class Scene {
@@ -26,7 +19,7 @@ class Scene {
   readonly fences = new Map<number, FenceRecord>();
   beforeFence = async (_server: number): Promise<unknown> => undefined;
   isDiskFull = false;
-  readonly cluster = new Sharded({
+  readonly cluster = new VirtualCluster({
     count: 7,
     shards: 2,
     tracksLinks: true,
@@ -43,7 +36,7 @@ class Scene {
       },
     }),
   });
-  readonly placed = new Placed(this.cluster);
+  readonly placed = new VirtualNodes(this.cluster);
 
   static async start(): Promise<Scene> {
     const scene = new Scene();
@@ -69,7 +62,7 @@ class Scene {
   }
 
   ask(id: number, more: Partial<RecoverRequest> = {}): Promise<RecoveryPlan> {
-    return this.cluster.answer(this.cluster.at(id).cluster.recover({ ...REQUEST, ...more }, CALL));
+    return this.cluster.answer(this.cluster.at(id).cluster.recover({ ...RECOVERY, ...more }, CALL));
   }
 
   /** No old server hears from the new one, so only the fences can stop them. */
@@ -249,7 +242,7 @@ test("of two recoveries at once, only one finishes", async () => {
   const scene = await Scene.start();
   const { cluster } = scene;
   await scene.lose(6, 7);
-  const both = [2, 4].map((id) => cluster.at(id).cluster.recover(REQUEST, CALL));
+  const both = [2, 4].map((id) => cluster.at(id).cluster.recover(RECOVERY, CALL));
   await cluster.result(Promise.all(both));
   expect(scene.stores).toHaveLength(1);
   const loser = scene.stores[0]?.serverId === 2 ? 4 : 2;

@@ -11,9 +11,9 @@ import {
 import { Prng } from "../../src/base/prng.ts";
 import { ShardMachine } from "../../src/machine/shard/machine.ts";
 import type { Mark } from "../../src/machine/shard/restore/reports.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { restore, snapshotOf } from "../machine/snapshots.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
 import { backupOf, imageIn, nextOf } from "./support.ts";
 
@@ -21,7 +21,7 @@ const KEYS = 8;
 const keyOf = (at: number): Uint8Array => (at === 0 ? Uint8Array.of() : Uint8Array.of(at));
 
 test("in any order of reports, each key goes to the only owner of its highest epoch", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   await placed.join("a");
   await placed.create({ data: "local", partitions: undefined, kind: "range", splitAt: [keyOf(4)] });
   await placed.until({ a: 2 });

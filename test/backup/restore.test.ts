@@ -4,9 +4,9 @@ import { REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Relay } from "../../src/router/relay.ts";
 import { LEASE_MS_MAX } from "../../src/wire/limits.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import {
   expected,
@@ -22,7 +22,7 @@ import {
 import { backupOf, imageIn, ONE, restore, servedEpochs, untilServed } from "./support.ts";
 
 test("nothing is granted for the longest permitted lease, and then the nodes serve again", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   await restore(placed.cluster, await backupOf(placed.cluster));
   await placed.pass(5_000);
   expect(await whyNotGranted(placed, "a")).toContain("--owners-stopped");
@@ -34,7 +34,7 @@ test("nothing is granted for the longest permitted lease, and then the nodes ser
 }, 120_000);
 
 test("the operator can end the wait, and epochs are above those issued after the backup", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const backup = await backupOf(placed.cluster);
   await placed.kill("b");
   await placed.until({ a: 12 });
@@ -49,7 +49,7 @@ test("the operator can end the wait, and epochs are above those issued after the
 });
 
 test("a process that registered after the backup is told to restart, and then serves", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const backup = await backupOf(placed.cluster);
   await placed.kill("a");
   const told: string[] = [];
@@ -65,14 +65,14 @@ test("a process that registered after the backup is told to restart, and then se
 test.each(["restarted", "left running"])(
   "a generation that was used before blocks all grants, and names the flag (node %s)",
   async (how) => {
-    const placed = await Placed.with(["a"]);
+    const placed = await VirtualNodes.with(["a"]);
     const backup = await backupOf(placed.cluster);
     await restore(placed.cluster, backup, STOPPED);
     await untilServed(placed, 12, 1);
     await placed.pass(30_000);
     if (how === "restarted") await placed.kill("a");
     await restore(placed.cluster, backup, STOPPED);
-    const again = new Placed({}, placed);
+    const again = new VirtualNodes({}, placed);
     if (how === "restarted") await again.join("a");
     await again.pass(8_000);
     await again.join("fresh");
@@ -91,7 +91,7 @@ test.each(["restarted", "left running"])(
 );
 
 test("a node that registers anew does not block a restored cluster with its own epochs", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
   await untilServed(placed, 12, 1);
   await placed.kill("a");
@@ -139,7 +139,7 @@ test("a stale copy is not served even if the operator grants the range to it", a
   expect(placed.counts()).toEqual({});
 });
 
-const ACCEPTANCES: Record<string, (placed: Placed) => Promise<unknown>> = {
+const ACCEPTANCES: Record<string, (placed: VirtualNodes) => Promise<unknown>> = {
   resumes: ({ client }) =>
     client.cluster.resumeGrants({ ownersStopped: false, acceptDataLoss: true }),
   "removes the node": ({ client }) =>
@@ -181,7 +181,7 @@ test("a node that the backup does not know is waited for if the operator names i
 });
 
 test("an old watch ends with a clear error, an old request id is not run, and routes recover", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const client = new VirtualClients(placed.cluster).client("old");
   const routes = await placed.run(client.routes({ keyspace: "kv" }));
   const requestId = await placed.run(client.newRequestId(SHARD));
@@ -216,7 +216,7 @@ test("a backup of a cluster that was never upgraded restores, and finds its loca
 });
 
 test("local data that waits for a node holds no other keyspace back, and fills no log", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   for (const id of ["a", "b"]) await placed.join(id);
   await placed.create({ data: "local", partitions: 1_024 }, "large");
   await placed.create();
@@ -232,7 +232,7 @@ test("local data that waits for a node holds no other keyspace back, and fills n
 });
 
 test("a router ends with a clear error, and does not serve the old map on", async () => {
-  const { cluster } = await Placed.with(["a"]);
+  const { cluster } = await VirtualNodes.with(["a"]);
   const { clock } = cluster;
   const stop = new AbortController();
   const client = new VirtualClients(cluster).client("router");

@@ -6,8 +6,9 @@ import { WHOLE_SPAN } from "../../src/base/span.ts";
 import { gateOf } from "../../src/machine/shard/restore/gate.ts";
 import { requestDenial, scopeOf } from "../../src/server/transport/auth/policy.ts";
 import { reportEpochs } from "../../src/wire/rpcs/backups.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 import { backupOf, CALL, diskOf, imageIn, nextOf, ONE, restore, servedEpochs } from "./support.ts";
 
@@ -16,7 +17,7 @@ const STOPPED = { ownersStopped: true };
 afterEach(() => vi.restoreAllMocks());
 
 test("an import grants no local data while a node has yet to report", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   for (const id of ["a", "b"]) await placed.join(id);
   await placed.create({ data: "local", partitions: undefined, kind: "range", placement: "manual" });
   const backup = await backupOf(placed.cluster);
@@ -38,7 +39,7 @@ test("an import grants no local data while a node has yet to report", async () =
 });
 
 test("a report waits for a keyspace that the recovered shard has yet to create", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   const { cluster } = placed;
   await placed.join("a");
   const { shards } = await imageIn(await backupOf(cluster));
@@ -49,8 +50,7 @@ test("a report waits for a keyspace that the recovered shard has yet to create",
   const shard = () => there(cluster.core(ONE).groups.shards.get(SHARD));
   const accesses = Object.getPrototypeOf(shard().access) as ReturnType<typeof shard>["access"];
   const submit = Reflect.get(accesses, "submit");
-  let release = (): void => {};
-  const isReleased = new Promise<void>((resolve) => (release = resolve));
+  const { opened: isReleased, open: release } = latch();
   vi.spyOn(accesses, "submit").mockImplementation(async function (this: unknown, ...call) {
     if (call[0].command.kind === "createKeyspace") await isReleased;
     return submit.apply(this, call);
@@ -67,7 +67,7 @@ test("a report waits for a keyspace that the recovered shard has yet to create",
 });
 
 test("a generation that the saved state knows to be used is not begun again", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
   await placed.pass(5_000);
   const { incarnation } = there(placed.cluster.core(ONE).groups.rootState.nodes.get("a"));
@@ -85,7 +85,7 @@ test("a generation that the saved state knows to be used is not begun again", as
 });
 
 test("a working cluster is not recovered, even if its other servers are too old to report", async () => {
-  const { cluster } = await Placed.with([]);
+  const { cluster } = await VirtualNodes.with([]);
   const { groups, services } = cluster.core(ONE);
   const forward = groups.forwarder.forward.bind(groups.forwarder);
   vi.spyOn(groups.forwarder, "forward").mockImplementation(async (server, call) =>

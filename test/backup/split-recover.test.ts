@@ -10,7 +10,7 @@ import { RootMachine } from "../../src/machine/root/machine.ts";
 import { checkShard } from "../../src/machine/shard/invariants.ts";
 import { ShardMachine } from "../../src/machine/shard/machine.ts";
 import { hasWholeSpan } from "../../src/machine/shard/split/child.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { Disaster } from "./disaster.ts";
 import { expected, give, localOnA, splitShard } from "./operator.ts";

@@ -7,8 +7,8 @@ import {
   REVISION_INDEX_LIMIT,
 } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { LEASE_MS, Placed } from "../server/placement/placed.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import {
   expected,
@@ -26,14 +26,14 @@ import { backupOf, CALL, imageIn, ONE, restore, servedEpochs, untilServed } from
 const CHILD = 2 as GroupId;
 
 /** Starts a split whose new group hears nothing. */
-async function stuckSplit(placed: Placed, child = CHILD): Promise<void> {
+async function stuckSplit(placed: VirtualNodes, child = CHILD): Promise<void> {
   for (const id of placed.cluster.ids) placed.cluster.stall(id, child);
   const key = there((await placed.ranges())[6]).descriptor.span.startKey;
   await placed.run(placed.client.keyspaces.splitShard({ keyspace: "kv", key, enable: true }));
 }
 
 test("a server takes no backup while its replica of the parent is behind a split", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const { cluster } = placed;
   await stuckSplit(placed);
   await placed.pass(500);
@@ -49,14 +49,14 @@ test("a server takes no backup while its replica of the parent is behind a split
 });
 
 test("shards with a gap in their ids are restored, and ranges and old requests are found", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   await stuckSplit(placed);
   await placed.run(placed.client.keyspaces.abandonShardSplit({ group: CHILD }));
   const seenRevision = there((await placed.ranges())[0]).descriptor.descriptorRevision;
   expect([await splitShard(placed, 4), await splitShard(placed, 8)]).toEqual([3, 4]);
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
   await untilServed(placed, 12, 1);
-  const { directory, ownership } = new Placed({}, placed).client;
+  const { directory, ownership } = new VirtualNodes({}, placed).client;
   const { rangeId } = await expected(placed, 11);
   expect((await placed.run(directory.getRange({ rangeId }))).header.group).toBe(4);
   const requestId = { clientId: "old", sequence: 1, seenRevision, acknowledgedBelow: 0 };
@@ -68,7 +68,7 @@ test("shards with a gap in their ids are restored, and ranges and old requests a
 test.each(["before", "after"])(
   "running nodes and route caches follow a backup from %s a split, and then a new split",
   async (when) => {
-    const placed = await Placed.with(["a"]);
+    const placed = await VirtualNodes.with(["a"]);
     const node = there(placed.nodes.get("a"));
     const routes = await placed.run(placed.client.routes({ keyspace: "kv" }));
     const early = await backupOf(placed.cluster);
@@ -121,7 +121,7 @@ test.each(["before", "after"])(
 );
 
 test("epochs that a new shard issued after the restore are not taken for foreign ones", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   await restore(placed.cluster, await backupOf(placed.cluster), STOPPED);
   await untilServed(placed, 12, 1);
   await splitShard(placed, 8);
@@ -137,7 +137,7 @@ test("epochs that a new shard issued after the restore are not taken for foreign
 });
 
 test("a report of epochs needs only the shards of its keys", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const { cluster } = placed;
   await splitShard(placed, 6);
   await restore(cluster, await backupOf(cluster), STOPPED);
@@ -163,7 +163,7 @@ test("a report of epochs needs only the shards of its keys", async () => {
 });
 
 test.each([0, 11])("a used generation shows in the mark of range %i alone", async (at) => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   await placed.join("a");
   await placed.create({ placement: "manual" });
   await splitShard(placed, 6);
@@ -174,7 +174,7 @@ test.each([0, 11])("a used generation shows in the mark of range %i alone", asyn
   expect(servedEpochs(placed)).toHaveLength(1);
   await placed.kill("a");
   await restore(placed.cluster, backup, STOPPED);
-  const again = new Placed({}, placed);
+  const again = new VirtualNodes({}, placed);
   await again.join("a");
   await again.pass(8_000);
   const { restoreBlocks } = again.cluster.core(ONE).safetyMetrics();
@@ -182,7 +182,7 @@ test.each([0, 11])("a used generation shows in the mark of range %i alone", asyn
 });
 
 test("a used generation that is reported during a split blocks the new shard too", async () => {
-  const placed = await Placed.with([]);
+  const placed = await VirtualNodes.with([]);
   const { cluster } = placed;
   await restore(cluster, await backupOf(cluster), STOPPED);
   const child = 1_001 as GroupId;
@@ -206,7 +206,7 @@ test("a used generation that is reported during a split blocks the new shard too
 });
 
 test("a deletion that only one shard had finished ends, and the name can be used again", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   await placed.join("a");
   await placed.create({ placement: "manual", leaseMs: 60_000 });
   await splitShard(placed, 6);

@@ -8,8 +8,8 @@ import { configurationOf } from "../../src/raft/configuration.ts";
 import { replicaOf } from "../../src/replica/host.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import type { Placed } from "../server/placement/placed.ts";
-import type { Disk, VirtualCluster } from "../sim/virtual-cluster.ts";
+import type { Disk, VirtualCluster } from "../kit/virtual/cluster.ts";
+import type { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 
 export const CALL = { timeoutMs: 5_000 };
@@ -75,12 +75,12 @@ export async function diskOf(
 }
 
 /** The epochs under which the nodes serve now. */
-export function servedEpochs(placed: Placed): number[] {
+export function servedEpochs(placed: VirtualNodes): number[] {
   return [...placed.nodes.values()].flatMap((node) => node.ranges().map(({ epoch }) => epoch));
 }
 
 export async function untilServed(
-  placed: Placed,
+  placed: VirtualNodes,
   count: number,
   generation: number,
 ): Promise<void> {

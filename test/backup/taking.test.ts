@@ -2,14 +2,16 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { BACKUP_IDLE_MS, BACKUP_READERS_MAX } from "../../src/server/features/backups/readers.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import { backupOf, CALL, imageIn, ONE } from "./support.ts";
 
 /** A backup of several pages. */
-async function large(options: ConstructorParameters<typeof Placed>[0] = {}): Promise<Placed> {
-  const placed = await Placed.with(["a"], {}, options);
+async function large(
+  options: ConstructorParameters<typeof VirtualNodes>[0] = {},
+): Promise<VirtualNodes> {
+  const placed = await VirtualNodes.with(["a"], {}, options);
   const splitAt = Array.from({ length: 200 }, (_, at) => `${1_000 + at}`.padEnd(1_000, "x"));
   for (const name of ["x", "y", "z"]) {
     await placed.create(
@@ -39,7 +41,7 @@ test("a backup shows one moment, whatever happens between its pages", async () =
 test.each([ROOT, SHARD])(
   "a server whose group %i lags gives no backup until it has caught up",
   async (group) => {
-    const placed = await Placed.with([]);
+    const placed = await VirtualNodes.with([]);
     const { cluster } = placed;
     const leaders = [await cluster.leader(ROOT), await cluster.leader(SHARD)];
     const follower = there(cluster.ids.find((id) => !leaders.includes(id)));
@@ -53,7 +55,7 @@ test.each([ROOT, SHARD])(
 );
 
 test("a backup waits for a keyspace that only the root has so far", async () => {
-  const { cluster } = await Placed.with([]);
+  const { cluster } = await VirtualNodes.with([]);
   for (const id of cluster.ids) cluster.stall(id, SHARD);
   const { groups } = cluster.core(ONE);
   const settings = { ...there(groups.rootState.keyspaces.get(1)).settings, name: "half" };
@@ -101,12 +103,12 @@ class Checked {
   };
 }
 
-function countsOf({ cluster }: Placed, id: ServerId, group: number) {
+function countsOf({ cluster }: VirtualNodes, id: ServerId, group: number) {
   return there(cluster.core(id).safetyMetrics().digests[group]).counts;
 }
 
 /** As a flipped bit in memory would. */
-function corrupt({ cluster }: Placed, id: ServerId, group: number, by = 1): void {
+function corrupt({ cluster }: VirtualNodes, id: ServerId, group: number, by = 1): void {
   const { rootState, shards } = cluster.core(id).groups;
   if (group === ROOT) rootState.lastKeyspaceId += by;
   else there(shards.get(SHARD)).state.deletedKeyspaceIdMax += by;
@@ -136,7 +138,7 @@ test.each([
   ["follower", SHARD],
 ])("only the replica that differs is quarantined: the %s of group %i", async (role, group) => {
   const checked = new Checked();
-  const placed = await Placed.with(["a"], {}, checked.options);
+  const placed = await VirtualNodes.with(["a"], {}, checked.options);
   const leader = await placed.cluster.leader(group);
   const victim = there(placed.cluster.ids.find((id) => (id === leader) === (role === "leader")));
   corrupt(placed, victim, group);
@@ -147,7 +149,7 @@ test.each([
 
 test("without a majority for any digest, the mismatch is reported and nobody stops", async () => {
   const checked = new Checked();
-  const placed = await Placed.with(["a"], {}, checked.options);
+  const placed = await VirtualNodes.with(["a"], {}, checked.options);
   for (const id of placed.cluster.ids) corrupt(placed, id, ROOT, id);
   await placed.pass(3_000);
   expect([...checked.diverged]).toEqual([]);
@@ -159,7 +161,7 @@ test("no mark is appended while a server of an older release could not read it",
     ...new Checked().options,
     versionOf: (id: ServerId) => (id === ONE ? 2 : undefined),
   };
-  const placed = await Placed.with(["a"], {}, options);
+  const placed = await VirtualNodes.with(["a"], {}, options);
   await placed.pass(3_000);
   expect(countsOf(placed, 2 as ServerId, SHARD)).toEqual({
     match: 0,

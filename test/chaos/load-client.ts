@@ -20,7 +20,7 @@ import { askGrant } from "../history/ask-grant.ts";
 import type { Operation } from "../history/judge.ts";
 import { realClient } from "../integration/support/clients.ts";
 import { delay } from "../integration/support/real-cluster.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import type { ReadSeen } from "./judge.ts";
 import type { RoundHistory } from "./round-history.ts";
 

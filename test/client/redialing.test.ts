@@ -8,6 +8,7 @@ import { Client } from "../../src/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { CallContext } from "../../src/wire/api-services.ts";
+import { pass } from "../kit/virtual/time.ts";
 import { type Answer, answer, progressFrame, refuse, snapshotFrame, status } from "./support.ts";
 
 interface Line {
@@ -22,7 +23,7 @@ const LONG = { deadlineMs: 60_000, attemptMs: 60_000 };
 const NEVER = new Promise<never>(() => {});
 
 /** A line that is forgotten carries nothing, and closing it ends none of its calls. */
-class World {
+class SilentLines {
   readonly clock = new VirtualClock();
   readonly lines: Line[] = [];
   readonly client: Client;
@@ -75,10 +76,6 @@ class World {
     return timesMs;
   }
 
-  #pass(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.clock.after(ms, resolve));
-  }
-
   #channel(address: string): ServerChannel {
     const line = { isForgotten: this.deadEnds-- > 0, isClosed: false, bytesRead: 0 };
     this.lines.push(line);
@@ -86,7 +83,7 @@ class World {
       const pauseMs = Math.max(0, this.pausedUntilMs - this.clock.nowMs());
       // After a pause, the newest connection is served first.
       const orderMs = pauseMs > 0 && line !== this.lines.at(-1) ? 100 : 0;
-      await this.#pass(pauseMs + orderMs + this.roundTripMs + workMs);
+      await pass(this.clock, pauseMs + orderMs + this.roundTripMs + workMs);
       if (line.isForgotten) await NEVER;
     };
     async function* watch(request: { resumeToken?: unknown }): AsyncGenerator<Answer> {
@@ -98,7 +95,7 @@ class World {
       if (isProbe) this.probes++;
       return Promise.race([
         arrive(isProbe ? 0 : this.workMs).then(() => (isProbe ? status([]) : answer())),
-        this.#pass(timeoutMs).then(() => refuse("UNCERTAIN")),
+        pass(this.clock, timeoutMs).then(() => refuse("UNCERTAIN")),
       ]);
     };
     return {
@@ -117,8 +114,8 @@ class World {
 }
 
 /** A client that has a working connection to each server. */
-async function connected(endpoints = ONE, roundTripMs = 2): Promise<World> {
-  const world = new World(endpoints);
+async function connected(endpoints = ONE, roundTripMs = 2): Promise<SilentLines> {
+  const world = new SilentLines(endpoints);
   world.roundTripMs = roundTripMs;
   const watches = endpoints.map(() => world.client.watch()[Symbol.asyncIterator]());
   for (const watch of watches) void watch.next();

@@ -9,17 +9,17 @@ import type {
   Term,
 } from "../../src/base/brands.ts";
 import { type Bytes, utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
 import { failed, ok, type Result } from "../../src/base/result.ts";
 import type { Span } from "../../src/base/span.ts";
 import type { ServerChannel } from "../../src/client/channel.ts";
-import { Client } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { CallContext } from "../../src/wire/api-services.ts";
 import type * as api from "../../src/wire/api.ts";
 import type { Reason } from "../../src/wire/errors.ts";
+import { clientOf } from "../kit/virtual/clients.ts";
 
 export interface RecordedCall {
   readonly address: string;
@@ -58,14 +58,7 @@ export class FakeNetwork {
     seed = 7,
     own?: ProcessClock,
   ): Client {
-    return new Client({
-      endpoints,
-      channels: (address) => this.#channel(address),
-      clock: own ?? this.clock,
-      timers: own ?? this.clock,
-      prng: Prng.fromSeed(seed),
-      clientId,
-    });
+    return clientOf(own ?? this.clock, endpoints, (at) => this.#channel(at), { seed, clientId });
   }
 
   /** The calls of one method, in order. */

@@ -9,6 +9,7 @@ import { CoordinationError } from "../../src/client/errors.ts";
 import { CallWindow, WAITING_CALLS_MAX, WINDOW_CALLS } from "../../src/client/window.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { RequestId } from "../../src/wire/api.ts";
+import { finish } from "../kit/virtual/time.ts";
 import { type Answer, answer, FakeNetwork, header, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1"];
@@ -27,7 +28,7 @@ interface Asked {
 }
 
 /** Answers `perStep` calls in each step of time, oldest first, but none that it `ignores`. */
-class World {
+class PacedServer {
   readonly network = new FakeNetwork();
   readonly clock = this.network.clock;
   readonly client: Client = this.network.client(ADDRESSES);
@@ -74,38 +75,33 @@ class World {
 
   async msUntil(promise: Promise<unknown>): Promise<number> {
     const startMs = this.clock.nowMs();
-    let isOver = false;
-    const over = promise.finally(() => (isOver = true));
-    await this.clock.settle();
-    const hasEnded = (): boolean => isOver;
-    expect(hasEnded() || (await this.clock.runUntil(startMs + 120_000, hasEnded))).toBe(true);
-    await over;
+    await finish(this.clock, promise);
     return this.clock.nowMs() - startMs;
   }
 }
 
 test("a burst that takes several deadlines succeeds whole, and no call is sent twice", async () => {
-  const world = new World(50, 100);
+  const world = new PacedServer(50, 100);
   expect(await world.msUntil(world.burst(10_000))).toBe(20_000);
   expect(world.ends).toEqual({ ok: 10_000 });
   expect(world.network.callsOf("grant")).toHaveLength(10_000);
 });
 
 test("a burst succeeds whole at a slow server that refuses what exceeds its slots", async () => {
-  const world = new World(Infinity, 800);
+  const world = new PacedServer(Infinity, 800);
   world.slots = 512;
   await world.msUntil(world.burst(8_000));
   expect(world.ends).toEqual({ ok: 8_000 });
 });
 
 test("the window grows to fill a long round trip", async () => {
-  const world = new World(Infinity, 300);
+  const world = new PacedServer(Infinity, 300);
   expect(await world.msUntil(world.burst(7_000, () => world.lookup("k")))).toBe(5 * 300);
   expect(world.ends).toEqual({ ok: 7_000 });
 });
 
 test("callers that are all answered at once keep the window that they have earned", async () => {
-  const world = new World(Infinity, 100);
+  const world = new PacedServer(Infinity, 100);
   const round = (): Promise<number> => world.msUntil(world.burst(1_500, () => world.lookup("k")));
   expect([await round(), await round(), await round(), await round()]).toEqual([
     300, 200, 100, 100,
@@ -115,7 +111,7 @@ test("callers that are all answered at once keep the window that they have earne
 });
 
 test("a burst over more keyspaces than the window has places is held back too", async () => {
-  const world = new World(100, 100);
+  const world = new PacedServer(100, 100);
   let made = 0;
   const burst = world.burst(3_000, () => world.lookup(`k${made++}`));
   expect(world.network.callsOf("lookup")).toHaveLength(WINDOW_CALLS + 1);
@@ -126,7 +122,7 @@ test("a burst over more keyspaces than the window has places is held back too", 
 test.each([0, 3_000])(
   "when the cluster dies after %i ms, all fail within the deadline, the unsent as not applied",
   async (aliveMs) => {
-    const world = new World(50, 100);
+    const world = new PacedServer(50, 100);
     world.ignores = () => world.clock.nowMs() >= 1_000 + aliveMs;
     const tookMs = await world.msUntil(world.burst(5_000));
     // The server first answers what it has taken.
@@ -139,7 +135,7 @@ test.each([0, 3_000])(
 );
 
 test("a call's own deadline and signal count while it waits, and it is never sent", async () => {
-  const world = new World(50, 100);
+  const world = new PacedServer(50, 100);
   const burst = world.burst(3_000);
   expect(await world.msUntil(world.burst(1, () => world.grant({ deadlineMs: 700 })))).toBe(700);
   const signal = new AbortController();
@@ -152,7 +148,7 @@ test("a call's own deadline and signal count while it waits, and it is never sen
 });
 
 test("a call that leaves the window keeps only the rest of its own deadline", async () => {
-  const world = new World(Infinity, 1_000);
+  const world = new PacedServer(Infinity, 1_000);
   void world.burst(WINDOW_CALLS);
   await world.clock.settle();
   world.ignores = () => true;
@@ -162,7 +158,7 @@ test("a call that leaves the window keeps only the rest of its own deadline", as
 });
 
 test("a pause of the process does not use up the default deadline of waiting calls", async () => {
-  const world = new World(Infinity, 1_000);
+  const world = new PacedServer(Infinity, 1_000);
   const first = world.burst(WINDOW_CALLS, () => world.grant({ deadlineMs: 60_000 }));
   const waiting = world.burst(100);
   await world.clock.settle();
@@ -172,7 +168,7 @@ test("a pause of the process does not use up the default deadline of waiting cal
 });
 
 test("a node's calls, and a call with a given request id, are sent at once", async () => {
-  const world = new World(1, 100);
+  const world = new PacedServer(1, 100);
   const id = await world.client.newRequestId(1 as GroupId);
   void world.burst(2_000);
   const { ownership } = world.client;
@@ -187,7 +183,7 @@ test("a node's calls, and a call with a given request id, are sent at once", asy
 });
 
 test("calls for a dead shard do not hold up another shard or keyspace (law 41)", async () => {
-  const world = new World(Infinity, 10);
+  const world = new PacedServer(Infinity, 10);
   world.ignores = ({ group, keyspace }) => group === 2 || keyspace === "dead";
   void world.burst(2_000, () => world.grant({ deadlineMs: Infinity }, 2));
   void world.burst(2_000, () => world.lookup("dead", { deadlineMs: Infinity }));
@@ -197,7 +193,7 @@ test("calls for a dead shard do not hold up another shard or keyspace (law 41)",
 });
 
 test("calls that wait long give up their places to others of their kind", async () => {
-  const world = new World(Infinity, 10);
+  const world = new PacedServer(Infinity, 10);
   world.ignores = () => true;
   void world.burst(WINDOW_CALLS, () => world.grant({ deadlineMs: Infinity, attemptMs: 60_000 }));
   await world.clock.settle();
@@ -207,7 +203,7 @@ test("calls that wait long give up their places to others of their kind", async 
 });
 
 test("calls that fill the window can make the calls that they depend on", async () => {
-  const world = new World(Infinity, 10);
+  const world = new PacedServer(Infinity, 10);
   const request = { keyspace: "unknown", splitKeys: [] } as never;
   const burst = world.burst(2_000, () => world.client.keyspaces.defineRanges(request));
   expect(await world.msUntil(burst)).toBe(0);
@@ -215,7 +211,7 @@ test("calls that fill the window can make the calls that they depend on", async 
 });
 
 test("closing the client ends the waiting calls as not applied", async () => {
-  const world = new World(0, 1_000);
+  const world = new PacedServer(0, 1_000);
   const burst = world.burst(WINDOW_CALLS + 100);
   await world.clock.settle();
   world.client.close();

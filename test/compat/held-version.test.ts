@@ -15,15 +15,14 @@ import * as root from "../../src/machine/root/machine.ts";
 import * as shard from "../../src/machine/shard/machine.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { backupOf, nextOf } from "../backup/support.ts";
+import { ROOT, SHARD, VirtualCluster } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { randomCommand } from "../machine/root/random-commands.ts";
 import { GROUP } from "../machine/shard/harness.ts";
 import { MoveHarness } from "../machine/shard/moves/harness.ts";
 import { randomStep } from "../machine/shard/moves/random-steps.ts";
 import { RandomRun } from "../machine/shard/random-run.ts";
 import { holding } from "../server/held-cluster.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { Sharded } from "../server/shards/sharded.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
 import { there } from "../there.ts";
 import { moduleOf } from "./dev-cluster.ts";
 import { LAST_RELEASE, releasedBuild } from "./released-build.ts";
@@ -105,9 +104,12 @@ test("random moves, aborts and changes of copies have the same effect", () => {
 });
 
 /** Today's nodes and client use everything that makes the servers write by themselves. */
-async function busyHeldCluster(): Promise<Sharded> {
-  const cluster = new Sharded({ coreOf: holding(() => HELD), integrity: { checkEveryMs: 5_000 } });
-  const placed = new Placed(cluster);
+async function busyHeldCluster(): Promise<VirtualCluster> {
+  const cluster = new VirtualCluster({
+    coreOf: holding(() => HELD),
+    integrity: { checkEveryMs: 5_000 },
+  });
+  const placed = new VirtualNodes(cluster);
   const { keyspaces, moves, ownership } = placed.client;
   for (const id of "abcd") await placed.join(id, { mover: new MemoryStore() });
   await placed.create({ data: "local", partitions: 4, replicas: 3, minInSync: 2 });

@@ -9,8 +9,8 @@ import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { WHOLE_SPAN } from "../../src/base/span.ts";
 import * as today from "../../src/server/process/server-core.ts";
 import { backupOf, imageIn } from "../backup/support.ts";
-import { LINEARIZABLE, requestId, Sharded, WAIT } from "../server/shards/sharded.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { LINEARIZABLE } from "../kit/virtual/calls.ts";
+import { requestId, SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 import { moduleOf } from "./dev-cluster.ts";
 import { LAST_RELEASE, type Release, releasedBuild } from "./released-build.ts";
 
@@ -28,11 +28,11 @@ async function coresFor(caller: string, callerId: ServerId, release: Release = L
 
 async function mixed(
   caller: string,
-  options: ConstructorParameters<typeof Sharded>[0] = {},
+  options: ConstructorParameters<typeof VirtualCluster>[0] = {},
   release: Release = LAST_RELEASE,
 ) {
   const coreOf = await coresFor(caller, CALLER, release);
-  const cluster = new Sharded({ count: 7, coreOf, ...options });
+  const cluster = new VirtualCluster({ count: 7, coreOf, ...options });
   await cluster.settled();
   expect([cluster.root.version, cluster.holders(1)]).toEqual([
     release === "0.2.0" ? 3 : 4,
@@ -116,7 +116,7 @@ test("no recovery begins while servers of 0.2.0, which have no fence, are a quor
 
 test.each(CALLERS)("%s relays reads of an unplaced shard that it has left", async (caller) => {
   const gone = 3 as ServerId;
-  const cluster = new Sharded({ count: 3, coreOf: await coresFor(caller, gone) });
+  const cluster = new VirtualCluster({ count: 3, coreOf: await coresFor(caller, gone) });
   await cluster.create("a");
   const change = { addServerIds: [], promoteServerIds: [], removeServerIds: [gone] };
   const request = { ...change, group: SHARD, asOf: 0, dryRun: false };

@@ -10,8 +10,8 @@ import type { Prng } from "../../src/base/prng.ts";
 import { RootMachine } from "../../src/machine/root/machine.ts";
 import { ShardMachine } from "../../src/machine/shard/machine.ts";
 import { backupOf, nextOf, restore } from "../backup/support.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { framesOf, restore as load, sealed, snapshotOf } from "../machine/snapshots.ts";
-import { Placed } from "../server/placement/placed.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed, inPieces } from "./damage.ts";
 
 const SLOW = { timeout: DAMAGE_TIMEOUT_MS };
@@ -20,7 +20,7 @@ const frames: BackupFrame[] = [];
 
 // A restored cluster at work has the records of restores too.
 beforeAll(async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   await placed.create({ data: "local", partitions: 2 }, "local");
   await placed.kill("b");
   await restore(placed.cluster, await backupOf(placed.cluster), { ownersStopped: true });

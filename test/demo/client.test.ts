@@ -6,14 +6,14 @@ import { failed, ok } from "../../src/base/result.ts";
 import type { Signal } from "../../src/client/index.ts";
 import { DemoClient, type NodeStub } from "../../src/demo/client.ts";
 import { type Reason, REASON_NAMES } from "../../src/wire/errors.ts";
-import { MOVED, said, World } from "../client/routing/world.ts";
+import { MOVED, RoutingBench, said } from "../client/routing/routing-bench.ts";
 import { record } from "../client/support.ts";
 
 const KEY = utf8ToBytes("a");
 
 /** The range has gone from n1 to n2 unseen; the first write gets the signal. */
 async function staleClient(signal: Signal) {
-  const world = new World();
+  const world = new RoutingBench();
   const routes = await world.warm();
   world.commit(MOVED);
   const puts: string[] = [];

@@ -5,6 +5,7 @@ import type { Revision } from "../../src/base/brands.ts";
 import { EventHistory } from "../../src/fanout/history.ts";
 import type { ShardEvent } from "../../src/machine/shard/events.ts";
 import { collectGarbage } from "../collect-garbage.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
 
 function at(revision: number): Revision {
   return revision as Revision;
@@ -121,9 +122,7 @@ test("what is beyond the bound is let go of at once, not when there is much of i
   history.add(at(2), events(5));
   expect(revisionsOf(history, 1)).toEqual([2]);
   // What a WeakRef was made for in a turn of the event loop lives to its end.
-  await new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+  await nextTurn();
   collectGarbage();
   expect(dropped.deref()).toBeUndefined();
 });

@@ -5,6 +5,7 @@ import type * as api from "../../src/wire/api.ts";
 import type { GroupId } from "../../src/base/brands.ts";
 import { ok } from "../../src/base/result.ts";
 import { type Answer, errorOf, header, record, refuse, snapshotFrame } from "../client/support.ts";
+import { pass } from "../kit/virtual/time.ts";
 import { ADDRESSES, FakeDirectory, holding } from "./fake-directory.ts";
 import { LEASE_MS } from "./service-model.ts";
 
@@ -33,10 +34,6 @@ async function showSecondGroup(
 ): Promise<void> {
   const fields = { header: header({ group: 2 as GroupId, revision: 12 }) };
   await directory.act(() => void directory.model.frames.push(snapshotFrame(12, ranges, fields)));
-}
-
-function passed(directory: FakeDirectory, ms: number): Promise<void> {
-  return new Promise((resolve) => void directory.clock.after(ms, resolve));
 }
 
 test("a closed session is renewed no more, served to its deadlines, and then left (law 13)", async () => {
@@ -169,7 +166,7 @@ test("a seat stops when the group has applied a renewal that it never sent (law 
 test("a seat whose renewals are another's gives nothing up, not even when it is closed (law 13)", async () => {
   const { directory, seat } = await holding();
   await directory.grant(1);
-  const releasing = errorOf(seat.release(["r0"], { drain: () => passed(directory, 1_500) }));
+  const releasing = errorOf(seat.release(["r0"], { drain: () => pass(directory.clock, 1_500) }));
   renewedByCopy(directory);
   await directory.pass(1_600);
   expect(directory.kinds()).toContain("sessionClosed");

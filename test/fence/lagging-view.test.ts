@@ -7,7 +7,6 @@ import { expectedOf } from "../../src/client/expected-range.ts";
 import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
 import type { TimelessLeaseInput } from "../../src/fence/leases/lease-steps.ts";
 import { snapshotFrame } from "../client/support.ts";
-import { SENT_AGAIN } from "../sent-again.ts";
 import {
   clusterWith,
   followerAndLeader,
@@ -18,11 +17,10 @@ import {
   join,
   list,
   ranges,
-  services,
   SETTINGS,
-  WAIT,
-} from "../server/services/harness.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+} from "../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
+import { SENT_AGAIN } from "../sent-again.ts";
 import { revision } from "./support.ts";
 
 const LEASE_MS = SETTINGS.leaseDurationMs;
@@ -32,7 +30,7 @@ async function lagging() {
   const cluster = await clusterWith();
   const { clock } = cluster;
   const { follower, leader } = await followerAndLeader(cluster);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const holder = { owner: await join(cluster, leader, "n1"), group: SHARD };
   await grant(cluster, leader, [0], holder.owner);
   const view = await list(cluster, leader);

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
-import { latch, LEASE_MS, World } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
+import { LEASE_MS, World } from "../kit/virtual/world.ts";
 import { MoverWorld } from "../mover/world.ts";
 import { there } from "../there.ts";
 

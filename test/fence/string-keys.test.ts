@@ -4,7 +4,7 @@ import type { Epoch } from "../../src/base/brands.ts";
 import { freshNonce, type Seat, takeSeat } from "../../src/fence/index.ts";
 import { MemoryNodeData } from "../../src/testing/memory-node-data.ts";
 import type { LeaseDuration } from "../../src/wire/api.ts";
-import { World } from "../api/world.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 
 const KEYS = Array.from({ length: 26 }, (_, at) => `${String.fromCodePoint(97 + at)}-key`);

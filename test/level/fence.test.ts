@@ -1,6 +1,5 @@
 // The ready store under real nodes: which writes it takes, and which it refuses whole.
 import { expect, test, vi } from "vitest";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import {
   type KeyspaceOptions,
   receiptOf,
@@ -157,9 +156,7 @@ test("a late write whose keys a split has parted changes nothing", async () => {
   const claims = await Promise.all(["apple", "zebra"].map((key) => world.claim({ key })));
   let late: readonly RequestContext[] = [];
   await world.node("a").runAll(claims, (contexts) => void (late = contexts));
-  const range = await world.rangeOf("m");
-  const split = { group: range.group, range: expectedOf(range), splitKey: Buffer.from("m") };
-  await world.cadastre.client.ownership.splitRange({ ...split, atOnce: true });
+  await world.askSplit("m", true);
   await world.until(() => world.node("a").ranges().length === 2);
   const write = world.store("a").putAll(late.map((context) => [context, "1"]));
   await expect(write).rejects.toThrow("was split");

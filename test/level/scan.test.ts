@@ -1,6 +1,5 @@
 // `routes.scan` against the ready store: every key once, whatever happens to the ranges meanwhile.
 import { expect, test } from "vitest";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import {
   type KeyspaceOptions,
   namespaceOf,
@@ -34,22 +33,11 @@ async function list(world: LevelWorld, options?: RoutedScanOptions): Promise<str
 
 /** Each acts on the range of a position. */
 function upheavals(world: LevelWorld): ((position: Uint8Array) => Promise<unknown>)[] {
-  const { ownership } = world.cadastre.client;
   const split = async (splitKey: Uint8Array): Promise<void> => {
     const range = await world.rangeOf(splitKey);
-    if (Buffer.from(splitKey).equals(range.span.startKey)) return;
-    await ownership.splitRange({
-      group: range.group,
-      range: expectedOf(range),
-      splitKey,
-      atOnce: true,
-    });
+    if (!Buffer.from(splitKey).equals(range.span.startKey)) await world.askSplit(splitKey, true);
   };
-  const merge = async (): Promise<void> => {
-    const [left, right] = await world.ranges();
-    const sides = { left: expectedOf(there(left)), right: expectedOf(there(right)) };
-    await ownership.mergeRanges({ group: there(left).group, ...sides, atOnce: true });
-  };
+  const merge = () => world.merge(true);
   const move = (position: Uint8Array) => world.move("b", position);
   const failOver = () => world.node("b").abandon();
   return [split, merge, split, merge, merge, split, move, failOver];

@@ -1,18 +1,14 @@
 // Storage nodes with ready stores on a test cluster. Virtual time stands still while a disk works,
 // so a slow machine causes no timeouts.
 import { onTestFinished, vi } from "vitest";
-import { spanContains } from "../../src/base/span.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
-import type { KeyspaceOptions, Routes, StorageNode } from "../../src/index.ts";
+import type { KeyspaceOptions, Routes } from "../../src/index.ts";
 import { Database } from "../../src/level/database.ts";
 import type { LevelStore } from "../../src/level/index.ts";
-import type { Descriptor } from "../../src/wire/api.ts";
-import { World } from "../api/world.ts";
+import { type Key, World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 import { ALL, freshFolder, open } from "./stores.ts";
 
 export class LevelWorld extends World {
-  readonly nodes = new Map<string, StorageNode>();
   readonly stores = new Map<string, LevelStore>();
   readonly warnings: string[] = [];
   routes!: Routes;
@@ -32,10 +28,6 @@ export class LevelWorld extends World {
     return world;
   }
 
-  node(id: string): StorageNode {
-    return there(this.nodes.get(id));
-  }
-
   store(id: string): LevelStore {
     return there(this.stores.get(id));
   }
@@ -50,28 +42,8 @@ export class LevelWorld extends World {
     if (status !== 200) throw new Error(`the write got status ${status}`);
   }
 
-  async rangeOf(position: string | Uint8Array): Promise<Descriptor> {
-    const bytes = Buffer.from(position);
-    return there((await this.ranges()).find(({ span }) => spanContains(span, bytes)));
-  }
-
-  inSync(count: number): Promise<void> {
-    return this.until(async () =>
-      (await this.ranges()).every(
-        ({ replicas }) => replicas.filter(({ inSync }) => inSync).length >= count,
-      ),
-    );
-  }
-
-  async move(toNodeId: string, position: string | Uint8Array): Promise<void> {
-    const { moves } = this.cadastre.client;
-    const range = expectedOf(await this.rangeOf(position));
-    const { moveId } = (await moves.startMove({ ...range, toNodeId, settleMs: 100 })).move;
-    await this.until(async () => {
-      const { reason, step } = (await moves.getMove({ moveId })).move;
-      if (step === "aborted") throw new Error(`the move was aborted: ${reason}`);
-      return step === "done";
-    });
+  async move(toNodeId: string, key: Key): Promise<void> {
+    await this.reached(await this.startMove(toNodeId, { key, settleMs: 100 }), "done");
   }
 
   async #serve(id: string, store: LevelStore): Promise<void> {

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { receiptOf, type RequestContext, type SelfReplicatingStore } from "../../src/index.ts";
 import { bytesOf } from "../../src/mover/range-mover.ts";
-import { latch } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

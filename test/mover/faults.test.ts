@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { Rejection } from "../../src/index.ts";
 import { type Frame, fromFrame, REPLY } from "../../src/mover/messages.ts";
-import { latch } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 

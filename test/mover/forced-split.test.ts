@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import type { Request } from "../../src/mover/messages.ts";
-import { latch } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const KEYS = ["apple", "zebra"];

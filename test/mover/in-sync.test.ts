@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { receiptOf } from "../../src/index.ts";
-import { latch } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };

@@ -4,7 +4,7 @@ import { claimToHeaders } from "../../src/api/claim.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { type Claim, namespaceOf, receiptOf, type SelfReplicatingStore } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import { latch } from "../api/world.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 

@@ -1,5 +1,4 @@
 import { expect, test, vi } from "vitest";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import { fromFrame, REPLY } from "../../src/mover/messages.ts";
 import { there } from "../there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
@@ -153,8 +152,7 @@ test("a split that the owner refuses leaves the copies as they were", async () =
   await world.append("apple", "1");
   await world.pass(200);
   const range = await world.rangeOf();
-  const split = { group: range.group, range: expectedOf(range), splitKey: Buffer.from("m") };
-  await world.cadastre.client.ownership.splitRange(split);
+  await world.askSplit("m");
   await world.pass(500);
   await world.append("zebra", "2");
   expect(await world.ranges()).toMatchObject([{ replicas: range.replicas }]);

@@ -2,8 +2,6 @@
 // to a value, so a write that is lost or applied twice shows.
 import { expect } from "vitest";
 import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
-import { spanContains } from "../../src/base/span.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
 import {
   type Change,
   type Claim,
@@ -22,8 +20,7 @@ import {
 } from "../../src/index.ts";
 import { localRefusal } from "../../src/client/errors.ts";
 import { type Delivery, MemoryStore } from "../../src/testing/index.ts";
-import type { Descriptor, Move, StartMoveRequest } from "../../src/wire/api.ts";
-import { World } from "../api/world.ts";
+import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 
 /** Remembers what was done to it, so that it can make an image of itself. */
@@ -53,7 +50,6 @@ class RecordedStore extends MemoryStore {
 }
 
 export class MoverWorld extends World {
-  readonly nodes = new Map<string, StorageNode>();
   readonly stores = new Map<string, MemoryStore>();
   /** Every request between movers, as it was sent. */
   readonly sent: Delivery[] = [];
@@ -99,10 +95,6 @@ export class MoverWorld extends World {
     await node.abandon();
   }
 
-  node(id: string): StorageNode {
-    return there(this.nodes.get(id));
-  }
-
   store(id: string): MemoryStore {
     return there(this.stores.get(id));
   }
@@ -118,58 +110,15 @@ export class MoverWorld extends World {
     for (let at = 0; at < count; at++) await this.append(`big${at}`, "x".repeat(1_000));
   }
 
-  async rangeOf(key = ""): Promise<Descriptor> {
-    return there((await this.ranges()).find(({ span }) => spanContains(span, utf8ToBytes(key))));
-  }
-
-  async inSync(count: number): Promise<void> {
-    await this.until(async () =>
-      (await this.ranges()).every(({ replicas }) => {
-        const copies = replicas.filter(({ inSync, nodeId }) => inSync && this.nodes.has(nodeId));
-        return copies.length === count && replicas.length === count;
-      }),
-    );
-  }
-
-  async startMove(
-    toNodeId: string,
-    { key = "", ...options }: Partial<Omit<StartMoveRequest, "requestId">> & { key?: string } = {},
-  ): Promise<Move> {
-    const range = expectedOf(await this.rangeOf(key));
-    return (await this.cadastre.client.moves.startMove({ ...range, toNodeId, ...options })).move;
-  }
-
-  async now({ moveId }: Move): Promise<Move> {
-    return (await this.cadastre.client.moves.getMove({ moveId })).move;
-  }
-
-  async reached(move: Move, ...steps: string[]): Promise<Move> {
-    const ends = [...steps, "done", "aborted"];
-    await this.until(async () => ends.includes((await this.now(move)).step));
-    const reached = await this.now(move);
-    expect(steps, reached.reason).toContain(reached.step);
-    return reached;
-  }
-
   async move(toNodeId: string, key = ""): Promise<void> {
     await this.reached(await this.startMove(toNodeId, { key, settleMs: 100 }), "done");
     await this.read(key);
   }
 
-  async split(key: string, atOnce = false): Promise<void> {
-    const { length } = await this.ranges();
-    const range = await this.rangeOf(key);
-    const request = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
-    await this.cadastre.client.ownership.splitRange({ ...request, atOnce });
-    await this.until(async () => (await this.ranges()).length > length);
-  }
-
   async mergeFirstTwo(): Promise<void> {
-    const ranges = await this.ranges();
-    const [left, right] = ranges.map(expectedOf);
-    const sides = { group: there(ranges[0]).group, left: there(left), right: there(right) };
-    await this.cadastre.client.ownership.mergeRanges(sides);
-    await this.until(async () => (await this.ranges()).length < ranges.length);
+    const { length } = await this.ranges();
+    await this.merge();
+    await this.until(async () => (await this.ranges()).length < length);
   }
 
   /** Appends through the key's owner, and returns the new value. */

@@ -14,7 +14,7 @@ function message(number: number): Outbound {
   return { to: 2 as ReplicaId, message: { kind: "requestVoteReply", term, granted: true } };
 }
 
-class World {
+class RecordedQueue {
   readonly steps: DurableStep[] = [];
   readonly log: string[] = [];
   readonly queue = new OutputQueue({
@@ -35,13 +35,13 @@ class World {
 }
 
 test("what may leave at once leaves at once, beside the write", () => {
-  const { queue, log } = new World();
+  const { queue, log } = new RecordedQueue();
   queue.push({ ...NOTHING, persist: persistOf(1), sendNow: [message(7)] });
   expect(log).toEqual(["send 7"]);
 });
 
 test("messages wait for their own write and for every one before it", () => {
-  const world = new World();
+  const world = new RecordedQueue();
   world.queue.push({ ...NOTHING, persist: persistOf(1), sendAfterPersist: [message(1)] });
   world.queue.push({ ...NOTHING, sendAfterPersist: [message(2)] });
   world.queue.push({ ...NOTHING, persist: persistOf(2) });
@@ -54,7 +54,7 @@ test("messages wait for their own write and for every one before it", () => {
 });
 
 test("without a write under way nothing has to wait", () => {
-  const world = new World();
+  const world = new RecordedQueue();
   world.queue.push({ ...NOTHING, sendAfterPersist: [message(1)] });
   expect(world.log).toEqual(["send 1"]);
   world.queue.push({ ...NOTHING, persist: persistOf(1) });
@@ -66,7 +66,7 @@ test("without a write under way nothing has to wait", () => {
 test("in any interleaving every message leaves once, in order, after the writes before it", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const prng = Prng.fromSeed(seed);
-    const world = new World();
+    const world = new RecordedQueue();
     let written = 0;
     let pushed = 0;
     /** For each message, the writes that were pushed before it left the core. */
@@ -95,7 +95,7 @@ test("in any interleaving every message leaves once, in order, after the writes 
 });
 
 test("a step is submitted with its group and its parts", () => {
-  const world = new World();
+  const world = new RecordedQueue();
   const persist = persistOf(4, { truncateFrom: 3 as LogIndex });
   world.queue.push({ ...NOTHING, persist });
   expect(world.steps[0]).toMatchObject({ group: 1, truncateFrom: 3, hardState: undefined });

@@ -1,17 +1,15 @@
 /** Reads through routers before whole servers, by real clients, which hold them to law 19. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
-import { Client } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import type { Attempt } from "../../src/client/errors.ts";
 import { takeSeat } from "../../src/fence/index.ts";
 import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../src/router/relay.ts";
-import { routerServices } from "../../src/router/services.ts";
-import { RouterShards } from "../../src/router/shards.ts";
 import { routerSurface } from "../../src/router/surface.ts";
 import type { ReadOptions } from "../../src/wire/api.ts";
 import { MemoryEpochs } from "../fence/support.ts";
 import {
+  addHashKeyspace,
   addKeyspace,
   clusterWith,
   grant,
@@ -20,12 +18,10 @@ import {
   list,
   LOCAL,
   register,
-  services,
-  WAIT,
-} from "../server/services/harness.ts";
-import { addHashKeyspace } from "../server/services/hash-keyspace.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD, VirtualCluster } from "../sim/virtual-cluster.ts";
+} from "../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import { pass } from "../kit/virtual/time.ts";
 
 const BATCH = { keyspace: "demo", keys: ["z", "a", "h", "b"].map((key) => Buffer.from(key)) };
 const MAX_STALENESS_MS = 3_000;
@@ -37,28 +33,17 @@ async function routerOf(cluster: VirtualCluster, client = new VirtualClients(clu
   const watch = client.watch.bind(client);
   client.watch = async function* (...args) {
     for await (const frame of watch(...args)) {
-      await new Promise<void>((arrive) => {
-        clock.after(link.delayMs, arrive);
-      });
+      await pass(clock, link.delayMs);
       yield frame;
     }
   };
-  const { signal } = new AbortController();
-  const upstream = { client, clock, timers: clock, signal };
-  const shards = new RouterShards(upstream);
+  const { shards, signal, ...router } = routerOver(client, clock);
   const surface = routerSurface({ shards, maxStalenessMs: MAX_STALENESS_MS, signal });
   const failing = () => surface.readiness().flatMap(({ name, problem }) => (problem ? [name] : []));
   expect(failing()).toEqual(["has-map", "staleness"]);
   void shards.run();
   await cluster.until(() => failing().length === 0);
-  const channel = {
-    address: "router:1",
-    services: routerServices(shards.reads, shards.watch, clock),
-    close: () => {},
-  };
-  const ports = { channels: () => channel, clock, timers: clock, prng: Prng.fromSeed(1) };
-  const connect = () =>
-    new Client({ endpoints: [channel.address], ...ports, defaultDeadlineMs: 1_000 });
+  const connect = () => router.connect({ defaultDeadlineMs: 1_000 });
   const lookUp = (read: ReadOptions, by = connect()) =>
     cluster.result(by.directory.lookupBatch({ ...BATCH, read }));
   return { connect, failing, link, lookUp, lookups: shards.lookups };
@@ -77,7 +62,7 @@ async function routed() {
 
 test("LOCAL is answered from the copy as a server would, and LINEARIZABLE by a server", async () => {
   const { cluster, connect, leader, lookUp, lookups } = await routed();
-  const direct = services(cluster, leader).directory.lookupBatch({ ...BATCH, read: LOCAL }, WAIT);
+  const direct = cluster.at(leader).directory.lookupBatch({ ...BATCH, read: LOCAL }, WAIT);
   const { routes, routeOfKey } = await cluster.answer(direct);
   expect(await lookUp(LOCAL)).toMatchObject({ routes, routeOfKey });
   const one = connect().directory.lookup({ keyspace: "demo", key: Buffer.from("g"), read: LOCAL });

@@ -10,17 +10,10 @@ import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
 import { PROGRESS_MS } from "../../src/server/features/watch/stream.ts";
 import type { WatchRequest } from "../../src/wire/api.ts";
 import { refusal } from "../../src/wire/refusal.ts";
-import {
-  addKeyspace,
-  clusterWith,
-  grant,
-  join,
-  services,
-  WAIT,
-} from "../server/services/harness.ts";
+import { addKeyspace, clusterWith, grant, join } from "../kit/virtual/calls.ts";
+import { VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 import { endOf, open, pull, watchRequest } from "../server/watch/watch-table.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
 
 /** A server ends its watches so long after it last heard a quorum. */
 const SERVER_CUT_OFF_MS = 3_000;
@@ -124,7 +117,7 @@ test.each([
   for (let phaseMs = 0; phaseMs < 1_000; phaseMs += 130) {
     const { cluster, leader: first, relay, watch } = await relayed();
     const away = { group: SHARD, toServerId: undefined };
-    const moved = services(cluster, first).cluster.transferLeader(away, WAIT);
+    const moved = cluster.at(first).cluster.transferLeader(away, WAIT);
     const leader = (await cluster.answer(moved)).leaderServerId;
     const feeding = () => cluster.ids.filter((id) => cluster.core(id).watches() > 0);
     const owner = await join(cluster, leader, "n1");
@@ -252,7 +245,7 @@ test("a revision that changed nothing is told at once to who asks for that, and 
   for (const stream of [prompt, plain]) await pull(cluster, stream);
   const startMs = cluster.clock.nowMs();
   const next = prompt.next();
-  const again = services(cluster, leader).ownership.openSession({ owner, group: SHARD }, WAIT);
+  const again = cluster.at(leader).ownership.openSession({ owner, group: SHARD }, WAIT);
   const { revision } = (await cluster.answer(again)).header;
   expect((await cluster.result(next)).value).toMatchObject({ value: { header: { revision } } });
   expect(cluster.clock.nowMs() - startMs).toBeLessThan(PROGRESS_MS / 10);

@@ -3,37 +3,21 @@
 import { expect, test } from "vitest";
 import type { GroupId, Revision } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
 import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { Client } from "../../src/client/client.ts";
-import { routerServices } from "../../src/router/services.ts";
-import { RouterShards } from "../../src/router/shards.ts";
 import type { WatchFrame } from "../../src/wire/api.ts";
-import { clusterWith, services, SETTINGS } from "../server/services/harness.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { clusterWith, SETTINGS } from "../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 
 const key = utf8ToBytes("k");
 
 async function threeShards() {
   const cluster = await clusterWith(["g"], { shards: 3 });
-  const { clock } = cluster;
   const clients = new VirtualClients(cluster);
   const client = clients.client("user");
-  const shards = new RouterShards({
-    client: clients.client("router"),
-    clock,
-    timers: clock,
-    signal: new AbortController().signal,
-  });
+  const { connect, shards } = routerOver(clients.client("router"), cluster.clock);
   void shards.run();
-  const channel = {
-    address: "router:1",
-    services: routerServices(shards.reads, shards.watch, clock),
-    close: () => {},
-  };
-  const ports = { channels: () => channel, clock, timers: clock, prng: Prng.fromSeed(1) };
-  const routed = new Client({ endpoints: [channel.address], ...ports });
+  const routed = connect();
   const create = (name: string, shard?: number) =>
     cluster.result(client.keyspaces.createKeyspace({ name, ...SETTINGS, shard: shard as GroupId }));
   const enable = () => cluster.result(client.keyspaces.enableShards({}));
@@ -92,7 +76,7 @@ test("a watch grows to all shards, and misses and repeats nothing while servers 
 
 test("a released library's watch ends when shards are enabled, and is then denied", async () => {
   const { cluster, enable } = await threeShards();
-  const { directory } = services(cluster, await cluster.leader(SHARD));
+  const { directory } = cluster.at(await cluster.leader(SHARD));
   const request = {
     keyspace: undefined,
     span: WHOLE_SPAN,

@@ -10,7 +10,7 @@ import {
 import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
 import type { Hello__Output } from "../../src/wire/generated/cadastre/peer/v1/Hello.ts";
 import { protoToHello } from "../../src/wire/peer/peer-forward.ts";
-import { configOf } from "../sim/virtual-cluster.ts";
+import { configOf } from "../kit/virtual/cluster.ts";
 
 const BORN = [1, 2, 3] as ServerId[];
 

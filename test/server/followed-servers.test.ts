@@ -5,7 +5,7 @@ import type { ServerEntry, ServerList } from "../../src/machine/root/types.ts";
 import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
 import { followServers } from "../../src/server/process/followed-servers.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { configOf } from "../sim/virtual-cluster.ts";
+import { configOf } from "../kit/virtual/cluster.ts";
 
 const FAREWELL_MS = 1_000;
 const IDS = [1, 2, 3] as ServerId[];

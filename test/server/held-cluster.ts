@@ -2,7 +2,7 @@
 
 import type { ServerId } from "../../src/base/brands.ts";
 import { createServerCore } from "../../src/server/process/server-core.ts";
-import type { VirtualClusterOptions } from "../sim/virtual-cluster.ts";
+import type { VirtualClusterOptions } from "../kit/virtual/cluster.ts";
 
 export function holding(
   holdOf: (id: ServerId) => number | undefined,

@@ -15,7 +15,7 @@ import { createServerCore, type ServerCore } from "../../src/server/process/serv
 import { systemClock, systemTimers } from "../../src/server/transport/system.ts";
 import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import { configOf } from "../sim/virtual-cluster.ts";
+import { configOf } from "../kit/virtual/cluster.ts";
 import { peerList, until } from "../integration/net/support.ts";
 
 const GROUPS = 64;

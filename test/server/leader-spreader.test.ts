@@ -14,8 +14,8 @@ import {
 } from "../../src/server/features/cluster/leader-spreader.ts";
 import { DutyRunner } from "../../src/server/groups/duty-runner.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
-import { clusterWith, others, services, WAIT } from "./services/harness.ts";
+import { clusterWith, others } from "../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 
 const SETTLE_MS = 9_600;
 const SELF = 1 as ServerId;
@@ -254,7 +254,7 @@ test("what an operator has moved is not moved back for five minutes", async () =
   const [target] = others(cluster, both) as [ServerId];
   for (const group of [ROOT, SHARD]) {
     const request = { group, toServerId: target };
-    await cluster.answer(services(cluster, both).cluster.transferLeader(request, WAIT));
+    await cluster.answer(cluster.at(both).cluster.transferLeader(request, WAIT));
   }
   await cluster.clock.advance(HANDED_OVER_HOLD_MS - SETTLE_MS);
   expect(await leaders(cluster)).toEqual([target, target]);

@@ -3,6 +3,7 @@ import type { ServerId } from "../../src/base/brands.ts";
 import { Participation } from "../../src/server/process/participation.ts";
 import { StorageError } from "../../src/storage/errors.ts";
 import { recordingLogger } from "../integration/net/support.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
 
 const server = (id: number): ServerId => id as ServerId;
 
@@ -30,7 +31,6 @@ function setUp(options: SetUp = {}) {
   return { participation, logger, writes, distrusted, ends };
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
 const DISOWNED = new StorageError("disowned", { dir: "/data", what: "server 3 says so" });
 
 test("a new server takes part once every other has remembered it, and that is durable", async () => {
@@ -45,7 +45,7 @@ test("a new server takes part once every other has remembered it, and that is du
   participation.onRemembered(server(2));
   expect(participation.abstention?.reason).toBe("notAdmitted");
   writes[0]?.();
-  await settled();
+  await nextTurn();
   expect(participation.abstention).toBeUndefined();
   participation.onRemembered(server(2));
   expect(writes.length).toBe(1);
@@ -61,7 +61,7 @@ test("a server that was admitted before takes part at once, and writes nothing",
 test("a server without others is admitted by itself", async () => {
   const { participation, writes } = setUp({ others: [] });
   writes[0]?.();
-  await settled();
+  await nextTurn();
   expect(participation.abstention).toBeUndefined();
 });
 
@@ -71,7 +71,7 @@ test("a store that is distrusted takes no part for good: one line says why, the 
   participation.distrustStore(new StorageError("damaged", { dir: "/data", what: "another" }));
   for (const id of [2, 3]) participation.onRemembered(server(id));
   writes[0]?.();
-  await settled();
+  await nextTurn();
   expect(participation.distrust).toBe(DISOWNED.message);
   expect(participation.abstention).toEqual({ reason: "disowned", details: DISOWNED.message });
   expect(distrusted).toEqual([DISOWNED]);

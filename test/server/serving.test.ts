@@ -8,7 +8,7 @@ import { Participation } from "../../src/server/process/participation.ts";
 import { standingOf } from "../../src/server/process/serving.ts";
 import type { OpenedLogStore } from "../../src/storage/log/log-store.ts";
 import { recordingLogger } from "../integration/net/support.ts";
-import { configOf } from "../sim/virtual-cluster.ts";
+import { configOf } from "../kit/virtual/cluster.ts";
 
 const BORN = [1, 2, 3] as ServerId[];
 

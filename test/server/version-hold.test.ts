@@ -3,10 +3,9 @@ import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { loadConfig } from "../../src/server/config/load.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { ROOT } from "../sim/virtual-cluster.ts";
+import { requestId, ROOT, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { holding } from "./held-cluster.ts";
-import { Placed } from "./placement/placed.ts";
-import { requestId, Sharded, WAIT } from "./shards/sharded.ts";
 
 const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4] as [ServerId, ServerId, ServerId, ServerId];
 const ADDRESSES = { grpcAddress: "h:1", peerAddress: "h:2", httpAddress: "h:3" };
@@ -15,7 +14,7 @@ const ADDRESSES = { grpcAddress: "h:1", peerAddress: "h:2", httpAddress: "h:3" }
 async function found(initial: Readonly<Record<number, number>>) {
   const holds = new Map(Object.entries(initial).map(([id, hold]) => [Number(id), hold]));
   const olds = new Set<number>();
-  const cluster = new Sharded({
+  const cluster = new VirtualCluster({
     coreOf: holding((id) => holds.get(id)),
     versionOf: (id) => (olds.has(id) ? 4 : undefined),
   });
@@ -90,7 +89,7 @@ test("every server, and a client through it, refuses a feature and names the hol
     const answer = await cluster.result(cluster.at(id).keyspaces.updateKeyspace(request, WAIT));
     expect(answer).toMatchObject({ error: { reason: "DENIED", message } });
   }
-  const placed = new Placed(cluster);
+  const placed = new VirtualNodes(cluster);
   const refused = async (): Promise<string> =>
     (await placed.error(placed.client.keyspaces.updateKeyspace(terms))).message;
   expect(await refused()).toContain(message);

@@ -5,6 +5,7 @@ import type { ServerEntry } from "../../src/machine/root/types.ts";
 import { type Configuration, isJoint, isMember, membersOf } from "../../src/raft/configuration.ts";
 import { replicaOf, serverOf } from "../../src/replica/host.ts";
 import type { RaftBounds } from "../../src/server/groups/groups.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { RemovedChecker } from "./checkers/p09-removed.ts";
 import type { Covered } from "./coverage.ts";
 import { GroupHistory } from "./group-history.ts";
@@ -12,7 +13,6 @@ import { GroupProperties, type Properties } from "./group-properties.ts";
 import type { Oracle } from "./oracle.ts";
 import { RootOracle } from "./root-oracle.ts";
 import type { DurableLog } from "./store-model.ts";
-import { SHARD } from "./virtual-cluster.ts";
 
 export interface ClusterPropertiesOptions {
   readonly shardOracle: Oracle<never, never, never>;

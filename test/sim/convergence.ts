@@ -7,10 +7,10 @@ import { type Entry, entryBytes } from "../../src/raft/types.ts";
 import { parseKey } from "../../src/storage/log/keys.ts";
 import { excessOf } from "./checkers/p29-kept.ts";
 import { replicaIn, type SimServer } from "./sim-server.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 /** For each group: its members among these that have not applied what was committed by now. */
-export function laggardsOf(world: World, working: readonly SimServer[]): (() => string[])[] {
+export function laggardsOf(world: SimWorld, working: readonly SimServer[]): (() => string[])[] {
   const { rootOracle, histories } = world.properties;
   return histories.map(({ group, configuration }) => {
     const target = (group === ROOT_GROUP ? rootOracle : world.shardOracle).index;
@@ -23,7 +23,7 @@ export function laggardsOf(world: World, working: readonly SimServer[]): (() => 
 }
 
 /** Those whose leader moves its office, or has a joint or an uncommitted configuration. */
-export function unsettledGroups(world: World): string[] {
+export function unsettledGroups(world: SimWorld): string[] {
   return world.properties.histories.flatMap(({ group, configuration }) => {
     const isUnsettled = world.servers.running.some((server) => {
       // Who stands still can't end anything; that nobody follows it is property 28.
@@ -36,7 +36,7 @@ export function unsettledGroups(world: World): string[] {
 }
 
 /** Those in which a server that works follows one that stands still. */
-export function ledByStalled(world: World, working: readonly SimServer[]): string[] {
+export function ledByStalled(world: SimWorld, working: readonly SimServer[]): string[] {
   return world.properties.histories.flatMap(({ group, configuration }) => {
     const members = working.filter(({ id }) => isMember(configuration, replicaOf(id)));
     const stalled = members.flatMap((server) => {
@@ -53,7 +53,7 @@ export function ledByStalled(world: World, working: readonly SimServer[]): strin
  * What servers keep too much of, and have at each look until now: between two looks a log may be
  * over its bounds for the moment that a checkpoint takes.
  */
-export function overgrown(world: World, working: readonly SimServer[]): () => string[] {
+export function overgrown(world: SimWorld, working: readonly SimServer[]): () => string[] {
   let waiting = world.properties.histories.flatMap(({ group, configuration }) =>
     working
       .filter(({ id }) => isMember(configuration, replicaOf(id)))
@@ -67,7 +67,7 @@ export function overgrown(world: World, working: readonly SimServer[]): () => st
   };
 }
 
-function excessIn(world: World, server: SimServer, group: GroupId): string | undefined {
+function excessIn(world: SimWorld, server: SimServer, group: GroupId): string | undefined {
   const replica = replicaIn(server, group);
   if (replica === undefined) return "it takes no part";
   const { core } = replica;

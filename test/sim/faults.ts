@@ -8,14 +8,14 @@ import { Prng } from "../../src/base/prng.ts";
 import { replicaOf } from "../../src/replica/host.ts";
 import type { CutKind } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import type { Covered } from "./coverage.ts";
 import { CRASH_POINTS, type SimServer, type SnapshotOrigin } from "./sim-server.ts";
 import type { FaultName, Shape } from "./shape.ts";
 import { hitStore } from "./store-faults.ts";
 import { EARLY_COPIES, type Troubles } from "./troubles.ts";
-import { SHARD } from "./virtual-cluster.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 /** Longer than a session lasts without renewals. */
 const LONG_FAULT_MS = 12_000;
@@ -34,7 +34,7 @@ const CHECKPOINT_SHARE = 0.1;
 const APPLY_STALL_MS = 3_000;
 
 export class Faults {
-  readonly #world: World;
+  readonly #world: SimWorld;
   readonly #shape: Shape;
   readonly #troubles: Troubles;
   /** Draws when which fault comes, and nothing that depends on how the run goes. */
@@ -45,7 +45,7 @@ export class Faults {
   /** Never started again. */
   readonly #stopped = new Set<ServerId>();
 
-  constructor(world: World, troubles: Troubles, seed: number) {
+  constructor(world: SimWorld, troubles: Troubles, seed: number) {
     this.#world = world;
     this.#shape = world.shape;
     this.#troubles = troubles;

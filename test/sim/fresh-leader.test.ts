@@ -3,15 +3,8 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import {
-  clusterWith,
-  grant,
-  join,
-  LINEARIZABLE,
-  others,
-  services,
-} from "../server/services/harness.ts";
-import { SHARD, type VirtualCluster } from "./virtual-cluster.ts";
+import { clusterWith, grant, join, LINEARIZABLE, others } from "../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster } from "../kit/virtual/cluster.ts";
 
 const READ_TIMEOUT_MS = 3_000;
 /** So long the third server gets no entries: it cannot confirm the new leader's term. */
@@ -28,7 +21,8 @@ function ask(cluster: VirtualCluster, at: ServerId): AskedRead {
   const read: AskedRead = { at, askedMs: clock.nowMs(), outcome: undefined };
   const request = { keyspace: "demo", key: utf8ToBytes("x"), read: LINEARIZABLE };
   const context = { timeoutMs: READ_TIMEOUT_MS };
-  void services(cluster, at)
+  void cluster
+    .at(at)
     .directory.lookup(request, context)
     .then((answer) => {
       const epoch = answer.ok ? answer.value.route.descriptor.epoch : undefined;

@@ -6,7 +6,7 @@
 import { expect, test } from "vitest";
 import { there } from "../there.ts";
 import { runSeed } from "./run-seed.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 /** Its shape has automatic placement and three nodes. */
 const SEED = 4_400_051;
@@ -17,7 +17,7 @@ interface Twins {
 }
 
 /** The twins wait for their predecessor's session, so no renewal exposes them. */
-async function leaveTwin(world: World, { leaver, survivor }: Twins): Promise<void> {
+async function leaveTwin(world: SimWorld, { leaver, survivor }: Twins): Promise<void> {
   const { clock } = world.steward;
   const node = there(world.nodes[1]);
   await clock.passing(5_000);
@@ -43,7 +43,7 @@ test.for<Twins>([
   { leaver: "copy", survivor: "original" },
   { leaver: "copy", survivor: "copy" },
 ])("counts end even if $leaver leaves and $survivor stays", { timeout: 120_000 }, async (twins) => {
-  const harm = (world: World): void => void leaveTwin(world, twins).catch(world.onBug);
+  const harm = (world: SimWorld): void => void leaveTwin(world, twins).catch(world.onBug);
   const run = await runSeed(SEED, { keep: [], plant: { when: "begun", harm } });
   expect(run.coverage.ownerCopies).toBeGreaterThan(0);
 });

@@ -9,7 +9,7 @@ import type { OwnerProcess } from "./actors/owner.ts";
 import type { Faults } from "./faults.ts";
 import type { SimServer } from "./sim-server.ts";
 import type { Shape } from "./shape.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 const LASTING = ["stopped", "paused", "deaf", "mute", "cutOff", "oneLink", "hungDisk"] as const;
 
@@ -25,7 +25,7 @@ export interface Healed {
 
 /** `isLatest`: the directory knows it as its node's. */
 export function heal(
-  world: World,
+  world: SimWorld,
   faults: Faults,
   shape: Shape,
   isLatest: (owner: OwnerProcess) => boolean,
@@ -45,7 +45,7 @@ export function heal(
   return { working, isChain: lasting.includes("oneLink") };
 }
 
-function healLinks({ channels, network, snapshots, store }: World): void {
+function healLinks({ channels, network, snapshots, store }: SimWorld): void {
   network.healAll();
   network.setQuality(PERFECT_LINKS);
   snapshots.setQuality({ chunkBytes: 2_000, delayMsMax: 1, breaks: 0 });
@@ -55,7 +55,7 @@ function healLinks({ channels, network, snapshots, store }: World): void {
   store.setQuality({ delayMsMax: 1, loss: 0, duplication: 0, syncMsMax: 1 });
 }
 
-function revive({ servers }: World, shape: Shape, server: SimServer): void {
+function revive({ servers }: SimWorld, shape: Shape, server: SimServer): void {
   const { disk } = server;
   server.crashAt = undefined;
   disk.failNextWrite(undefined);
@@ -69,7 +69,7 @@ function revive({ servers }: World, shape: Shape, server: SimServer): void {
 }
 
 function healOwners(
-  world: World,
+  world: SimWorld,
   faults: Faults,
   isLatest: (owner: OwnerProcess) => boolean,
 ): void {
@@ -97,7 +97,7 @@ function healOwners(
  * have; often the leader, whose faults are the hard ones. None before all have been admitted, for
  * which each other one is needed.
  */
-function drawOutsiders(world: World): SimServer[] {
+function drawOutsiders(world: SimWorld): SimServer[] {
   const { margins, members, prng, servers } = world;
   if (!servers.areFormed) return [];
   const possible = servers.all.filter(({ hitBy }) => hitBy === undefined);
@@ -114,7 +114,7 @@ function drawOutsiders(world: World): SimServer[] {
 }
 
 function afflict(
-  world: World,
+  world: SimWorld,
   faults: Faults,
   outsider: SimServer,
   outsiders: readonly SimServer[],

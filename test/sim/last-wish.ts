@@ -11,7 +11,7 @@ import { replicaOf, serverOf } from "../../src/replica/host.ts";
 import { UNSAFE } from "./actors/operating.ts";
 import type { Healed } from "./healing.ts";
 import type { SimServer } from "./sim-server.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 const COMMAND_MS = 5_000;
 const AGAIN_MS = 100;
@@ -25,7 +25,7 @@ interface Step {
 }
 
 export class LastWish {
-  readonly #world: World;
+  readonly #world: SimWorld;
   readonly #working: Set<ServerId>;
   readonly #newcomer: SimServer | undefined;
   readonly #leaver: ServerId | undefined;
@@ -34,7 +34,7 @@ export class LastWish {
   /** When nothing of it is open any more. */
   isFulfilled = false;
 
-  constructor(world: World, { working }: Healed) {
+  constructor(world: SimWorld, { working }: Healed) {
     this.#world = world;
     this.#working = new Set(working.map(({ id }) => id));
     const { members, prng } = world;

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError } from "../../src/client/errors.ts";
 import type { Descriptor, Owner } from "../../src/wire/api.ts";
-import { VirtualClients } from "./virtual-clients.ts";
-import { ROOT, SHARD, VirtualCluster } from "./virtual-cluster.ts";
+import { VirtualClients } from "../kit/virtual/clients.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 
 const LEASE_MS = 4_000;
@@ -42,14 +42,7 @@ class Scene {
   async start(): Promise<readonly [Node, Node]> {
     await this.cluster.leader(ROOT);
     const { keyspaces } = this.#clients.client("operator");
-    const settings = {
-      kind: "range",
-      hashFunction: undefined,
-      leaseMode: "exclusive",
-      dataKind: "none",
-      leaseDurationMs: LEASE_MS,
-      renewIntervalMs: INTERVAL_MS,
-    } as const;
+    const settings = { ...SHORT_LEASES, leaseDurationMs: LEASE_MS, renewIntervalMs: INTERVAL_MS };
     await this.run(keyspaces.createKeyspace({ name: "demo", ...settings }));
     const nodes = [await this.#join("a"), await this.#join("b")] as const;
     // The first leader's grace is over then: what follows is about the next one's.

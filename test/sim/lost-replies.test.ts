@@ -9,20 +9,13 @@ import { failed } from "../../src/base/result.ts";
 import type { Client } from "../../src/client/client.ts";
 import { CoordinationError, localRefusal } from "../../src/client/errors.ts";
 import type * as api from "../../src/wire/api.ts";
-import { type Answer, VirtualClients } from "./virtual-clients.ts";
-import { ROOT, SHARD, VirtualCluster } from "./virtual-cluster.ts";
+import { type Answer, VirtualClients } from "../kit/virtual/clients.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
 
-const SETTINGS = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
-  leaseDurationMs: 60_000,
-  renewIntervalMs: 20_000,
-} as const;
+const SETTINGS = { ...SHORT_LEASES, leaseDurationMs: 60_000, renewIntervalMs: 20_000 };
 const UNAVAILABLE = failed(localRefusal("UNCERTAIN", "UNAVAILABLE: the connection was dropped"));
 
-class World {
+class LossyCluster {
   readonly cluster = new VirtualCluster();
   readonly clients = new VirtualClients(this.cluster);
   readonly client: Client = this.clients.client("tester");
@@ -83,10 +76,10 @@ type Mutate<A extends Mutated> = (more?: {
 
 interface Mutation<A extends Mutated> {
   readonly group: GroupId;
-  readonly prepare: (world: World) => Promise<Mutate<A>>;
+  readonly prepare: (world: LossyCluster) => Promise<Mutate<A>>;
   /** What an answer says of its effect, and the state. */
   readonly told: (answer: A) => unknown;
-  readonly effect: (world: World) => Promise<unknown>;
+  readonly effect: (world: LossyCluster) => Promise<unknown>;
   /** What becomes of the same content under another id. */
   readonly anew: string;
 }
@@ -161,14 +154,18 @@ const register: Mutation<api.RegisterAnswer> = {
 };
 
 function suite<A extends Mutated>(method: string, mutation: Mutation<A>): void {
-  async function begin(): Promise<{ world: World; mutate: Mutate<A> }> {
-    const world = new World();
+  async function begin(): Promise<{ world: LossyCluster; mutate: Mutate<A> }> {
+    const world = new LossyCluster();
     await world.start();
     return { world, mutate: await mutation.prepare(world) };
   }
 
   /** The first answer, or all, to this method are lost after they were given. */
-  function lose(world: World, which: "first" | "all", how: () => Answer | undefined): Answer[] {
+  function lose(
+    world: LossyCluster,
+    which: "first" | "all",
+    how: () => Answer | undefined,
+  ): Answer[] {
     const given: Answer[] = [];
     world.clients.tamper = (call, answer) => {
       if (call.method !== method || (which === "first" && given.length > 0)) return answer;
@@ -179,7 +176,11 @@ function suite<A extends Mutated>(method: string, mutation: Mutation<A>): void {
   }
 
   /** It has what the lost answer told, and so has the state: nothing was done twice. */
-  async function expectOnce(world: World, answer: A, lost: Answer | undefined): Promise<void> {
+  async function expectOnce(
+    world: LossyCluster,
+    answer: A,
+    lost: Answer | undefined,
+  ): Promise<void> {
     if (lost?.ok !== true) throw new Error("an answer was given, and lost");
     const first = lost.value as A;
     expect([first.replayed, answer.replayed]).toEqual([false, true]);
@@ -188,7 +189,7 @@ function suite<A extends Mutated>(method: string, mutation: Mutation<A>): void {
     expect(await mutation.effect(world)).toEqual(mutation.told(first));
   }
 
-  function idsSeen(world: World): Set<string> {
+  function idsSeen(world: LossyCluster): Set<string> {
     const ids = world.clients.answeredOf(method).map(({ request }) => {
       const { clientId, sequence } = (request as { requestId: api.RequestId }).requestId;
       return `${clientId}/${sequence}`;

@@ -4,20 +4,20 @@ import type { Healed } from "./healing.ts";
 import { LastWish } from "./last-wish.ts";
 import { must } from "./must.ts";
 import type { SimServer } from "./sim-server.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 /** Some commands, each of some changes that wait for learners, and for servers that are out. */
 const FULFILLED_WITHIN_MS = 30_000;
 const TOLD_WITHIN_MS = 10_000;
 
 export class MembershipRun {
-  readonly #world: World;
+  readonly #world: SimWorld;
   readonly #everyMs: number;
   readonly #pass: (ms: number, isEnough?: () => boolean) => Promise<boolean>;
   #healed: Healed | undefined;
   #wish: LastWish | undefined;
 
-  constructor(world: World, everyMs: number) {
+  constructor(world: SimWorld, everyMs: number) {
     this.#world = world;
     this.#everyMs = everyMs;
     this.#pass = (ms, isEnough) => world.runUntil(world.clock.nowMs() + ms, isEnough);

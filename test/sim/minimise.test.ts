@@ -7,7 +7,7 @@ import { parseOptions } from "./options.ts";
 import { runSeed } from "./run-seed.ts";
 import { SeedFailure } from "./seed-failure.ts";
 import { drawShape } from "./shape.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 const ITEMS = Array.from({ length: 20 }, (_, at) => at);
 
@@ -32,7 +32,7 @@ test("however erratic a failure is, it stays, and no single cause can be spared"
 });
 
 test("a seed that fails by a power cut is left with one, though it fails otherwise without", async () => {
-  const harm = ({ clock, onBug, trace }: World): void => {
+  const harm = ({ clock, onBug, trace }: SimWorld): void => {
     clock.after(2_500, () => {
       const { powerCuts } = trace.coverage;
       onBug(new BrokenProperty(powerCuts > 0 ? 1 : 2, `${powerCuts} happened`));

@@ -8,9 +8,9 @@ import { CoordinationError } from "../../src/client/errors.ts";
 import type { RangeEpoch, AcceptRequest } from "../../src/wire/api.ts";
 import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { BrokenProperty } from "./must.ts";
 import type { ShardOracle } from "./oracle.ts";
-import { SHARD } from "./virtual-cluster.ts";
 import { wireRecordOf } from "./wire-records.ts";
 
 export class Operations {

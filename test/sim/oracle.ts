@@ -17,6 +17,7 @@ import { checkShard, checkShardDelta, pictureOfShard } from "../../src/machine/s
 import { ShardMachine } from "../../src/machine/shard/machine.ts";
 import type { Owner } from "../../src/machine/shard/types.ts";
 import type { Entry } from "../../src/raft/types.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { factsOf } from "../machine/shard/harness.ts";
 import { checkReleased } from "./checkers/p16-one-owner.ts";
 import { EpochsChecker } from "./checkers/p17-epochs.ts";
@@ -27,7 +28,6 @@ import type { Covered } from "./coverage.ts";
 import { hashOf } from "./hash.ts";
 import { BrokenProperty, must } from "./must.ts";
 import { type RangeChangeSeen, RangeVersions } from "./range-versions.ts";
-import { SHARD } from "./virtual-cluster.ts";
 
 /** States are compared at every so many entries, answers and events at each. */
 const DIGEST_EVERY = 64;

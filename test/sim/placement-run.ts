@@ -8,7 +8,7 @@ import { TUNING } from "../../src/balancer/types.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./healing.ts";
 import { must } from "./must.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 const ACT_EVERY_MS = 700;
 /** Longer than anything that balancing waits for, except a sick node's trial. */
@@ -20,9 +20,9 @@ export class PlacementRun {
   isSetUp: boolean;
   readonly #isOn: boolean;
   #isUndrained = false;
-  readonly #world: World;
+  readonly #world: SimWorld;
 
-  constructor(world: World) {
+  constructor(world: SimWorld) {
     this.#world = world;
     this.#isOn = world.shape.placement === true;
     this.isSetUp = !this.#isOn;

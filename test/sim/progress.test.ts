@@ -5,13 +5,13 @@
 
 import { expect, test } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
+import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import { unsettledGroups } from "./convergence.ts";
 import { type Moment, runSeed } from "./run-seed.ts";
 import { SeedFailure } from "./seed-failure.ts";
 import type { SimServer } from "./sim-server.ts";
 import { drawShape, type Shape } from "./shape.ts";
-import { ROOT, SHARD } from "./virtual-cluster.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 const MODE = "safety";
 
@@ -29,7 +29,7 @@ function seedOf(isFitting: (shape: Shape) => boolean = () => true): number {
 /** How the run fails in which this harm was done. */
 async function accusation(
   when: Moment,
-  harm: (world: World) => void,
+  harm: (world: SimWorld) => void,
   seed: number = seedOf(),
 ): Promise<string> {
   try {
@@ -41,12 +41,12 @@ async function accusation(
   return "none";
 }
 
-function leaderOf(world: World): SimServer {
+function leaderOf(world: SimWorld): SimServer {
   return world.shardLeader() ?? expect.fail("nobody leads in a healthy cluster");
 }
 
 /** One that leads no group. */
-function idleOf(world: World): SimServer {
+function idleOf(world: SimWorld): SimServer {
   const isIdle = ({ process }: SimServer): boolean =>
     [ROOT, SHARD].every((group) => {
       const { root, shards } = process?.core?.groups ?? expect.fail("it runs");
@@ -60,7 +60,7 @@ function shardOf({ process }: SimServer) {
   return process?.core?.groups.shards.get(SHARD)?.access.replica ?? expect.fail("it runs");
 }
 
-function cutOff({ network, servers }: World, from: SimServer): void {
+function cutOff({ network, servers }: SimWorld, from: SimServer): void {
   for (const { id } of servers.all) {
     if (id === from.id) continue;
     network.cut(id, from.id, "silent");

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import type { ServerId } from "../../src/base/brands.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { clusterWith, join, services, WAIT } from "../server/services/harness.ts";
+import { clusterWith, join } from "../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 import { hashOf } from "./hash.ts";
-import { SHARD, type VirtualCluster } from "./virtual-cluster.ts";
 
 const RESTARTS = 50;
 /** The shortest election timeout of these servers is 600 ms. */
@@ -66,7 +66,7 @@ test("a leader that is back at once leads only in a new term, and no index has t
     const { term } = coreOf(cluster, leader);
     // Some of them have left for the others, some are not on any disk yet.
     for (let write = 0; write < WRITES_PER_ROUND; write++) {
-      void services(cluster, leader).ownership.openSession({ owner, group: SHARD }, WAIT);
+      void cluster.at(leader).ownership.openSession({ owner, group: SHARD }, WAIT);
       await cluster.clock.advance(prng.nextFraction());
     }
     seen.look(cluster);

@@ -18,7 +18,7 @@ import { PlacementRun } from "./placement-run.ts";
 import { SeedFailure } from "./seed-failure.ts";
 import { type Chosen, drawShape, type Mode, type Shape } from "./shape.ts";
 import { Troubles } from "./troubles.ts";
-import { World } from "./world.ts";
+import { SimWorld } from "./world.ts";
 
 const FAULTY_MS = 14_000;
 const SETUP_MS = 10_000;
@@ -40,7 +40,6 @@ const SHRUNK_WITHIN_MS = 5_000;
 const LOOK_AT_SIZES_MS = 50;
 /** What a seed must at least be to count. */
 export const EVENTS_MIN = 3_000;
-export const VIRTUAL_MS_MIN = 30_000;
 
 export interface SeedRun {
   readonly seed: number;
@@ -59,7 +58,7 @@ export type Moment = "begun" | "healed" | "steady" | "settled";
 export interface SeedOptions extends Chosen {
   readonly print?: ((line: string) => void) | undefined;
   /** Does harm behind the run's back, which must accuse it then. */
-  readonly plant?: { readonly when: Moment; readonly harm: (world: World) => void } | undefined;
+  readonly plant?: { readonly when: Moment; readonly harm: (world: SimWorld) => void } | undefined;
 }
 
 export async function runSeed(seed: number, options: SeedOptions = {}): Promise<SeedRun> {
@@ -71,7 +70,7 @@ class SeedSimulation {
   readonly #plant: SeedOptions["plant"];
   readonly #troubles: Troubles;
   readonly #shape: Shape;
-  readonly #world: World;
+  readonly #world: SimWorld;
   readonly #faults: Faults;
   readonly #membership: MembershipRun;
   readonly #placement: PlacementRun;
@@ -91,7 +90,7 @@ class SeedSimulation {
     this.#plant = plant;
     this.#troubles = new Troubles(chosen.keep);
     this.#shape = this.#troubles.calm(drawShape(Prng.fromSeed(seed), chosen));
-    this.#world = new World({
+    this.#world = new SimWorld({
       seed,
       shape: this.#shape,
       print,

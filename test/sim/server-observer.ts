@@ -18,6 +18,7 @@ import type { ServerCore } from "../../src/server/process/server-core.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { ROOT } from "../kit/virtual/cluster.ts";
 import type { StoresChecker } from "./checkers/p09-stores.ts";
 import { checkHistory } from "./checkers/p22-bounds.ts";
 import type { GroupProperties, Properties } from "./group-properties.ts";
@@ -25,7 +26,6 @@ import type { Shape } from "./shape.ts";
 import type { CrashPoint, SimServer, SnapshotOrigin } from "./sim-server.ts";
 import { countStep, stepToNumbers, stepToText } from "./step-notes.ts";
 import type { Trace } from "./trace.ts";
-import { ROOT } from "./virtual-cluster.ts";
 
 export interface ServerObserverOptions {
   readonly world: VirtualClock;

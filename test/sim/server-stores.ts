@@ -11,8 +11,8 @@ import type { FileStore } from "../../src/storage/files.ts";
 import { attachLogStore, writeFirstRecords } from "../../src/storage/log/log-store.ts";
 import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
 import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import type { SimServer } from "./sim-server.ts";
-import { ROOT, SHARD } from "./virtual-cluster.ts";
 
 const DIR = "virtual";
 

@@ -26,6 +26,7 @@ import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { configOf, ROOT } from "../kit/virtual/cluster.ts";
 import { ApplyLine } from "./apply-line.ts";
 import type { StoresChecker } from "./checkers/p09-stores.ts";
 import type { Properties } from "./group-properties.ts";
@@ -46,7 +47,6 @@ import {
   type SnapshotOrigin,
 } from "./sim-server.ts";
 import type { Trace } from "./trace.ts";
-import { configOf, ROOT } from "./virtual-cluster.ts";
 
 export interface SimServersOptions {
   readonly world: VirtualClock;

@@ -2,7 +2,7 @@
 
 import type { Covered } from "./coverage.ts";
 import { type SimServer, STORE_FAULTS, type StoreFault } from "./sim-server.ts";
-import type { World } from "./world.ts";
+import type { SimWorld } from "./world.ts";
 
 interface StoreImage {
   readonly disk: ReturnType<SimServer["disk"]["image"]>;
@@ -36,7 +36,7 @@ const STORE_FAULT_NAMES: Readonly<Record<StoreFault, Covered>> = {
 const DRAWN: readonly StoreFault[] = [...STORE_FAULTS, "lost", "rolledBack"];
 
 /** Once all have met, and of so few that what the others hold is enough. */
-export function hitStore(world: World, later: (run: () => void) => void): void {
+export function hitStore(world: SimWorld, later: (run: () => void) => void): void {
   const { margins, members, prng, servers, trace } = world;
   if (!servers.areFormed) return;
   const server = prng.pick(servers.all.filter(({ hitBy }) => hitBy === undefined));

@@ -16,6 +16,7 @@ import { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { RenewRequest } from "../../src/wire/api.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { FencedStore } from "./actors/fenced-store.ts";
 import { Importer } from "./actors/importer.ts";
 import { SampleKeys } from "./actors/keyspaces.ts";
@@ -47,7 +48,6 @@ import { SimServers } from "./servers.ts";
 import type { Shape } from "./shape.ts";
 import type { SimServer, SnapshotOrigin } from "./sim-server.ts";
 import { Trace } from "./trace.ts";
-import { SHARD } from "./virtual-cluster.ts";
 
 const NO_OVERLAP = { untilMs: 0 } as const;
 /** That a storage node's machine has restarted, and not only its process. */
@@ -65,7 +65,7 @@ export interface WorldOptions {
   readonly onSeatEvent: (owner: OwnerProcess, event: SeatEvent) => void;
 }
 
-export class World {
+export class SimWorld {
   readonly clock: VirtualClock = new VirtualClock();
   /** Begun anew at every fault, so that one which is left out does not change the later ones. */
   prng: Prng;

@@ -6,7 +6,7 @@ import { utf8ToBytes } from "../../src/base/bytes.ts";
 import { sendGrants } from "../../src/cli/grant/send-grants.ts";
 import { asCoordinationError } from "../../src/client/errors.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { grantOf, keyspace, splittable } from "./world.ts";
 
 test("the library follows a range over two splits, unless it is told to stay", async () => {

@@ -2,14 +2,14 @@
 
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { Client } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import { guardedServices } from "../../src/server/transport/auth/guarded-services.ts";
 import type { Security } from "../../src/server/transport/auth/security.ts";
 import { type CallContext, methodOf, type Unary } from "../../src/wire/api-services.ts";
 import { byMethod } from "../../src/wire/methods.ts";
-import { SHARD, type VirtualCluster } from "../sim/virtual-cluster.ts";
+import { clientOf } from "../kit/virtual/clients.ts";
+import { SHARD, type VirtualCluster } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { grantOf, keyspace, splittable } from "./world.ts";
 
@@ -22,10 +22,8 @@ function operatorOf(cluster: VirtualCluster, name: string): Client {
     const method: Unary<unknown, unknown> = methodOf(guarded, named);
     return (request: unknown, context: CallContext) => method(request, { ...context, caller });
   });
-  const { clock } = cluster;
   const channels = (address: string) => ({ address, services, close: () => {} });
-  const ports = { channels, clock, timers: clock, prng: Prng.fromSeed(1) };
-  return new Client({ endpoints: ["server-1:1"], clientId: name, ...ports });
+  return clientOf(cluster.clock, ["server-1:1"], channels, { clientId: name });
 }
 
 test("calls on moved ranges pass for their keyspace's operator, and for no other", async () => {

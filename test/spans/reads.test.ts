@@ -4,16 +4,8 @@ import { expect, test } from "vitest";
 import type { Revision } from "../../src/base/brands.ts";
 import { concatBytes, utf8ToBytes } from "../../src/base/bytes.ts";
 import { expectedOf } from "../../src/client/expected-range.ts";
-import {
-  followerAndLeader,
-  LINEARIZABLE,
-  LOCAL,
-  ranges,
-  services,
-  SETTINGS,
-  WAIT,
-} from "../server/services/harness.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { followerAndLeader, LINEARIZABLE, LOCAL, ranges, SETTINGS } from "../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../kit/virtual/cluster.ts";
 import { KEYS, keyspace, scanned, splittable } from "./world.ts";
 
 /** Of the ranges after splits at e, g and c. */
@@ -60,9 +52,7 @@ test("a server whose root is behind the switch follows the parent's word", async
   await run(splitting);
   expect(cluster.core(follower).groups.rootState.cluster?.shardGroups).toEqual([1]);
   const request = { keyspace, keys: ["h", "a", "e"].map(utf8ToBytes), read: LINEARIZABLE };
-  const batch = await cluster.answer(
-    services(cluster, follower).directory.lookupBatch(request, WAIT),
-  );
+  const batch = await cluster.answer(cluster.at(follower).directory.lookupBatch(request, WAIT));
   expect(batch.routeOfKey.map((at) => batch.routes[at]?.descriptor.group)).toEqual([2, 1, 2]);
   expect(await ranges(cluster, follower)).toHaveLength(KEYS.length);
 });

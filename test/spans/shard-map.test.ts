@@ -5,10 +5,9 @@ import { utf8ToBytes } from "../../src/base/bytes.ts";
 import type { WatchedShardMap } from "../../src/client/index.ts";
 import { ok } from "../../src/base/result.ts";
 import type { ClusterStatus, ServerStatus } from "../../src/wire/api.ts";
-import { join } from "../server/services/harness.ts";
-import { Sharded } from "../server/shards/sharded.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { ROOT, SHARD } from "../sim/virtual-cluster.ts";
+import { join } from "../kit/virtual/calls.ts";
+import { VirtualClients } from "../kit/virtual/clients.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { keyspace, PATIENT, splittable } from "./world.ts";
 
@@ -26,7 +25,7 @@ function collect(stream: AsyncIterable<WatchedShardMap>) {
 
 /** Shard 1 is on servers 1 to 3, and the next one will be on 4 to 6. */
 async function sevenServers() {
-  const cluster = new Sharded({ count: 7 });
+  const cluster = new VirtualCluster({ count: 7 });
   await cluster.settled();
   await cluster.create(keyspace);
   const clients = new VirtualClients(cluster);
@@ -88,15 +87,7 @@ test("reads by key go to their shard's leader, and local ones stay at one replic
 test("a key of a hash keyspace is routed by its position", async () => {
   const { client, cluster, headerOf, wait } = await sevenServers();
   const middle = "@".repeat(8);
-  const hashed = {
-    name: "hashed",
-    kind: "hash",
-    hashFunction: "xxh64",
-    leaseMode: "exclusive",
-    dataKind: "none",
-    leaseDurationMs: 3_000,
-    renewIntervalMs: 1_000,
-  };
+  const hashed = { ...SHORT_LEASES, name: "hashed", kind: "hash", hashFunction: "xxh64" } as const;
   await cluster.result(
     client.keyspaces.createKeyspace({ ...hashed, splitKeys: [utf8ToBytes(middle)] }),
   );

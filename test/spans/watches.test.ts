@@ -7,8 +7,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { ok } from "../../src/base/result.ts";
 import { spansOverlap, WHOLE_SPAN } from "../../src/base/span.ts";
 import type { Descriptor } from "../../src/wire/api.ts";
-import { services } from "../server/services/harness.ts";
-import { SHARD } from "../sim/virtual-cluster.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { follow, KEYS, keyspace, PATIENT, scanned, splittable } from "./world.ts";
 
 const SEEDS = Array.from({ length: Number(process.env["SPAN_SEEDS"] ?? 4) }, (_, at) => at + 1);
@@ -151,7 +150,7 @@ test("a released library's watch is denied before it passes the split", async ()
   const revisions: number[] = [];
   const endings = () =>
     Promise.all(
-      [services(cluster, leader).directory, router].map(async ({ watch }) => {
+      [cluster.at(leader).directory, router].map(async ({ watch }) => {
         for await (const frame of watch(request, {})) {
           if (!frame.ok) return frame.error.reason;
           revisions.push(frame.value.header.revision);

@@ -2,16 +2,14 @@
 
 import { defined } from "../../src/base/assert.ts";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { Client } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { RangeTable } from "../../src/client/range-table.ts";
 import type { WatchInput } from "../../src/client/requests.ts";
-import { routerServices } from "../../src/router/services.ts";
-import { RouterShards } from "../../src/router/shards.ts";
 import type { Descriptor, WatchFrame } from "../../src/wire/api.ts";
-import { clusterWith, grantItem, join } from "../server/services/harness.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD, type VirtualClusterOptions } from "../sim/virtual-cluster.ts";
+import { clusterWith, grantItem, join } from "../kit/virtual/calls.ts";
+import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";
+import { pass } from "../kit/virtual/time.ts";
 
 export const keyspace = "demo";
 /** One in each range. All but the first are the start of theirs. */
@@ -24,7 +22,7 @@ export async function splittable(options: VirtualClusterOptions = {}) {
   const clients = new VirtualClients(cluster);
   const client = clients.client("user");
   const run = <T>(call: Promise<T>) => cluster.result(call);
-  const after = (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve));
+  const after = (ms: number) => pass(clock, ms);
   // Nobody renews, so sessions and leases must outlast the test.
   const terms = { keyspace, leaseDurationMs: 600_000, renewIntervalMs: 100_000 };
   await run(client.keyspaces.updateKeyspace(terms));
@@ -32,18 +30,9 @@ export async function splittable(options: VirtualClusterOptions = {}) {
   const n1 = await join(cluster, leader, "n1");
   await join(cluster, leader, "n2");
   const startRouter = () => {
-    const { signal } = new AbortController();
-    const router = new RouterShards({
-      client: clients.client("router"),
-      clock,
-      timers: clock,
-      signal,
-    });
-    void router.run();
-    const services = routerServices(router.reads, router.watch, clock);
-    const channels = () => ({ address: "router:1", services, close: () => {} });
-    const ports = { channels, clock, timers: clock, prng: Prng.fromSeed(1) };
-    return { router, services, routed: new Client({ endpoints: ["router:1"], ...ports }) };
+    const { connect, services, shards } = routerOver(clients.client("router"), clock);
+    void shards.run();
+    return { router: shards, services, routed: connect() };
   };
   const at = async (key: string) =>
     (await client.directory.lookup({ keyspace, key }, PATIENT)).route.descriptor;

@@ -81,10 +81,3 @@ export class FakeBatch extends FakeCall implements SyncedBatch {
     return this.done;
   }
 }
-
-/** Lets promises settle. */
-export async function turn(): Promise<void> {
-  await new Promise((resolve) => {
-    setImmediate(resolve);
-  });
-}

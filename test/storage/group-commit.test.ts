@@ -32,7 +32,8 @@ import {
   replicaOf,
   stepOf,
 } from "../conformance/log-steps.ts";
-import { type FakeBatch, FakeDb, turn } from "./fake-db.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
+import { type FakeBatch, FakeDb } from "./fake-db.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { IDENTITY } from "./level-harness.ts";
 
@@ -102,7 +103,7 @@ test("an idle store starts to write in the same turn, with all that the turn sub
   expect(db.writes.length).toBe(1);
   expect(told).toEqual([]);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(told).toEqual(["a", "b"]);
   expect(db.writes.length).toBe(1);
 });
@@ -110,18 +111,18 @@ test("an idle store starts to write in the same turn, with all that the turn sub
 test("one write is in flight; what comes meanwhile shares the next", async () => {
   const { db, submit, told } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
-  await turn();
+  await nextTurn();
   submit("c", { group: groupOf(1), hardState: hardStateOf(2) });
-  await turn();
+  await nextTurn();
   expect(db.writes.length).toBe(1);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(db.writes.length).toBe(2);
   expect(told).toEqual(["a"]);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(told).toEqual(["a", "b", "c"]);
 });
 
@@ -130,31 +131,31 @@ test("the next write has started when a step is told", async () => {
   const started: number[] = [];
   const onDurable = (): void => void started.push(db.writes.length);
   store.submit(stepOf({ hardState: hardStateOf(1), onDurable }));
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(started).toEqual([2]);
 });
 
 test("a vote rewrites the hard state and the store head, and nothing else", async () => {
   const { db, submit } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2, 3) });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(db.last.changes).toEqual([`put ${hardStateHex(0)}`, `put ${headHex}`]);
 });
 
 test("an overwritten suffix is deleted in the batch that overwrites it", async () => {
   const { db, submit } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [1, 2, 3, 4].map((at) => entryOf(at, 1)) });
-  await turn();
+  await nextTurn();
   const entries = [entryOf(2, 2)];
   submit("b", { hardState: hardStateOf(2), truncateFrom: indexOf(2), entries });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(db.last.changes).toEqual([
     `delete ${entryHex(0, 3)}`,
     `delete ${entryHex(0, 4)}`,
@@ -167,11 +168,11 @@ test("an overwritten suffix is deleted in the batch that overwrites it", async (
 test("a checkpoint is one batch, and only behind it is the log's beginning deleted", async () => {
   const { db, submit } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [1, 2, 3, 4].map((at) => entryOf(at, 1)) });
-  await turn();
+  await nextTurn();
   const hardState = hardStateOf(1, undefined, 3);
   submit("b", { hardState, snapshot: pointOf(positionOf(3, 1)), base: positionOf(2, 1) });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   const pointerHex = bytesToHex(snapshotPointerKey(groupOf(0)));
   expect(db.last.changes).toEqual([
     `put ${pointerHex}`,
@@ -186,7 +187,7 @@ test("a checkpoint is one batch, and only behind it is the log's beginning delet
   });
   expect(db.deletions).toEqual([]);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(db.deletions.map(({ keys }) => keys)).toEqual([[entryHex(0, 1), entryHex(0, 2)]]);
 });
 
@@ -196,11 +197,11 @@ test("a log that moves on twice in one batch is deleted up to its last beginning
   submit("a", { hardState: hardStateOf(1, undefined, 5), entries });
   submit("b", { snapshot: pointOf(positionOf(2, 1)), base: positionOf(2, 1) });
   submit("c", { snapshot: pointOf(positionOf(4, 1)), base: positionOf(3, 1) });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   db.deletions[0]?.succeed();
-  await turn();
+  await nextTurn();
   const deleted = db.deletions.flatMap(({ keys = [] }) => keys);
   expect(deleted).toEqual([1, 2, 3].map((index) => entryHex(0, index)));
 });
@@ -211,7 +212,7 @@ test("an installed snapshot deletes in its batch what lies above it, and no more
     hardState: hardStateOf(1, undefined, 2),
     entries: [1, 2, 3, 4, 5, 6].map((at) => entryOf(at, 1)),
   });
-  await turn();
+  await nextTurn();
   const position = positionOf(4, 2);
   submit("b", {
     hardState: hardStateOf(2, undefined, 4),
@@ -221,11 +222,11 @@ test("an installed snapshot deletes in its batch what lies above it, and no more
     entries: [entryOf(5, 2)],
   });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   const logged = db.last.changes.filter((change) => change.includes(" 4c"));
   expect(logged).toEqual([`delete ${entryHex(0, 6)}`, `put ${entryHex(0, 5)}`]);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   const remains = [1, 2, 3, 4].map((index) => entryHex(0, index));
   expect(db.deletions.map(({ keys }) => keys)).toEqual([remains]);
 });
@@ -237,16 +238,16 @@ test.each([
   const { db, submit, told, fatal } = await setUp();
   submit("a", { hardState: hardStateOf(1, 1, 1), entries: [entryOf(1, 1), entryOf(2, 1)] });
   submit("b", { snapshot: pointOf(positionOf(1, 1)), base: positionOf(1, 1) });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   submit("c", { hardState: hardStateOf(2, 1, 1) });
-  await turn();
+  await nextTurn();
   db.deletions[0]?.fail(Object.assign(new Error("IO error"), { code: "LEVEL_IO_ERROR" }));
-  await turn();
+  await nextTurn();
   finish(db.last);
   submit("d", { hardState: hardStateOf(3, 1, 1) });
-  await turn();
+  await nextTurn();
   expect(told).toEqual(["a", "b"]);
   expect(db.writes.length).toBe(2);
   expect(fatal.map(({ code }) => code)).toEqual(["ioError"]);
@@ -256,15 +257,15 @@ test("a changed term or vote is told when the second record has it, too (law 30)
   const { db, files, submit, told } = await setUp();
   files.held = [];
   submit("a", { hardState: hardStateOf(1, 2) });
-  await turn();
+  await nextTurn();
   expect(files.held.length).toBe(0);
   submit("b", { group: groupOf(1), hardState: hardStateOf(4) });
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(files.held.length).toBe(1);
   expect([told, db.writes.length]).toEqual([[], 1]);
   files.held[0]?.succeed();
-  await turn();
+  await nextTurn();
   expect(await acknowledgedIn(files)).toEqual(["1/2/0", "0/-/0", "0/-/0"]);
   expect([told, db.writes.length]).toEqual([["a"], 2]);
 });
@@ -272,20 +273,20 @@ test("a changed term or vote is told when the second record has it, too (law 30)
 test("entries are told without the second record, which follows within a second", async () => {
   const { db, files, clock, submit, told } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   files.held = [];
   submit("b", { entries: [entryOf(2, 1), entryOf(3, 1)] });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(told).toEqual(["a", "b"]);
   await clock.advance(1_000);
   expect(files.held.length).toBe(1);
   expect(await acknowledgedIn(files)).toEqual(["1/-/1", "0/-/0", "0/-/0"]);
   files.held[0]?.succeed();
-  await turn();
+  await nextTurn();
   expect(await acknowledgedIn(files)).toEqual(["1/-/3", "0/-/0", "0/-/0"]);
 });
 
@@ -293,13 +294,13 @@ test("the second record counts entries of the present term only: others may be t
   const { db, files, store, submit } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1), entryOf(2, 1)] });
   submit("b", { hardState: hardStateOf(2, 3) });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   expect(await acknowledgedIn(files)).toEqual(["2/3/0", "0/-/0", "0/-/0"]);
   submit("c", { truncateFrom: indexOf(2), entries: [entryOf(2, 2)] });
   const closed = store.close();
-  await turn();
+  await nextTurn();
   db.last.succeed();
   await closed;
   expect(await acknowledgedIn(files)).toEqual(["2/3/2", "0/-/0", "0/-/0"]);
@@ -312,15 +313,15 @@ test.each([
   const { db, files, clock, submit, told, fatal } = await setUp();
   if (when === "at once") files.held = [];
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   files.held ??= [];
   await wait(clock);
   files.held[0]?.fail(Object.assign(new Error("no space"), { code: "ENOSPC" }));
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
-  await turn();
+  await nextTurn();
   expect(told).toEqual(when === "at once" ? [] : ["a"]);
   expect(fatal.map(({ code }) => code)).toEqual(["diskFull"]);
   await clock.advance(10_000);
@@ -336,7 +337,7 @@ test("a peer's store and the admission are records that the store head counts", 
   expect([store.storeOf(peer), store.isRemembered(peer)]).toEqual(["uuid-2", false]);
   void store.admit().then(() => events.push("admitted"));
   void store.admit().then(() => events.push("admitted"));
-  await turn();
+  await nextTurn();
   expect(db.last.changes).toEqual([
     `put ${bytesToHex(peerKey(2 as ServerId))}`,
     `put ${bytesToHex(ADMISSION_KEY)}`,
@@ -347,7 +348,7 @@ test("a peer's store and the admission are records that the store head counts", 
   });
   expect(events).toEqual([]);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   const counted = ["remembered", "admitted"].map(
     (event) => events.filter((one) => one === event).length,
   );
@@ -363,7 +364,7 @@ test("a batch holds one hard state per group, of its last step, and counts itsel
   submit("b", { hardState: hardStateOf(2, 1) });
   submit("c", { group: groupOf(2), hardState: hardStateOf(5) });
   submit("d", { entries: [entryOf(2, 2)] });
-  await turn();
+  await nextTurn();
   expect(db.last.changes.filter((change) => change === `put ${hardStateHex(0)}`).length).toBe(1);
   const bounds = decodeHardState(valueOf(db.last, hardStateHex(0)));
   expect(bounds).toMatchObject({
@@ -376,16 +377,16 @@ test("a batch holds one hard state per group, of its last step, and counts itsel
 test("after a rejected write nothing is told or written, and the end is told once", async () => {
   const { db, files, clock, submit, told, fatal } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
-  await turn();
+  await nextTurn();
   db.last.succeed();
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
-  await turn();
+  await nextTurn();
   submit("c", { hardState: hardStateOf(3) });
   db.last.fail(Object.assign(new Error("IO error"), { code: "LEVEL_IO_ERROR" }));
-  await turn();
+  await nextTurn();
   submit("d", { hardState: hardStateOf(4) });
-  await turn();
+  await nextTurn();
   expect(db.writes.length).toBe(2);
   expect(told).toEqual(["a"]);
   expect(fatal.map(({ code }) => code)).toEqual(["ioError"]);
@@ -397,13 +398,13 @@ test("after a rejected write nothing is told or written, and the end is told onc
 test("close waits for the writes under way, then closes the database", async () => {
   const { db, store, submit, told } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
   const closed = store.close();
-  await turn();
+  await nextTurn();
   expect(db.isClosed).toBe(false);
   db.last.succeed();
-  await turn();
+  await nextTurn();
   db.last.succeed();
   await closed;
   expect(told).toEqual(["a", "b"]);
@@ -414,7 +415,7 @@ test("close waits for the writes under way, then closes the database", async () 
 test("a store whose write failed can be closed", async () => {
   const { db, store, submit, fatal } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
-  await turn();
+  await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
   const closed = store.close();
   db.last.fail(new Error("gone"));

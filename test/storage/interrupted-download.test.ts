@@ -9,7 +9,7 @@ import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { VirtualFiles } from "../../src/testing/virtual-files.ts";
 import { groupOf, positionOf } from "../conformance/log-steps.ts";
-import { onVirtualTime } from "../testing/virtual-time.ts";
+import { finish } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 
 const NAME = { group: groupOf(1), position: positionOf(7, 2) };
@@ -35,7 +35,7 @@ async function leaderWithSnapshot(leader: SnapshotFiles): Promise<SnapshotSource
 
 test("a downloaded snapshot survives a power cut, wherever the first attempt was killed", async () => {
   const world = new VirtualClock();
-  const source = await onVirtualTime(world, leaderWithSnapshot(newDisk(world, 1).start()));
+  const source = await finish(world, leaderWithSnapshot(newDisk(world, 1).start()));
   const timers = new ProcessClock(world);
   const download = (store: SnapshotFiles) => {
     const options = { store, source, timers, onReceived: () => {} };
@@ -47,9 +47,9 @@ test("a downloaded snapshot survives a power cut, wherever the first attempt was
     void download(start());
     await world.advance(killedAtMs);
     disk.release();
-    await onVirtualTime(world, download(start()));
+    await finish(world, download(start()));
     disk.cutPower();
-    const file = await onVirtualTime(world, start().openFile(NAME));
+    const file = await finish(world, start().openFile(NAME));
     expect(file, `killed after ${killedAtMs} ms`).toBeDefined();
   }
 });

@@ -7,6 +7,7 @@ import { type KeyValueStore, openLevelDb } from "../../src/storage/level/level-d
 import { openLogStore } from "../../src/storage/log/log-store.ts";
 import { NodeFileStore } from "../../src/storage/node-files.ts";
 import { replicaOf } from "../conformance/log-steps.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
 import { CoreHost } from "./core-host.ts";
 import { createStore, EXPECTED, NO_TIMERS, withTempDir } from "./level-harness.ts";
 
@@ -55,7 +56,7 @@ class Trio {
 
   /** Lets disks and messages work until something has happened. */
   async until(event: RegExp): Promise<void> {
-    while (!this.events.some((one) => event.test(one))) await turn();
+    while (!this.events.some((one) => event.test(one))) await nextTurn();
   }
 
   /** Places of the events that match, in order. */
@@ -108,12 +109,6 @@ function nameOf(message: Message): string {
 
 function textOf(payload: Uint8Array): string {
   return payload.length === 0 ? "noop" : (bytesToUtf8(payload) ?? "?");
-}
-
-function turn(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
 }
 
 async function withLeader(run: (trio: Trio) => Promise<void>): Promise<void> {

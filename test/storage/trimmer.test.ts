@@ -3,7 +3,8 @@ import { bytesToHex } from "../../src/base/bytes.ts";
 import { entryKey } from "../../src/storage/log/keys.ts";
 import { type DeadEntries, Trimmer } from "../../src/storage/log/trimmer.ts";
 import { groupOf, indexOf } from "../conformance/log-steps.ts";
-import { FakeDb, turn } from "./fake-db.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
+import { FakeDb } from "./fake-db.ts";
 
 const COMPACTED_BYTES_MIN = 1_000;
 
@@ -43,7 +44,7 @@ const hexOf = (group: number, index: number): string =>
 async function finishDeletions(db: FakeDb): Promise<string[]> {
   for (let at = 0; at < db.deletions.length; at++) {
     db.deletions[at]?.succeed();
-    await turn();
+    await nextTurn();
   }
   return db.deletions.flatMap(({ keys = [] }) => keys);
 }
@@ -52,7 +53,7 @@ test("dead entries are deleted in small portions, one under way at a time", asyn
   const { db, trimmer } = setUp();
   trimmer.add(dead(0, 11, 610));
   trimmer.add(dead(1, 1, 2));
-  await turn();
+  await nextTurn();
   expect(db.deletions.length).toBe(1);
   const deleted = await finishDeletions(db);
   expect(Math.max(...db.deletions.map(({ keys = [] }) => keys.length))).toBeLessThanOrEqual(256);
@@ -78,10 +79,10 @@ test("space is asked back once enough was deleted, one range at a time", async (
   await finishDeletions(db);
   expect(db.compactions.map(({ range }) => range)).toEqual([`${hexOf(0, 1)} to ${hexOf(0, 12)}`]);
   db.compactions[0]?.succeed();
-  await turn();
+  await nextTurn();
   expect(db.compactions[1]?.range).toBe(`${hexOf(1, 1)} to ${hexOf(1, 3)}`);
   db.compactions[1]?.succeed();
-  await turn();
+  await nextTurn();
   trimmer.onIdle();
   expect(db.compactions.length).toBe(2);
 });
@@ -97,7 +98,7 @@ test("a busy store is compacted in its next idle moment, or at twice the amount"
   trimmer.onIdle();
   expect(db.compactions.length).toBe(1);
   db.compactions[0]?.succeed();
-  await turn();
+  await nextTurn();
   context.isWriting = true;
   trimmer.add(dead(0, 11, 20, 2 * COMPACTED_BYTES_MIN - 1));
   await finishDeletions(db);
@@ -112,10 +113,10 @@ test("a rejected deletion is told, and nothing follows it", async () => {
   trimmer.add(dead(0, 1, 1_000, COMPACTED_BYTES_MIN));
   const failure = new Error("gone");
   db.deletions[0]?.fail(failure);
-  await turn();
+  await nextTurn();
   trimmer.add(dead(0, 1_001, 1_002, COMPACTED_BYTES_MIN));
   trimmer.onIdle();
-  await turn();
+  await nextTurn();
   expect(rejected).toEqual([failure]);
   expect(db.deletions.length).toBe(1);
   expect(db.compactions.length).toBe(0);
@@ -126,12 +127,12 @@ test("a stop waits for what is under way and begins nothing", async () => {
   const { db, trimmer } = setUp();
   trimmer.add(dead(0, 1, 1_000, 10 * COMPACTED_BYTES_MIN));
   db.deletions[0]?.succeed();
-  await turn();
+  await nextTurn();
   expect(db.compactions.length).toBe(1);
   let isStopped = false;
   const stopped = trimmer.stop().then(() => (isStopped = true));
   db.deletions[1]?.succeed();
-  await turn();
+  await nextTurn();
   expect(isStopped).toBe(false);
   db.compactions[0]?.fail(new Error("LevelDB is closing"));
   await stopped;
@@ -144,7 +145,7 @@ test("a stop waits for a compaction that is alone under way", async () => {
   await finishDeletions(db);
   let isStopped = false;
   const stopped = trimmer.stop().then(() => (isStopped = true));
-  await turn();
+  await nextTurn();
   expect([isStopped, db.compactions.length]).toEqual([false, 1]);
   db.compactions[0]?.succeed();
   await stopped;

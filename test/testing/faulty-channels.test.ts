@@ -11,7 +11,7 @@ import {
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import type { ApiServices } from "../../src/wire/api-services.ts";
-import { onVirtualTime } from "./virtual-time.ts";
+import { finish } from "../kit/virtual/time.ts";
 
 const ADDRESS = "server-1:1";
 const CALL = { keyspace: "k", key: new Uint8Array(0), read: { kind: "local" } } as const;
@@ -57,7 +57,7 @@ function newBench(quality: Partial<ChannelQuality> = {}, framesMax = 3): Bench {
     server,
     served: () => served,
     lookup: async (timeoutMs = 1_000) => {
-      const answer = await onVirtualTime(clock, directory.lookup(CALL, { timeoutMs }));
+      const answer = await finish(clock, directory.lookup(CALL, { timeoutMs }));
       return answer.ok ? "ok" : answer.error.reason;
     },
   };
@@ -106,7 +106,7 @@ test("a refusal of one copy is no answer while the other may yet take effect", a
   });
   const party = { name: "client", clock: new ProcessClock(clock) };
   const { directory } = channels.factory(party)(ADDRESS).services;
-  const answer = await onVirtualTime(clock, directory.lookup(CALL, { timeoutMs: 1_000 }));
+  const answer = await finish(clock, directory.lookup(CALL, { timeoutMs: 1_000 }));
   expect(told).toEqual(["refused", "ok"]);
   expect(answer.ok).toBe(true);
 });
@@ -139,7 +139,7 @@ test("a stream ends with its server, and falls silent with its link", async () =
     const request = { resumeToken: undefined } as unknown as Parameters<typeof directory.watch>[0];
     const stream = directory.watch(request, {})[Symbol.asyncIterator]();
     const next = async (): Promise<string> => {
-      const result = await onVirtualTime(bench.clock, stream.next());
+      const result = await finish(bench.clock, stream.next());
       if (result.done === true) return "done";
       return result.value.ok ? "frame" : "refused";
     };
@@ -150,7 +150,7 @@ test("a stream ends with its server, and falls silent with its link", async () =
       expect(await next()).toBe("refused");
     } else {
       bench.channels.cut(bench.party, ADDRESS, "silent");
-      await expect(next()).rejects.toThrow("nothing more happens");
+      await expect(next()).rejects.toThrow("not finished");
     }
   }
 });

@@ -18,7 +18,7 @@ import {
   transportConformance,
 } from "../conformance/transport.ts";
 import { heartbeat, id } from "../integration/net/support.ts";
-import { onVirtualTime } from "./virtual-time.ts";
+import { finish, keepRunning } from "../kit/virtual/time.ts";
 
 interface TestNetwork {
   readonly clock: VirtualClock;
@@ -67,17 +67,14 @@ function newNetwork(quality: Partial<LinkQuality> = {}): TestNetwork {
 
 transportConformance(async () => {
   const { clock, network, servers } = newNetwork();
-  let isOver = false;
   // All dialling is over.
   await clock.advance(1_000);
-  void (async () => {
-    while (!isOver) await clock.advance(1);
-  })();
+  const stopClock = keepRunning(clock, 1);
   return {
     servers,
     stop: async (self) => network.leave(self),
     close: async () => {
-      isOver = true;
+      await stopClock();
     },
   };
 });
@@ -129,7 +126,7 @@ test("a silent cut is noticed late, and a forwarded command's outcome is unknown
   await net.clock.advance(500);
   expect(one.told.at(-1)).not.toBe("unreachable 2");
   const call = { group: id.group(1), command: new Uint8Array(1), timeoutMs: 200 };
-  const answer = await onVirtualTime(net.clock, one.forwarder.forward(TWO, call));
+  const answer = await finish(net.clock, one.forwarder.forward(TWO, call));
   expect(answer).toMatchObject({ outcome: "unknown" });
   await net.clock.advance(2_000);
   expect(one.told.at(-1)).toBe("unreachable 2");

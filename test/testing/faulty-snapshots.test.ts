@@ -8,7 +8,7 @@ import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
 import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { onVirtualTime } from "./virtual-time.ts";
+import { finish } from "../kit/virtual/time.ts";
 
 const [ONE, TWO] = [1 as ServerId, 2 as ServerId];
 const NAME: SnapshotName = {
@@ -54,7 +54,7 @@ async function newBench(breaks: number): Promise<{
         }
         return at;
       };
-      return onVirtualTime(clock, pull());
+      return finish(clock, pull());
     },
   };
   return bench;

@@ -6,6 +6,7 @@ import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/me
 import { nameAt, publishBytes, snapshotSourceConformance } from "../conformance/snapshot-source.ts";
 import { snapshotStoreConformance } from "../conformance/snapshot-store.ts";
 import { realTimers } from "../integration/net/support.ts";
+import { nextTurn } from "../kit/virtual/time.ts";
 
 const GROUP = 1 as GroupId;
 
@@ -57,9 +58,7 @@ test("an operation that is under way when the process dies never ends", async ()
   await writer.append(new Uint8Array(3));
   void writer.publish().then(() => ended.push("published"));
   store.crash();
-  await new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+  await nextTurn();
   expect([ended, store.reopen().published(GROUP)]).toEqual([[], []]);
 });
 

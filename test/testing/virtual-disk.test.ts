@@ -13,8 +13,8 @@ import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { VirtualFiles } from "../../src/testing/virtual-files.ts";
 import { type DiskQuality, VirtualDisk } from "../../src/testing/virtual-disk.ts";
 import { describeLogStore } from "../conformance/log-store.ts";
+import { finish, keepRunning } from "../kit/virtual/time.ts";
 import { EXPECTED, IDENTITY } from "../storage/level-harness.ts";
-import { onVirtualTime } from "./virtual-time.ts";
 
 const QUICK: DiskQuality = { syncMsMax: 1, segmentBatchesMax: 3, flushMsMax: 5 };
 
@@ -25,7 +25,6 @@ describeLogStore("the log store on a simulated disk", async (replicas) => {
   const prng = Prng.fromSeed(++harnesses);
   const disk = new VirtualDisk({ world: clock, prng, quality: QUICK });
   const files = new VirtualFiles({ world: clock, prng: prng.clone(), syncMsMax: 1 });
-  let isOver = false;
   const open = async (isNew: boolean): Promise<OpenedLogStore> => {
     const process = new ProcessClock(clock);
     const [db, beside] = [disk.open(process), files.open(process)];
@@ -35,9 +34,7 @@ describeLogStore("the log store on a simulated disk", async (replicas) => {
     return await attachLogStore(db, beside, options);
   };
   // The suite waits for promises and knows nothing of virtual time.
-  void (async () => {
-    while (!isOver) await clock.advance(1);
-  })();
+  const stopClock = keepRunning(clock, 1);
   let { store } = await open(true);
   const next = async (): Promise<OpenedLogStore["replicas"]> => {
     const opened = await open(false);
@@ -61,7 +58,7 @@ describeLogStore("the log store on a simulated disk", async (replicas) => {
     },
     dispose: async () => {
       await store.close();
-      isOver = true;
+      await stopClock();
     },
   };
 });
@@ -87,7 +84,7 @@ function benchWith(seed: number, quality: Partial<DiskQuality> = {}): Bench {
     write: async (db, ...keys) => {
       const batch = db.openBatch();
       for (const key of keys) batch.put(utf8ToBytes(key), utf8ToBytes("value"));
-      await onVirtualTime(clock, batch.write());
+      await finish(clock, batch.write());
     },
     keys: async (db) => {
       const found: string[] = [];
@@ -96,7 +93,7 @@ function benchWith(seed: number, quality: Partial<DiskQuality> = {}): Bench {
           found.push(...portion.map(({ key }) => String.fromCharCode(...key)));
         }
       };
-      await onVirtualTime(clock, read());
+      await finish(clock, read());
       return found;
     },
   };
@@ -123,7 +120,7 @@ test("a killed process loses nothing that was appended, synced or not", async ()
   const bench = benchWith(1, { syncMsMax: 1_000 });
   const db = bench.open();
   await bench.write(db, "a", "b");
-  await onVirtualTime(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
+  await finish(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
   bench.disk.release();
   expect(await bench.keys(bench.open())).toEqual(["b"]);
 });
@@ -134,7 +131,7 @@ test("an unsynced batch of an earlier segment can vanish while a later batch sur
     const bench = benchWith(seed, { segmentBatchesMax: 2, flushMsMax: 1_000_000 });
     const db = bench.open();
     await bench.write(db, "a", "b");
-    await onVirtualTime(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
+    await finish(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
     await bench.write(db, "c");
     const { hasHole } = bench.disk.cutPower();
     const keys = await bench.keys(bench.open());
@@ -150,7 +147,7 @@ test("once a segment was made a table, all of it is durable", async () => {
     const bench = benchWith(seed, { segmentBatchesMax: 2, flushMsMax: 1 });
     const db = bench.open();
     await bench.write(db, "a", "b");
-    await onVirtualTime(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
+    await finish(bench.clock, db.deleteUnsynced([utf8ToBytes("a")]));
     await bench.write(db, "c");
     await bench.clock.advance(2);
     bench.disk.cutPower();
@@ -191,7 +188,7 @@ test("a sync that hangs never returns, and no later write does", async () => {
   const bench = benchWith(1);
   const db = bench.open();
   bench.disk.failNextWrite("hang");
-  const written = expect(bench.write(db, "a")).rejects.toThrow("nothing more happens");
+  const written = expect(bench.write(db, "a")).rejects.toThrow("not finished");
   // Whoever mends the disk now must know of it: the write is on its way.
   expect(bench.disk.isHung).toBe(true);
   await written;

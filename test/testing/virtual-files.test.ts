@@ -7,7 +7,7 @@ import { ProcessClock } from "../../src/testing/process-clock.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { VirtualFiles } from "../../src/testing/virtual-files.ts";
 import { describeFileStore } from "../conformance/file-store.ts";
-import { onVirtualTime } from "./virtual-time.ts";
+import { finish } from "../kit/virtual/time.ts";
 
 function newFiles(seed: number): {
   readonly clock: VirtualClock;
@@ -21,7 +21,7 @@ function newFiles(seed: number): {
 
 describeFileStore("a simulated disk", async (run) => {
   const { clock, open } = newFiles(1);
-  await onVirtualTime(clock, run(open()));
+  await finish(clock, run(open()));
 });
 
 /** What is found after power was cut in the middle of the work, over many seeds. */
@@ -36,7 +36,7 @@ async function foundAfterPowerCuts(
     void work(open());
     await clock.advance(cutAtMs);
     disk.cutPower();
-    found.add(await onVirtualTime(clock, read(open())));
+    found.add(await finish(clock, read(open())));
   }
   return found;
 }
@@ -91,16 +91,16 @@ test("a power cut in the middle of an overwrite leaves a mixture of old and new"
 
 test("a killed process leaves everything that it had written", async () => {
   const { clock, disk, open } = newFiles(1);
-  await onVirtualTime(clock, writeDraft(open()));
+  await finish(clock, writeDraft(open()));
   disk.release();
-  expect(await onVirtualTime(clock, textOf(open(), "file"))).toBe("synced.tail");
+  expect(await finish(clock, textOf(open(), "file"))).toBe("synced.tail");
 });
 
 test("a failed sync is a storage error, told once", async () => {
   const { clock, disk, open } = newFiles(1);
   const files = open();
-  const file = await onVirtualTime(clock, files.openForAppend("file"));
+  const file = await finish(clock, files.openForAppend("file"));
   disk.failNextSync();
-  await expect(onVirtualTime(clock, file.sync())).rejects.toMatchObject({ code: "ioError" });
-  await onVirtualTime(clock, file.sync());
+  await expect(finish(clock, file.sync())).rejects.toMatchObject({ code: "ioError" });
+  await finish(clock, file.sync());
 });

@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { FIRST_SHARD } from "../../src/base/brands.ts";
 import type { Problem } from "../../src/wire/api.ts";
-import { World } from "../api/world.ts";
 import { Movers } from "../cli/move/movers.ts";
 import type { Operator } from "../cli/placement/operator.ts";
+import { World } from "../kit/virtual/world.ts";
 
 async function status(operator: Operator): Promise<string[]> {
   const { problems, verdict } = await operator.json<{ verdict: string; problems: Problem[] }>(

@@ -5,17 +5,16 @@ import { STOP_OBSTACLES } from "../../src/server/features/moves/checks.ts";
 import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
 import { METHODS } from "../../src/wire/methods.ts";
 import { backupOf, restore } from "../backup/support.ts";
-import { Placed } from "../server/placement/placed.ts";
-import { followerAndLeader, freshId, services, WAIT } from "../server/services/harness.ts";
-import { Sharded } from "../server/shards/sharded.ts";
-import { VirtualClients } from "../sim/virtual-clients.ts";
-import { SHARD, VirtualCluster } from "../sim/virtual-cluster.ts";
+import { followerAndLeader, freshId } from "../kit/virtual/calls.ts";
+import { VirtualClients } from "../kit/virtual/clients.ts";
+import { SHARD, VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { keyspace, splittable } from "../spans/world.ts";
 import { there } from "../there.ts";
 
 function verdictAt(cluster: VirtualCluster, id: number, keyspaces?: string[]) {
   const caller = { identity: { role: "reader", name: "r", keyspaces }, remote: "" } as const;
-  const { directory } = services(cluster, id as ServerId);
+  const { directory } = cluster.at(id as ServerId);
   return cluster.answer(directory.getVerdict({}, { ...WAIT, caller }));
 }
 
@@ -38,7 +37,7 @@ test("a report through a router shows on every server, moves nothing, and expire
   const report = { group: SHARD, nodeId: "n1", address: there(route.addresses[0]), why: "refused" };
   const { follower, leader } = await followerAndLeader(cluster);
   const tell = (id: ServerId, more = {}) =>
-    cluster.answer(services(cluster, id).directory.reportUnreachable({ ...report, ...more }, WAIT));
+    cluster.answer(cluster.at(id).directory.reportUnreachable({ ...report, ...more }, WAIT));
   await tell(leader, { address: "outdated:1" });
   await tell(leader, { nodeId: "stranger" });
   await expectEverywhere(cluster, "nodeUnreachable", []);
@@ -58,8 +57,8 @@ test("a report through a router shows on every server, moves nothing, and expire
   await expectEverywhere(cluster, "nodeUnreachable", []);
 });
 
-async function spread(): Promise<{ cluster: Sharded; child: GroupId }> {
-  const cluster = new Sharded({ count: 7, shardReplicas: 3 });
+async function spread(): Promise<{ cluster: VirtualCluster; child: GroupId }> {
+  const cluster = new VirtualCluster({ count: 7, shardReplicas: 3 });
   await cluster.create("kv");
   const child = await cluster.split("kv", "m");
   await cluster.settled();
@@ -131,15 +130,14 @@ test("recent events gather the changes of a moment, and name the owners of that 
     { cause: "rangesDefined" },
     { cause: "keyspaceCreated", keyspace },
   ]);
-  const absent = services(cluster, there(cluster.ids[0])).directory.listEvents(
-    { group: 9 as GroupId },
-    WAIT,
-  );
+  const absent = cluster
+    .at(there(cluster.ids[0]))
+    .directory.listEvents({ group: 9 as GroupId }, WAIT);
   expect(await run(absent)).toMatchObject({ error: { reason: "WRONG_GROUP" } });
 });
 
 test("a limited credential sees only its keyspaces and the nodes that serve them", async () => {
-  const placed = await Placed.with([]);
+  const placed = await VirtualNodes.with([]);
   await placed.join("a", { keyspaces: ["kv"] });
   await placed.kill("a");
   await placed.pass(15_000);
@@ -152,7 +150,7 @@ test("a limited credential sees only its keyspaces and the nodes that serve them
 });
 
 test("with long leases a node is silent after two missed renewals, and no sooner", async () => {
-  const placed = await Placed.with(["a", "b"], { leaseMs: 60_000 });
+  const placed = await VirtualNodes.with(["a", "b"], { leaseMs: 60_000 });
   await placed.kill("a");
   await placed.pass(30_000);
   await expectEverywhere(placed.cluster, "nodeSilent", []);
@@ -161,7 +159,7 @@ test("with long leases a node is silent after two missed renewals, and no sooner
 });
 
 test("with more silent nodes than the list holds, none is up and the answer fits", async () => {
-  const cluster = new Sharded();
+  const cluster = new VirtualCluster();
   await cluster.create("kv");
   const { ownership } = cluster.at(1);
   const keyspaces = Array.from({ length: 64 }, (_, at) => String(at).padEnd(32, "k"));
@@ -186,7 +184,7 @@ test("with more silent nodes than the list holds, none is up and the answer fits
 });
 
 test("a restarted node does not inherit a report", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const report = { group: SHARD, nodeId: "a", address: "a:1", why: "refused" };
   await placed.run(placed.client.directory.reportUnreachable(report));
   await expectEverywhere(placed.cluster, "nodeUnreachable", [{ subject: "a" }]);
@@ -197,7 +195,7 @@ test("a restarted node does not inherit a report", async () => {
 });
 
 test("a restored cluster lists what it waits for", async () => {
-  const { cluster } = await Placed.with(["a"]);
+  const { cluster } = await VirtualNodes.with(["a"]);
   await restore(cluster, await backupOf(cluster));
   await cluster.clock.advance(5_000);
   await expectEverywhere(cluster, "restoreWaits", [{ subject: "leases" }]);
@@ -205,14 +203,14 @@ test("a restored cluster lists what it waits for", async () => {
 });
 
 test("can-stop does not approve if the quorum is lost while it checks a sick node", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   await placed.join("b", { isHealthy: () => false });
   await placed.pass(30_000);
   const { cluster } = placed;
   const { follower } = await followerAndLeader(cluster);
   const verdict = await verdictAt(cluster, follower);
   expect(verdict.problems).toMatchObject([{ kind: "nodeUnready" }]);
-  const { moves } = services(cluster, follower);
+  const { moves } = cluster.at(follower);
   // The first read knows nothing of sickness, and finds no obstacle.
   vi.spyOn(STOP_OBSTACLES, "serve").mockImplementationOnce(async () => {
     for (const id of cluster.runningIds) if (id !== follower) cluster.crash(id);

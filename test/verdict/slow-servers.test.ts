@@ -2,15 +2,15 @@
 import { expect, test } from "vitest";
 import { isReady } from "../../src/admin/checks.ts";
 import type { ServerId } from "../../src/base/brands.ts";
-import type { Timers } from "../../src/replica/ports.ts";
 import { clusterStatus } from "../../src/server/features/cluster/status.ts";
 import { adminPort } from "../../src/server/process/admin-port.ts";
 import { createServerCore } from "../../src/server/process/server-core.ts";
 import type { ApiServices } from "../../src/wire/api-services.ts";
 import { FakeDirectory } from "../cli/commands/fake-directory.ts";
 import { runVerb } from "../cli/commands/run-verb.ts";
-import { followerAndLeader, WAIT } from "../server/services/harness.ts";
-import { VirtualCluster } from "../sim/virtual-cluster.ts";
+import { followerAndLeader } from "../kit/virtual/calls.ts";
+import { VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import { pass } from "../kit/virtual/time.ts";
 
 const [ONE, TWO, THREE] = [1, 2, 3] as unknown as [ServerId, ServerId, ServerId];
 
@@ -43,7 +43,7 @@ class Gray extends VirtualCluster {
           forwarder: {
             forward: async (to, call) => {
               const ms = faults.tripMs(id, to);
-              if (ms > 0) await passing(options.timers, Math.min(ms, call.timeoutMs));
+              if (ms > 0) await pass(options.timers, Math.min(ms, call.timeoutMs));
               if (ms < call.timeoutMs) return options.forwarder.forward(to, call);
               return { kind: "failed", outcome: "unknown", reason: "deadlineExceeded" };
             },
@@ -83,10 +83,6 @@ class Gray extends VirtualCluster {
     const servers = { "forward:1": services };
     return this.result(runVerb(new FakeDirectory(), ["status", ...flags], { servers }));
   }
-}
-
-function passing(timers: Timers, ms: number): Promise<void> {
-  return new Promise((resolve) => void timers.after(ms, resolve));
 }
 
 test.each(["leader", "follower"] as const)("the hung disk of an idle %s is named", async (role) => {

@@ -5,10 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Pool } from "../../../src/api/http/pool.ts";
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => void setImmediate(resolve));
-}
+import { nextTurn } from "../../kit/virtual/time.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */
 async function setUp(header = "x: y") {

@@ -12,7 +12,7 @@ import {
 } from "../../../src/api/http/prepare.ts";
 import { keyToBytes } from "../../../src/base/key.ts";
 import { Rejection } from "../../../src/index.ts";
-import { World } from "../world.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 test("it carries text and bytes there, and status, headers and body back", async () => {
   const { world, node } = await World.withNode();

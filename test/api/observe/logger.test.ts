@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, type KeyspaceOptions, type Logger, Rejection } from "../../../src/index.ts";
 import { StrayWrite } from "../../../src/mover/handlers.ts";
-import { World } from "../world.ts";
+import { World } from "../../kit/virtual/world.ts";
 
 async function logged(keyspace: KeyspaceOptions, given?: Logger) {
   const lines: { msg: string }[] = [];

@@ -5,7 +5,7 @@ import { buffer, text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import type { Admission } from "../../../src/fence/index.ts";
 import type { StorageNode } from "../../../src/index.ts";
-import { latch } from "../world.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { FACES, fleet, type Handler, open, PATHS, send } from "./fleet.ts";
 
 const UNKNOWN = { status: 502, headers: { "cadastre-outcome": "unknown" } };

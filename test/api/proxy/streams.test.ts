@@ -8,7 +8,7 @@ import { Sender } from "ws";
 import { FrameScanner } from "../../../src/api/proxy/websocket/frames.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { StorageNode } from "../../../src/index.ts";
-import type { World } from "../world.ts";
+import type { World } from "../../kit/virtual/world.ts";
 import { FACES, fleet, type Handler, open, PATHS, webSocket } from "./fleet.ts";
 
 const events: Handler = (_request, response) =>

@@ -5,7 +5,7 @@ import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import { WebSocketServer } from "ws";
 import { REPLAY_TOTAL_BYTES_MAX, ReplayBody } from "../../../src/api/proxy/caller/replay-body.ts";
-import { World } from "../world.ts";
+import { World } from "../../kit/virtual/world.ts";
 import { FACES, fleet, OPTIONS, send, webSocket } from "./fleet.ts";
 
 describe.each(FACES)("%s", (face) => {

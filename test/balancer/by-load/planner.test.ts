@@ -10,12 +10,12 @@ import {
   dealt,
   type Listed,
   type ListedRange,
+  LoadModel,
   nodesOf,
   pictureOf,
   sum,
   WINDOW_S,
-  World,
-} from "./world.ts";
+} from "./load-model.ts";
 
 const GIB = 2 ** 30;
 
@@ -72,7 +72,7 @@ describe("over time", () => {
     ["Zipf keys", 10, zipf],
   ])("%s on %i nodes is within 1.15 two minutes after its window", (_, count, skewed) => {
     const nodes = nodesOf(count);
-    const world = new World(nodes, dealt(nodes, 4), (second) => (second < 70 ? even : skewed));
+    const world = new LoadModel(nodes, dealt(nodes, 4), (second) => (second < 70 ? even : skewed));
     world.run(70 + WINDOW_S + 120);
     expect(world.imbalance()).toBeLessThanOrEqual(1.15);
     world.run(130);
@@ -88,7 +88,7 @@ describe("over time", () => {
   });
 
   test("two equal hot ranges beside an empty node make one move, after a full window", () => {
-    const world = new World(["a", "b"], ["a", "a"], () => [349.5, 350.6]);
+    const world = new LoadModel(["a", "b"], ["a", "a"], () => [349.5, 350.6]);
     world.run(WINDOW_S - 1);
     expect([world.plan?.state, world.moves]).toEqual(["collecting", []]);
     world.run(300);
@@ -97,13 +97,13 @@ describe("over time", () => {
 
   test("a minute load among empty ranges stays where it is", () => {
     const nodes = nodesOf(10);
-    const world = new World(nodes, dealt(nodes, 10), () => cells((at) => (at ? 0 : 0.1), 100));
+    const world = new LoadModel(nodes, dealt(nodes, 10), () => cells((at) => (at ? 0 : 0.1), 100));
     world.run(200);
     expect([world.plan?.state, world.moves, world.splitCount]).toEqual(["idle", [], 0]);
   });
 
   test("flapping load moves nothing, and a lasting change moves one range", () => {
-    const world = new World(["a", "b"], ["a", "a", "b", "b"], (second) =>
+    const world = new LoadModel(["a", "b"], ["a", "a", "b", "b"], (second) =>
       second < 200 ? [100 * (second % 2), 50, 100 * (1 - (second % 2)), 50] : [100, 100, 0, 0],
     );
     world.run(200);
@@ -114,7 +114,9 @@ describe("over time", () => {
 
   test("a spike shorter than the window changes nothing", () => {
     const nodes = nodesOf(3);
-    const world = new World(nodes, dealt(nodes, 4), (at) => (at > 70 && at < 110 ? tenant : even));
+    const world = new LoadModel(nodes, dealt(nodes, 4), (at) =>
+      at > 70 && at < 110 ? tenant : even,
+    );
     world.run(300);
     expect([world.moves, world.splitCount]).toEqual([[], 0]);
   });
@@ -122,7 +124,7 @@ describe("over time", () => {
   test("a hot key is isolated and reported, and is not chased", () => {
     const nodes = nodesOf(5);
     const sale = cells((cell) => (cell === 777 ? 10_000 : 5));
-    const world = new World(nodes, dealt(nodes, 4), () => sale);
+    const world = new LoadModel(nodes, dealt(nodes, 4), () => sale);
     world.run(600);
     const hot = there(world.ranges.find(({ end }) => end > 777));
     expect(world.plan).toMatchObject({
@@ -134,7 +136,7 @@ describe("over time", () => {
   });
 
   test("an append-only edge is reported and not split", () => {
-    const world = new World(["a", "b"], ["a", "b"], () => cells((at) => (at > 1_900 ? 50 : 0)));
+    const world = new LoadModel(["a", "b"], ["a", "b"], () => cells((at) => (at > 1_900 ? 50 : 0)));
     world.edge = 1_900;
     world.run(200);
     expect(world.plan?.findings).toEqual([{ kind: "appendOnly", rangeId: "r1" }]);

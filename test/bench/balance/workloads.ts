@@ -7,11 +7,11 @@ import {
   cells,
   dealt,
   type Demand,
+  LoadModel,
   nodesOf,
   type Policy,
   sum,
-  World,
-} from "../../balancer/by-load/world.ts";
+} from "../../balancer/by-load/load-model.ts";
 import { there } from "../../there.ts";
 import type { Row } from "./plot.ts";
 
@@ -107,7 +107,7 @@ function hashed({ demand, lost = [] }: Workload): Row["results"][number] {
 }
 
 function simulated(workload: Workload, name: string, policy?: Policy): Row["results"][number] {
-  const world = new World([...NODES], dealt(NODES, 8), workload.demand, policy);
+  const world = new LoadModel([...NODES], dealt(NODES, 8), workload.demand, policy);
   world.edge = workload.edge ?? Infinity;
   world.run(CHANGE_S);
   world.lose(...(workload.lost ?? []));

@@ -6,8 +6,8 @@
  */
 
 import type { RangeView } from "../../../src/balancer/types.ts";
-import { Fleet } from "../../balancer/by-load/fleet.ts";
-import { sum, WINDOW_S } from "../../balancer/by-load/world.ts";
+import { sum, WINDOW_S } from "../../balancer/by-load/load-model.ts";
+import { PlannedShard } from "../../balancer/by-load/planned-shard.ts";
 import { grantsOf, Model } from "../../balancer/model.ts";
 import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";
@@ -128,7 +128,7 @@ function rebalance(ranges: number): Reading {
 function rebalanceLoad(rangeCount: number): Reading {
   const nodeCount = Math.max(NODES_MIN, Math.round(rangeCount / RANGES_PER_NODE));
   const demand = (range: number): number => (range < rangeCount / 10 ? 30 : 20);
-  const fleet = new Fleet({ rangeCount, nodeCount, demand });
+  const fleet = new PlannedShard({ rangeCount, nodeCount, demand });
   fleet.run(WINDOW_S);
   for (let moves = -1; moves < fleet.steps.length && fleet.second < SECONDS_MAX; fleet.run(5)) {
     moves = fleet.steps.length;

@@ -3,16 +3,8 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { ApiServices } from "../../../src/wire/api-services.ts";
-import {
-  clusterWith,
-  freshId,
-  grant,
-  join,
-  ranges,
-  services,
-  WAIT,
-} from "../../server/services/harness.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { clusterWith, freshId, grant, join, ranges } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 
@@ -22,7 +14,7 @@ async function ownedBy(
 ): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
   const at = await cluster.leader(SHARD);
-  const real = services(cluster, at);
+  const real = cluster.at(at);
   const holder = { owner: await join(cluster, at, "n1"), group: SHARD };
   await grant(cluster, at, [0], holder.owner);
   const held = (await ranges(cluster, at)).map(({ descriptor }) => descriptor);

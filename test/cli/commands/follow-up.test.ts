@@ -3,25 +3,24 @@ import { expect, test, vi } from "vitest";
 import type { GroupId } from "../../../src/base/brands.ts";
 import { failed } from "../../../src/base/result.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { loadCommands } from "../../../src/cli/command-loaders.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
-import { Client } from "../../../src/client/client.ts";
 import type { AnyMethod } from "../../../src/wire/api-services.ts";
 import { byMethod } from "../../../src/wire/methods.ts";
 import { refusal } from "../../../src/wire/refusal.ts";
 import { backupOf, restore } from "../../backup/support.ts";
-import { Placed } from "../../server/placement/placed.ts";
-import { Sharded, WAIT } from "../../server/shards/sharded.ts";
-import { VirtualClients } from "../../sim/virtual-clients.ts";
+import { startCommand } from "../../kit/virtual/cli.ts";
+import { clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
+import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { type CliRun, run } from "../run-cli.ts";
+import type { CliRun } from "../run-cli.ts";
 
 /** Once the RPC `after` has succeeded, no server answers the CLI for `outageMs`. */
 async function start(after = "", outageMs = 0) {
-  const cluster = new Sharded({ count: 5 });
+  const cluster = new VirtualCluster({ count: 5 });
   const { clock } = cluster;
   await cluster.create("map");
-  const placed = await Placed.with(["a", "b"], {}, cluster);
+  const placed = await VirtualNodes.with(["a", "b"], {}, cluster);
   const clients = new VirtualClients(cluster);
   let backAtMs: number | undefined;
   const channels = (address: string): ServerChannel => {
@@ -41,26 +40,15 @@ async function start(after = "", outageMs = 0) {
     return { ...channel, services, close: () => channel.close() } as ServerChannel;
   };
   const [endpoints, prng] = [["server-1:1"], Prng.fromSeed(1)];
-  let onConnect = (): void => {};
-  const commands = await loadCommands([], {
-    connect: async () => {
-      onConnect();
-      return {
-        client: new Client({ endpoints, channels, clock, timers: clock, prng }),
-        endpoints,
-        channels,
-      };
-    },
-    catchInterrupt: () => ({ signal: new AbortController().signal, dispose() {} }),
-    readInput: () => [Buffer.from('{"start":"","end":null}\n')],
-    wallNow: () => new Date(clock.nowMs()),
-    sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
+  const connect = () => ({
+    client: clientOf(clock, endpoints, channels, { prng }),
+    endpoints,
+    channels,
   });
   const cli = async (line: string): Promise<CliRun> => {
     const { rangeId } = there((await placed.ranges()).at(-1)).descriptor;
-    const connected = new Promise<void>((resolve) => (onConnect = resolve));
-    const running = run(line.replace("RANGE", rangeId).split(" "), commands);
-    await Promise.race([connected, running]);
+    const running = startCommand(line.replace("RANGE", rangeId).split(" "), { clock, connect });
+    await running.loaded;
     return cluster.result(running);
   };
   return { cli, cluster, placed };

@@ -2,15 +2,15 @@
 import { expect, test } from "vitest";
 import { fixture } from "../../importers/maps.ts";
 import { CASSANDRA_KEYS, cassandraRing } from "../../importers/oracles.ts";
-import { clusterWith, services } from "../../server/services/harness.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { clusterWith } from "../../kit/virtual/calls.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 
 /** With keyspace r, of two halves of Redis' slots. There "somekey" has slot 11058. */
 async function verbs(): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
-  const real = services(cluster, await cluster.leader(SHARD));
+  const real = cluster.at(await cluster.leader(SHARD));
   const files = { ring: fixture("invented-ring-1-token.txt"), oracle: cassandraRing() };
   const servers = { "server-1:1": real };
   let runs = 0;

@@ -5,7 +5,7 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { bytesToHex } from "../../../src/base/bytes.ts";
 import { failed } from "../../../src/base/result.ts";
-import { Sharded } from "../../server/shards/sharded.ts";
+import { VirtualCluster } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
@@ -169,7 +169,7 @@ test.each([
   ["--replicas 2", 4, "exists with --replicas 3"],
   ["--replicas 3 --min-in-sync 2", 4, "keyspace update kv --min-in-sync 2"],
 ])("a second create --if-not-exists with '%s' exits %d", async (flags, exit, words) => {
-  const cluster = new Sharded();
+  const cluster = new VirtualCluster();
   await cluster.create("other");
   const create = (more: string, seed: number) => {
     const argv = `keyspace create kv --if-not-exists ${more}`.trim().split(" ");

@@ -2,8 +2,8 @@
 // that were not UTF-8.
 import { expect, test } from "vitest";
 import { fixture } from "../../importers/maps.ts";
-import { clusterWith, services } from "../../server/services/harness.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { clusterWith } from "../../kit/virtual/calls.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";
 import { runVerb, type VerbRun } from "../commands/run-verb.ts";
 
@@ -16,7 +16,7 @@ const REGIONS = [
 
 async function verbs(): Promise<(line: string) => Promise<VerbRun>> {
   const cluster = await clusterWith([], { count: 1 });
-  const servers = { "server-1:1": services(cluster, await cluster.leader(SHARD)) };
+  const servers = { "server-1:1": cluster.at(await cluster.leader(SHARD)) };
   const files = { regions: REGIONS, ranges: fixture("invented-cockroach-3.txt") };
   let runs = 0;
   return (line) =>

@@ -4,6 +4,7 @@ import type { Epoch, GroupId, Revision } from "../../../src/base/brands.ts";
 import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
 import type { SeatOptions } from "../../../src/fence/seat-options.ts";
 import type * as api from "../../../src/wire/api.ts";
+import { pass } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
 import { Operator } from "../placement/operator.ts";
 
@@ -133,7 +134,7 @@ export class Movers {
     const { seat, options } = process;
     let deleted: readonly api.DeletionRef[] = [];
     while (this.#running.get(seat.nodeId) === process) {
-      await new Promise<void>((resolve) => void options.timers.after(TURN_MS, resolve));
+      await pass(options.timers, TURN_MS);
       try {
         for (const { rangeId } of seat.holds()) await this.#feed(process, seat.recordOf(rangeId));
         deleted = await this.#checkIn(process, deleted);

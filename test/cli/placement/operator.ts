@@ -1,7 +1,6 @@
 // The CLI against a real one-server cluster in memory, on virtual time. Storage nodes are started
 // with `node run`, so a test does everything by command lines.
 import { expect } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
 import { balancerCommand } from "../../../src/cli/commands/balancer.ts";
 import { explainCommand } from "../../../src/cli/commands/explain.ts";
 import { grantCommand } from "../../../src/cli/commands/grant.ts";
@@ -13,17 +12,17 @@ import { rangeCommand } from "../../../src/cli/commands/range.ts";
 import { routeCommand } from "../../../src/cli/commands/route.ts";
 import { statusCommand } from "../../../src/cli/commands/status.ts";
 import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
-import type { VerbWorld } from "../../../src/cli/verb-world.ts";
+import type { Connection, VerbWorld } from "../../../src/cli/verb-world.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
-import { Client } from "../../../src/client/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { takeSeat } from "../../../src/fence/seat.ts";
 import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "../../../src/testing/memory-server.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { type CliRun, run } from "../run-cli.ts";
-
-/** Virtual time that one command may take. */
-const COMMAND_MS_MAX = 120_000;
+import { verbWorldOf } from "../../kit/virtual/cli.ts";
+import { clientOf } from "../../kit/virtual/clients.ts";
+import { finish } from "../../kit/virtual/time.ts";
 
 export interface RangeJson {
   readonly rangeId: string;
@@ -50,7 +49,10 @@ export class Operator {
 
   /** `line` is split at spaces; `more` are further words, taken as they are. */
   run(line: string, ...more: string[]): Promise<CliRun> {
-    return this.#finish(this.#start([...line.split(" "), ...more], new AbortController().signal));
+    return finish(
+      this.#clock,
+      this.#start([...line.split(" "), ...more], new AbortController().signal),
+    );
   }
 
   /** The output of a command that must succeed. */
@@ -77,7 +79,7 @@ export class Operator {
     const node = this.#nodes.get(id);
     if (node === undefined) throw new Error(`${id} was not started`);
     node.interrupt.abort();
-    return this.#finish(node.ended);
+    return finish(this.#clock, node.ended);
   }
 
   wait(ms: number): Promise<void> {
@@ -96,12 +98,7 @@ export class Operator {
 
   /** Makes a call for which there is no command. */
   async ask<Answer>(call: (client: Client) => Promise<Answer>): Promise<Answer> {
-    const clock = this.#clock;
-    const channels = (): ServerChannel => this.#server.channel();
-    const prng = Prng.fromSeed(++this.#seed);
-    const answer = call(
-      new Client({ endpoints: [MEMORY_ENDPOINT], channels, clock, timers: clock, prng }),
-    );
+    const answer = call(this.#connect().client);
     await this.wait(100);
     return await answer;
   }
@@ -112,16 +109,11 @@ export class Operator {
     return first.rangeId;
   }
 
-  async #finish(command: Promise<CliRun>): Promise<CliRun> {
-    let result: CliRun | undefined;
-    void command.then((ended) => (result = ended));
-    await this.#clock.runUntil(this.#clock.nowMs() + COMMAND_MS_MAX, () => result !== undefined);
-    if (result === undefined) throw new Error("the command did not end");
-    return result;
-  }
-
   #start(argv: readonly string[], signal: AbortSignal): Promise<CliRun> {
-    const world = this.#verbWorld(signal);
+    const world: VerbWorld = {
+      ...verbWorldOf({ clock: this.#clock, connect: () => this.#connect(), input: this.input }),
+      catchInterrupt: () => ({ signal, dispose: () => undefined }),
+    };
     const verbs = [
       explainCommand,
       balancerCommand,
@@ -140,21 +132,11 @@ export class Operator {
     );
   }
 
-  #verbWorld(signal: AbortSignal): VerbWorld {
-    const clock = this.#clock;
+  #connect(): Connection {
     const endpoints = [MEMORY_ENDPOINT];
     const channels = (): ServerChannel => this.#server.channel();
-    return {
-      connect: () => {
-        const prng = Prng.fromSeed(++this.#seed);
-        const client = new Client({ endpoints, channels, clock, timers: clock, prng });
-        return Promise.resolve({ client, endpoints, channels });
-      },
-      catchInterrupt: () => ({ signal, dispose: () => undefined }),
-      readInput: () => [Buffer.from(this.input)],
-      wallNow: () => new Date(clock.nowMs()),
-      sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
-    };
+    const client = clientOf(this.#clock, endpoints, channels, { seed: ++this.#seed });
+    return { client, endpoints, channels };
   }
 
   #nodeWorld(world: VerbWorld): NodeWorld {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { keysView, readLoad, tenantsView } from "../../../src/cli/top/load.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
-import { World } from "../../api/world.ts";
+import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
 
 async function loadAfter(keys: readonly string[], options: KeyspaceOptions = {}) {

@@ -12,15 +12,15 @@ import {
   redirect,
   REFUSED_CONNECTION,
   RIGHT,
+  RoutingBench,
   said,
-  World,
-} from "./world.ts";
+} from "./routing-bench.ts";
 
 const A = utf8ToBytes("a");
 const stale = (currentEpoch: string) => said("STALE_EPOCH", { metadata: { currentEpoch } });
 
 /** So many ranges of n1; answers a key of each. */
-function splitInto(world: World, count: number, more = {}): string[] {
+function splitInto(world: RoutingBench, count: number, more = {}): string[] {
   const keys = Array.from({ length: count }, (_, at) => (at === 0 ? "" : `k${1_000 + at}`));
   const ranges = keys.map((start, at) => ({ id: `r${at}`, start, end: keys[at + 1] ?? "" }));
   world.commit(...ranges.map((range) => ({ ...LEFT, ...range, ...more })));
@@ -28,7 +28,7 @@ function splitInto(world: World, count: number, more = {}): string[] {
 }
 
 test("a burst of operations begins over several turns of the event loop", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   await world.clock.settle();
   const all = Array.from({ length: 1_000 }, () => world.begin(cache, "a", {}));
@@ -40,7 +40,7 @@ test("a burst of operations begins over several turns of the event loop", async 
 });
 
 test("ten redirects to an older epoch move nothing, and cost no look-up", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = () => (world.sent.length <= 10 ? redirect({ ...MOVED, epoch: 7 }) : undefined);
   expect(await world.ask(cache)).toMatchObject({ value: "n1", route: { epoch: 10 } });
@@ -48,7 +48,7 @@ test("ten redirects to an older epoch move nothing, and cost no look-up", async 
 });
 
 test("a late answer does not bring back the parent of a split, and neighbours stay", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.lookupMs = 900;
   world.nodes = ({ epoch }) => (epoch === 10 ? stale("12") : undefined);
@@ -63,7 +63,7 @@ test("a late answer does not bring back the parent of a split, and neighbours st
 });
 
 test("a hint from before a split does not cover the half that is known better", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   const half = { ...LEFT, id: "r3", start: "g", epoch: 13, node: "n3" };
   world.commit({ ...MOVED, end: "g", revision: 12 }, half);
@@ -75,7 +75,7 @@ test("a hint from before a split does not cover the half that is known better", 
 });
 
 test("a hundred callers share a look-up that outlives the first of them", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   world.lookupMs = 500;
   const cancel = new AbortController();
@@ -92,7 +92,7 @@ test("a hundred callers share a look-up that outlives the first of them", async 
 });
 
 test("a shared look-up that has failed is not remembered", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   world.isUp = false;
   const both = Promise.all([world.begin(cache), world.begin(cache)]);
@@ -107,7 +107,7 @@ test("a shared look-up that has failed is not remembered", async () => {
 });
 
 test("many keys of a stale range cost one key's look-up, and one more for its new half", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.commit({ ...MOVED, end: "g" }, { ...MOVED, id: "r3", start: "g", node: "n3" });
   world.nodes = ({ epoch }) => (epoch < 11 ? stale("11") : undefined);
@@ -117,7 +117,7 @@ test("many keys of a stale range cost one key's look-up, and one more for its ne
 });
 
 test("a range that has become a thousand is not found out one call at a time", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   world.commit({ ...LEFT, end: "" });
   const cache = await world.warm();
   const keys = splitInto(world, 1_000, { epoch: 20, node: "n2" });
@@ -128,7 +128,7 @@ test("a range that has become a thousand is not found out one call at a time", a
 });
 
 test("a refresh under way does not do for who has heard of a later revision (law 19)", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ lookups: "local" });
   world.lookupMs = 100;
   world.nodes = () => said("NOT_OWNER");
@@ -144,7 +144,7 @@ test("a refresh under way does not do for who has heard of a later revision (law
 });
 
 test("a floor that a node has made up does not keep a cache from its answer", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ lookups: "local" });
   world.commit(MOVED);
   world.nodes = ({ epoch }) => (epoch < 11 ? stale("999") : undefined);
@@ -152,7 +152,7 @@ test("a floor that a node has made up does not keep a cache from its answer", as
 });
 
 test.each([true, false])("overload and outage are no stampede; watching: %s", async (watch) => {
-  const world = new World();
+  const world = new RoutingBench();
   const caches: RouteCache[] = [];
   for (let one = 0; one < 100; one++) caches.push(await world.warm({ watch }));
   const all = (key = "a") => Promise.all(caches.map((cache) => world.begin(cache, key)));
@@ -185,7 +185,7 @@ test.each([true, false])("overload and outage are no stampede; watching: %s", as
 });
 
 test("calls to the directory keep to the token bucket", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const keys = splitInto(world, 12);
   const cache = await world.open({ lookupRate: { perSecond: 2, burst: 4 } });
   const startMs = world.clock.nowMs();
@@ -195,7 +195,7 @@ test("calls to the directory keep to the token bucket", async () => {
 });
 
 test("the breaker leaves a failing directory alone, and closes when that is back", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   world.isUp = false;
   const waiting = world.begin(cache);
@@ -210,7 +210,7 @@ test("the breaker leaves a failing directory alone, and closes when that is back
 test.each([REFUSED_CONNECTION, "hangs"] as const)(
   "a dead owner costs one look-up while its lease runs, and one for each range after (%#)",
   async (silence) => {
-    const world = new World();
+    const world = new RoutingBench();
     const keys = splitInto(world, 50);
     const cache = await world.warm();
     world.nodes = ({ nodeId }) => (nodeId === "n1" ? silence : undefined);
@@ -225,7 +225,7 @@ test.each([REFUSED_CONNECTION, "hangs"] as const)(
 );
 
 test("a cache whose watch is heard does not ask about a dead owner, nor about its empty place", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.clock.after(LEASE_MS, () => world.commit({ ...LEFT, node: undefined, revision: 11 }));
@@ -242,7 +242,7 @@ test.each([
 ] as const)(
   "a watch that is stuck at %s holds nobody at a dead owner (%#)",
   async (how, silence) => {
-    const world = new World();
+    const world = new RoutingBench();
     const keys = splitInto(world, 20);
     const cache = await world.warm({ watch: true });
     world.nodes = ({ nodeId }) => (nodeId === "n1" ? silence : undefined);
@@ -265,7 +265,7 @@ test.each([
   "a frozen router holds nobody at a dead owner; watching: %s (%#)",
   async (watch, how) => {
     for (let frozenAtMs = 0; frozenAtMs < LEASE_MS; frozenAtMs += LEASE_MS / 10) {
-      const world = new World();
+      const world = new RoutingBench();
       const cache = await world.warm({ watch, lookups: "local" });
       world.nodes = ({ nodeId }) => (nodeId === "n1" ? how : undefined);
       const freeze = { isFrozen: true, stuckWatch: "silence" };
@@ -279,7 +279,7 @@ test.each([
 );
 
 test("a router that was slow, and then froze, holds nobody at a dead owner", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ lookups: "local" });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.lookupMs = 750;
@@ -293,7 +293,7 @@ test.each([
   [800, 800],
   [60_000, 0],
 ])("a router that asks for %i ms of peace holds look-ups up for %i", async (retryAfterMs, ms) => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open({ lookups: "local" });
   const full = failed(refusal("OVERLOADED", { retryAfterMs }));
   world.network.serve(["d:1", "d:2"], () => Promise.resolve(full));
@@ -304,7 +304,7 @@ test.each([
 });
 
 test("routers that are slow are asked once in vain, and not at each look-up", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const keys = splitInto(world, 5);
   const cache = await world.open({ lookups: "local" });
   world.lookupMs = 1_200;
@@ -313,7 +313,7 @@ test("routers that are slow are asked once in vain, and not at each look-up", as
 });
 
 test("a watch that is stuck holds nobody at a range that was found without an owner", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.stuckWatch = "progress";
@@ -325,7 +325,7 @@ test("a watch that is stuck holds nobody at a range that was found without an ow
 });
 
 test("a cache whose watch falls silent does not wait out the pause that it set beside it", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   const grantedMs = LEASE_MS + 1_500;
@@ -335,7 +335,7 @@ test("a cache whose watch falls silent does not wait out the pause that it set b
 });
 
 test("beside a watch, an owner that only clients can't reach costs a key in ten seconds", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const keys = splitInto(world, 20);
   const cache = await world.warm({ watch: true });
   world.nodes = () => REFUSED_CONNECTION;
@@ -345,7 +345,7 @@ test("beside a watch, an owner that only clients can't reach costs a key in ten 
 });
 
 test("a silent owner that has lost one range is doubted for all", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const keys = splitInto(world, 20);
   const cache = await world.warm();
   world.lookupMs = 100;
@@ -359,7 +359,7 @@ test("a silent owner that has lost one range is doubted for all", async () => {
 });
 
 test("an owner that leaves some requests unanswered and refuses others is not doubted", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = ({ position }) => (position[0] === A[0] ? "hangs" : said("OVERLOADED"));
   await world.run(Promise.all([world.begin(cache, "a"), world.begin(cache, "b")]));
@@ -369,7 +369,7 @@ test("an owner that leaves some requests unanswered and refuses others is not do
 test.each(["hangs", said("LOST_AUTHORITY"), redirect({ ...LEFT, epoch: 7 })] as const)(
   "operations that are too short for any pause still get away from an old owner (%#)",
   async (signal) => {
-    const world = new World();
+    const world = new RoutingBench();
     const cache = await world.warm();
     world.commit(MOVED);
     world.nodes = ({ nodeId }) => (nodeId === "n1" ? signal : undefined);
@@ -381,7 +381,7 @@ test.each(["hangs", said("LOST_AUTHORITY"), redirect({ ...LEFT, epoch: 7 })] as 
 );
 
 test("nodes that send a client round and round are followed three times", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.commit({ ...MOVED, node: "n3" });
   world.nodes = ({ epoch, nodeId }) => {
@@ -394,7 +394,7 @@ test("nodes that send a client round and round are followed three times", async 
 });
 
 test("a hint that has served is kept, and yields to the directory however new it claims to be", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect({ ...MOVED, epoch: 999 }) : undefined);
   await world.ask(cache);
@@ -404,7 +404,7 @@ test("a hint that has served is kept, and yields to the directory however new it
 });
 
 test("an address that fails is left for the node's next, by later operations, too", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   world.addresses.set("n1", ["far:1", "near:1"]);
   const cache = await world.warm();
   world.nodes = ({ address }) => (address === "far:1" ? REFUSED_CONNECTION : undefined);
@@ -414,7 +414,7 @@ test("an address that fails is left for the node's next, by later operations, to
 });
 
 test("a range without an owner is waited for, and nothing is sent", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   world.commit({ ...LEFT, node: undefined, revision: 11 });
   const cache = await world.open();
   expect(await world.ask(cache)).toMatchObject({ reason: "UNOWNED", advice: "retry" });
@@ -430,14 +430,14 @@ test.each([
   ["UNCERTAIN", "INVALID", "check", "unknown"],
   ["OVERLOADED", "DENIED", "fail", "notApplied"],
 ] as const)("after %s and then %s the advice is to %s", async (first, reason, advice, outcome) => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = () => said(world.sent.length === 1 ? first : reason);
   expect(await world.ask(cache)).toMatchObject({ reason, advice, outcome });
 });
 
 test("an error shows every attempt, and the id by which it is resolved", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(MOVED) : "hangs");
   const operationId = { clientId: "me", sequence: 7 };
@@ -451,7 +451,7 @@ test("an error shows every attempt, and the id by which it is resolved", async (
 });
 
 test("a repeat that gets nowhere does not say that nothing was done", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.nodes = () => REFUSED_CONNECTION;
   const given = { deadlineMs: 100, operationId: { clientId: "me", sequence: 1 } };
@@ -464,7 +464,7 @@ test.each([
   ["cancelled", "hangs"],
   ["refused by a stranger at its address", { ...said("INVALID"), isAnswered: false }],
 ] as const)("a dead owner is left though every operation is %s", async (_, signal) => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.commit(MOVED);
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? signal : undefined);
@@ -478,7 +478,7 @@ test.each([
 });
 
 test.each([true, false])("a long attempt at a dead owner is left; watching: %s", async (watch) => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? "hangs" : undefined);
   world.clock.after(LEASE_MS + 900, () => world.commit(MOVED));
@@ -486,7 +486,7 @@ test.each([true, false])("a long attempt at a dead owner is left; watching: %s",
 });
 
 test("an owner that is slower than an attempt is waited for, and not doubted", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   const slowly = cache.withOwner(A, (to) => world.after(1_500).then(() => world.send(to)));
   expect(await world.run(slowly)).toMatchObject({ value: "n1" });
@@ -494,21 +494,21 @@ test("an owner that is slower than an attempt is waited for, and not doubted", a
 });
 
 test("a directory that is slow is waited for longer", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   world.lookupMs = 2_500;
   expect(await world.ask(cache)).toMatchObject({ value: "n1" });
 });
 
 test("a key that is too long fails alone", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   const both = Promise.all([world.begin(cache, "x".repeat(4_097)), world.begin(cache)]);
   expect(await world.run(both)).toMatchObject([{ reason: "INVALID" }, { value: "n1" }]);
 });
 
 test("a read goes to replicas in sync, then to others, then to the owner, and avoids the silent", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const replicas = [
     { nodeId: "n2", inSync: false },
     { nodeId: "n3", inSync: true },
@@ -532,7 +532,7 @@ test("a read goes to replicas in sync, then to others, then to the owner, and av
 });
 
 test("replicas that stay silent are tried again by one read each, and for one second", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const replicas = ["n2", "n3"].map((nodeId) => ({ nodeId, inSync: true }));
   const left = record(LEFT);
   world.ranges = [{ ...left, descriptor: { ...left.descriptor, replicas } }, record(RIGHT)];

@@ -1,7 +1,7 @@
 // Routed chaos's recovery bound, in virtual time: no client stays at a dead node for longer than
 // its lease and 2 s, although a busy cluster answers slowly and ends the lease late.
 import { expect, test } from "vitest";
-import { LEASE_MS, LEFT, REFUSED_CONNECTION, World } from "./world.ts";
+import { LEASE_MS, LEFT, REFUSED_CONNECTION, RoutingBench } from "./routing-bench.ts";
 
 const KEYS = ["", "c", "f", "i", "l", "o", "r", "u"];
 
@@ -10,7 +10,7 @@ test.each([
   [300, 1_000],
   [500, 0],
 ])("lookups of %i ms, and a lease that ends %i ms late", async (lookupMs, lateMs) => {
-  const world = new World();
+  const world = new RoutingBench();
   const grant = (to: object): void =>
     world.commit(
       ...KEYS.map((start, at) => ({

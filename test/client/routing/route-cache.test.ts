@@ -4,19 +4,27 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { failed, ok } from "../../../src/base/result.ts";
 import { positionOf } from "../../../src/keys/position.ts";
 import { errorOf, refusal, snapshotFrame, span, token } from "../support.ts";
-import { LEFT, MemoryStore, MOVED, REFUSED_CONNECTION, RIGHT, said, World } from "./world.ts";
+import {
+  LEFT,
+  MemoryStore,
+  MOVED,
+  REFUSED_CONNECTION,
+  RIGHT,
+  RoutingBench,
+  said,
+} from "./routing-bench.ts";
 
 const A = utf8ToBytes("a");
 const X = utf8ToBytes("x");
 
-async function saved(watch = false): Promise<{ world: World; store: MemoryStore }> {
-  const [world, store] = [new World(), new MemoryStore()];
+async function saved(watch = false): Promise<{ world: RoutingBench; store: MemoryStore }> {
+  const [world, store] = [new RoutingBench(), new MemoryStore()];
   await (await world.warm({ store, watch })).close();
   return { world, store };
 }
 
 test("a watch fills the cache before it opens, and follows grants and merges", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open({ watch: true });
   const before = cache.peek(A);
   world.commit({ ...MOVED, end: "" });
@@ -27,7 +35,7 @@ test("a watch fills the cache before it opens, and follows grants and merges", a
 });
 
 test("a watch that is refused after each snapshot is not begun again at once", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   for (const address of ["d:1", "d:2"]) {
     world.network.watches.set(address, async function* () {
       await world.after(10);
@@ -42,7 +50,7 @@ test("a watch that is refused after each snapshot is not begun again at once", a
 });
 
 test("what lies outside a watched span is looked up", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: span("a", "c") });
   world.commit({ ...RIGHT, epoch: 11, node: "n3" });
   world.nodes = ({ nodeId }) => (nodeId === "n2" ? REFUSED_CONNECTION : undefined);
@@ -50,7 +58,7 @@ test("what lies outside a watched span is looked up", async () => {
 });
 
 test.each([true, false])("a new address is an event of its own; watching: %s", async (watch) => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch });
   const before = cache.peek(A)?.descriptor;
   world.addresses.set("n1", ["new:1"]);
@@ -64,7 +72,7 @@ test.each([true, false])("a new address is an event of its own; watching: %s", a
 });
 
 test("keys of a hash keyspace are routed by their positions", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   world.hashFunction = "xxh64";
   // XXH64 of "a" is d24e..., which as a signed token is the position 524e..., from "R" to "S".
   world.commit({ ...MOVED, end: "S" }, { ...LEFT, id: "r3", start: "S" });
@@ -75,7 +83,7 @@ test("keys of a hash keyspace are routed by their positions", async () => {
 });
 
 test("a string stands for its UTF-8 bytes as a key", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open({ watch: true });
   expect([cache.peek("apple")?.nodeId, cache.peek("éclair")?.nodeId]).toEqual(["n1", "n2"]);
   const routed = await cache.withOwner("éclair", ({ position }) => Promise.resolve(ok(position)));
@@ -83,7 +91,7 @@ test("a string stands for its UTF-8 bytes as a key", async () => {
 });
 
 test("periodic refreshes find what no request has met, and not all at once", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const caches = [];
   for (let one = 0; one < 20; one++) caches.push(await world.warm({ refreshEveryMs: 10_000 }));
   world.commit(MOVED);
@@ -95,7 +103,7 @@ test("periodic refreshes find what no request has met, and not all at once", asy
 });
 
 test("a cache that was given one server goes on at the others", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   await world.clock.advance(10);
   world.network.handlers.delete("d:1");
@@ -121,7 +129,7 @@ test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }, { revision: 2 
   "a saved map is dropped before a directory with %o, whose epochs are lower",
   async (other) => {
     const { store } = await saved();
-    const world = new World();
+    const world = new RoutingBench();
     world.commit({ ...MOVED, epoch: 3, end: "" });
     Object.assign(world, other);
     const cache = await world.open({ store, watch: true });
@@ -133,7 +141,7 @@ test.each([{ clusterId: "other", revision: 50 }, { revision: 4 }, { revision: 2 
 
 test("a saved map is dropped before a directory that has no such keyspace", async () => {
   const { store } = await saved();
-  const world = new World();
+  const world = new RoutingBench();
   world.keyspace = "other";
   const cache = await world.open({ store });
   await world.clock.advance(5_000);
@@ -159,7 +167,7 @@ test("a saved map that is damaged, or of another keyspace, is not used", async (
 });
 
 test("a map that could not be saved is said so, and saved later", async () => {
-  const [world, disk] = [new World(), new MemoryStore()];
+  const [world, disk] = [new RoutingBench(), new MemoryStore()];
   const save: MemoryStore["save"] = (parts) =>
     world.events.length === 0 ? Promise.reject(new Error("ENOSPC")) : disk.save(parts);
   await world.warm({ store: { load: () => disk.load(), save } });
@@ -169,7 +177,7 @@ test("a map that could not be saved is said so, and saved later", async () => {
 });
 
 test("closing ends operations, and leaves no timer", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true, refreshEveryMs: 5_000, store: new MemoryStore() });
   world.nodes = () => "hangs";
   const ended = world.begin(cache);

@@ -11,9 +11,9 @@ import {
   MOVED,
   redirect,
   REFUSED_CONNECTION,
+  RoutingBench,
   said,
-  World,
-} from "./world.ts";
+} from "./routing-bench.ts";
 
 const DEADLINE_MS = 12_000;
 const RETRY_MS = 70;
@@ -57,7 +57,7 @@ const CONTRACT: readonly (readonly [string, Signal | "hangs", Action])[] = [
 const OTHERS = REASON_NAMES.filter((reason) => CONTRACT.every(([name]) => name !== reason));
 const SIGNALS = [...CONTRACT, ...OTHERS.map((reason) => [reason, said(reason), "giveUp"] as const)];
 
-const STATES: Readonly<Record<string, (world: World) => Promise<RouteCache>>> = {
+const STATES: Readonly<Record<string, (world: RoutingBench) => Promise<RouteCache>>> = {
   cold: (world) => world.open(),
   warm: (world) => world.warm(),
   "read from a file": async (world) => {
@@ -83,7 +83,7 @@ const STATES: Readonly<Record<string, (world: World) => Promise<RouteCache>>> = 
 };
 
 async function play(state: string, signal: Signal | "hangs", isUp: boolean) {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = (await STATES[state]?.(world)) as RouteCache;
   world.nodes = ({ nodeId }) => {
     if (world.sent.length === 1) {
@@ -131,7 +131,7 @@ describe.each(Object.keys(STATES))("a cache that is %s", (state) => {
 });
 
 test("a cache that is cold while the directory is down sends nothing, and says so", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.open();
   world.isUp = false;
   const ended = await world.ask(cache, "a", { deadlineMs: DEADLINE_MS });

@@ -2,12 +2,20 @@
 import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/base/result.ts";
 import type { Send } from "../../../src/client/index.ts";
-import { LEASE_MS, LEFT, MOVED, redirect, REFUSED_CONNECTION, said, World } from "./world.ts";
+import {
+  LEASE_MS,
+  LEFT,
+  MOVED,
+  redirect,
+  REFUSED_CONNECTION,
+  RoutingBench,
+  said,
+} from "./routing-bench.ts";
 
 const PATIENT = { deadlineMs: 60_000 };
 
 /** The first attempt at `nodeId` is answered after `ms`, if it is still open. */
-function slowFirst(world: World, ms: number, nodeId = "n1"): Send<string> {
+function slowFirst(world: RoutingBench, ms: number, nodeId = "n1"): Send<string> {
   let isFirst = true;
   return async (to) => {
     if (!isFirst || to.nodeId !== nodeId) return world.send(to);
@@ -20,7 +28,7 @@ function slowFirst(world: World, ms: number, nodeId = "n1"): Send<string> {
 test.each(["hangs", REFUSED_CONNECTION, said("OVERLOADED"), said("TRANSIENT")] as const)(
   "the first attempt waits for a slow handler, whatever becomes of the repeats (%#)",
   async (repeats) => {
-    const world = new World();
+    const world = new RoutingBench();
     const cache = await world.warm();
     world.nodes = () => repeats;
     const { value } = await world.run(cache.withOwner("a", slowFirst(world, 59_000), PATIENT));
@@ -30,7 +38,7 @@ test.each(["hangs", REFUSED_CONNECTION, said("OVERLOADED"), said("TRANSIENT")] a
 );
 
 test("a dead connection to a live owner costs a second, and its call is cancelled", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   const [startMs, cancelledMs] = [world.clock.nowMs(), [] as number[]];
   const send = slowFirst(world, Infinity);
@@ -43,7 +51,7 @@ test("a dead connection to a live owner costs a second, and its call is cancelle
 
 test("repeats overlap, and attempts with attemptMs do not", async () => {
   const overlaps = async (attemptMs?: number): Promise<Set<boolean>> => {
-    const world = new World();
+    const world = new RoutingBench();
     world.nodes = () => "hangs";
     await world.ask(await world.warm(), "a", { attemptMs });
     const endsMs = world.sent.map(({ atMs, timeoutMs }) => atMs + timeoutMs);
@@ -55,7 +63,7 @@ test("repeats overlap, and attempts with attemptMs do not", async () => {
 test.each([true, false])(
   "an answer may follow the hand-over's news; watching: %s",
   async (watch) => {
-    const world = new World();
+    const world = new RoutingBench();
     const cache = await world.warm({ watch });
     world.nodes = () => "hangs";
     world.clock.after(3_990, () => {
@@ -69,7 +77,7 @@ test.each([true, false])(
 );
 
 test("a response that keeps arriving is neither repeated nor left", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.clock.after(2_000, () => world.commit(MOVED));
   let calls = 0;
@@ -82,7 +90,7 @@ test("a response that keeps arriving is neither repeated nor left", async () => 
 });
 
 test("a slow call that followed a redirect stays when the map catches up", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   world.commit(MOVED);
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(MOVED) : "hangs");
@@ -91,7 +99,7 @@ test("a slow call that followed a redirect stays when the map catches up", async
 });
 
 test("a frozen owner is left within 300 ms of the map's change", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? "hangs" : undefined);
   world.clock.after(5_000, () => world.commit(MOVED));
@@ -101,7 +109,7 @@ test("a frozen owner is left within 300 ms of the map's change", async () => {
 });
 
 test("slow calls to 50 ranges cost a lookup each, less than one a second, and no report", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const keys = Array.from({ length: 50 }, (_, at) => (at === 0 ? "" : `k${100 + at}`));
   world.commit(
     ...keys.map((start, at) => ({ ...LEFT, id: `r${at}`, start, end: keys[at + 1] ?? "" })),
@@ -118,7 +126,7 @@ test("slow calls to 50 ranges cost a lookup each, less than one a second, and no
 test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
   "an owner that is not at its address is reported after a lease, and every 10 s (%#)",
   async (signal) => {
-    const world = new World();
+    const world = new RoutingBench();
     const cache = await world.warm({ watch: true });
     world.nodes = () => signal;
     const limits = { deadlineMs: LEASE_MS + 25_000 };
@@ -132,7 +140,7 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
 );
 
 test("closing the cache ends the attempts that a cancelled operation has left open", async () => {
-  const world = new World();
+  const world = new RoutingBench();
   const cache = await world.warm();
   const caller = new AbortController();
   let openCount = 0;

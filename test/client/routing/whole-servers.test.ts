@@ -6,9 +6,9 @@ import { asCoordinationError } from "../../../src/client/errors.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { type Client, ok } from "../../../src/client/index.ts";
 import type { Owner } from "../../../src/wire/api.ts";
-import { clusterWith, grantItem, grantOf, register } from "../../server/services/harness.ts";
-import { VirtualClients } from "../../sim/virtual-clients.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { clusterWith, grantItem, grantOf, register } from "../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 
 const keyspace = "demo";
 const KEYS = Array.from({ length: 12 }, (_, at) => Uint8Array.of(97 + at));

@@ -5,29 +5,28 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import { loadCommands } from "../../../src/cli/command-loaders.ts";
-import type { VerbWorld } from "../../../src/cli/verb-world.ts";
 import {
   createServerCore,
   type ServerCore,
   type ServerCoreOptions,
 } from "../../../src/server/process/server-core.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
-import { type CliRun, run } from "../../cli/run-cli.ts";
-import { Placed } from "../../server/placement/placed.ts";
-import { VirtualClients } from "../../sim/virtual-clients.ts";
-import type { VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
+import type { CliRun } from "../../cli/run-cli.ts";
+import { startCommand } from "../../kit/virtual/cli.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { wordsOf } from "./lines.ts";
 
 /** A watch runs for longer than a lease, so that it sees a dead node's ranges expire. */
 const WATCH_MS = 15_000;
 
 export class Stage {
-  readonly placed: Placed;
+  readonly placed: VirtualNodes;
   /** What the manual's placeholders and invented ids stand for on this stage. */
   readonly values: Map<string, string> = new Map();
   /** What commands read from any file, or from the standard input. */
-  input = '{"start":"","end":null}\n';
+  input: string | undefined;
   /** The time of day at virtual time 0. */
   wallStartMs: number = Date.parse("2026-03-01T14:00:00Z");
   readonly #clients: VirtualClients;
@@ -35,21 +34,27 @@ export class Stage {
   #connections = 0;
 
   constructor(options: VirtualClusterOptions) {
-    this.placed = new Placed({ ...options, coreOf: () => (core) => this.#createCore(core) });
+    this.placed = new VirtualNodes({ ...options, coreOf: () => (core) => this.#createCore(core) });
     this.#clients = new VirtualClients(this.placed.cluster);
     onTestFinished(() => rmSync(this.#cwd, { recursive: true }));
   }
 
   async type(text: string): Promise<CliRun> {
     const words = wordsOf(text).map((word) => this.values.get(word) ?? word);
-    const interrupt = new AbortController();
-    if (words[0] === "watch") this.placed.cluster.clock.after(WATCH_MS, () => interrupt.abort());
-    let onConnect = (): void => {};
-    const connected = new Promise<void>((resolve) => (onConnect = resolve));
-    const commands = await loadCommands(words, this.#world(interrupt.signal, onConnect));
-    const running = run(words, commands, { cwd: this.#cwd });
-    // Some verbs load modules or read files first. Virtual time must not run on meanwhile.
-    await Promise.race([connected, running]);
+    const { clock, ids } = this.placed.cluster;
+    const running = startCommand(words, {
+      clock,
+      connect: () => ({
+        client: this.#clients.client(`cli-${++this.#connections}`),
+        endpoints: ids.map((id) => `server-${id}:1`),
+        channels: (address) => this.#clients.channel(address),
+      }),
+      cwd: this.#cwd,
+      input: this.input,
+      wallStartMs: this.wallStartMs,
+      interruptMs: words[0] === "watch" ? WATCH_MS : undefined,
+    });
+    await running.loaded;
     return this.placed.run(running);
   }
 
@@ -90,23 +95,5 @@ export class Stage {
       config: { ...options.config, cluster: { ...cluster, join: true, servers } },
       abstention: () => (isAdded() ? undefined : { reason: "notAdded", details: "it is new" }),
     });
-  }
-
-  #world(signal: AbortSignal, onConnect: () => void): VerbWorld {
-    const { clock, ids } = this.placed.cluster;
-    return {
-      connect: () => {
-        onConnect();
-        return Promise.resolve({
-          client: this.#clients.client(`cli-${++this.#connections}`),
-          endpoints: ids.map((id) => `server-${id}:1`),
-          channels: (address) => this.#clients.channel(address),
-        });
-      },
-      catchInterrupt: () => ({ signal, dispose: () => {} }),
-      readInput: () => [Buffer.from(this.input)],
-      wallNow: () => new Date(this.wallStartMs + clock.nowMs()),
-      sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
-    };
   }
 }

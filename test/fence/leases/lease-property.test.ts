@@ -108,7 +108,7 @@ const handOverOp: fc.Arbitrary<Op> = fc.oneof(
   { weight: 4, arbitrary: always("round") },
 );
 
-class World {
+class LeaseRun {
   readonly service = new ServiceModel();
   readonly bench = new Bench();
   readonly requests: SentRenewal[] = [];
@@ -292,7 +292,7 @@ function checkWorlds(
   const seen = { served: 0, extended: 0, lapsed: 0, handedOver: 0, kept: 0 };
   fc.assert(
     fc.property(fc.array(ops, { minLength: 30, maxLength: 120 }), (run) => {
-      const world = new World();
+      const world = new LeaseRun();
       for (const one of [...begin, ...run]) {
         world.run(one);
         world.check();

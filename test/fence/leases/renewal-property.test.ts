@@ -30,7 +30,7 @@ function toRecord({ epoch, from, hasSuccessor, id, isOurs, revision, to }: Range
   return record(hasSuccessor ? { ...fields, successor: "n2" } : fields);
 }
 
-class World {
+class RenewalRun {
   readonly bench = new Bench();
   revision = 1;
   ranges: Range[] = [
@@ -112,7 +112,7 @@ class World {
     this.frames.push(changesFrame([[this.revision, changes]]));
   }
 
-  renew(sent: SentRenewal): World["answers"][number] {
+  renew(sent: SentRenewal): RenewalRun["answers"][number] {
     const deadlineMs = deadlineOf(sent.firstSentMs, 10_000);
     for (const range of this.ranges) {
       const { epoch, from, hasSuccessor, isOurs, to } = range;
@@ -144,7 +144,7 @@ test("no key's deadline at the owner is one that the service did not give it", (
   let extended = 0;
   fc.assert(
     fc.property(ops, (run) => {
-      const world = new World();
+      const world = new RenewalRun();
       world.run("snapshot", 1);
       for (const [op, at] of run) {
         world.run(op, at);
@@ -163,7 +163,7 @@ test("a renewal that is answered at once extends every held key that the service
   let extended = 0;
   fc.assert(
     fc.property(ops, (run) => {
-      const world = new World();
+      const world = new RenewalRun();
       world.run("snapshot", 1);
       for (const [op, at] of run.filter(([name]) => name !== "release")) {
         world.run(op, at);

@@ -6,17 +6,17 @@ import type { ServerId } from "../../../src/base/brands.ts";
 import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
 import { adminPort, readVerdict } from "../../../src/server/process/admin-port.ts";
 import { dashboardQueries } from "../../deploy/monitoring.ts";
-import { Placed } from "../../server/placement/placed.ts";
-import { Sharded } from "../../server/shards/sharded.ts";
+import { VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 import { cleanUp } from "../cli/processes.ts";
 import { type Check, evaluate, firing, type Samples } from "./promtool.ts";
 
 afterAll(cleanUp);
 
-async function start(): Promise<{ cluster: Sharded; placed: Placed }> {
-  const cluster = new Sharded({ count: 7, shards: 2, tracksLinks: true });
-  const placed = new Placed(cluster);
+async function start(): Promise<{ cluster: VirtualCluster; placed: VirtualNodes }> {
+  const cluster = new VirtualCluster({ count: 7, shards: 2, tracksLinks: true });
+  const placed = new VirtualNodes(cluster);
   await cluster.create("manual", 2);
   await placed.create({ partitions: undefined, splitAt: ["g", "m", "t"] }, "wide");
   await cluster.settled();
@@ -33,7 +33,7 @@ async function start(): Promise<{ cluster: Sharded; placed: Placed }> {
 
 /** Lets the cluster settle, and repeats one scrape of these targets for the half hour. */
 async function scrape(
-  cluster: Sharded,
+  cluster: VirtualCluster,
   targets: readonly number[] = cluster.ids,
 ): Promise<Samples> {
   await cluster.clock.advance(20_000);
@@ -47,7 +47,7 @@ async function scrape(
   return samples;
 }
 
-async function exported(cluster: Sharded, id: ServerId): Promise<string> {
+async function exported(cluster: VirtualCluster, id: ServerId): Promise<string> {
   const core = cluster.core(id);
   const verdict = await cluster.result(readVerdict(core.services));
   const port = adminPort({

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/base/brands.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { median, percentile } from "../../bench/statistics.ts";
-import { grantItem } from "../../server/services/harness.ts";
+import { grantItem } from "../../kit/virtual/calls.ts";
 import { keyOf, killOwner, makeRanges, type SoakOwner, startOwner } from "../soak/owners.ts";
 import { realClient } from "../support/clients.ts";
 import { delay, RealCluster, until } from "../support/real-cluster.ts";

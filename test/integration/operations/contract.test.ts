@@ -1,8 +1,8 @@
 // The contract of docs/operation-ids.md, as one table of cases for every path.
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { latch } from "../../api/world.ts";
 import { until } from "../cli/processes.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { type Path, PATHS, type Request } from "./paths.ts";
 
 const REFUSED = "409 EXPIRED_ID unknown";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/base/brands.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
-import { SETTINGS } from "../../server/services/harness.ts";
+import { SETTINGS } from "../../kit/virtual/calls.ts";
 import { start } from "../cli/processes.ts";
 import { onCleanup } from "../grpc/harness.ts";
 import { BINARY, freePorts, RealCluster, until } from "../support/real-cluster.ts";

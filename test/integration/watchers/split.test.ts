@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
-import { LOCAL, SETTINGS } from "../../server/services/harness.ts";
+import { LOCAL, SETTINGS } from "../../kit/virtual/calls.ts";
 import { follow, keyspace, scanned } from "../../spans/world.ts";
 import { there } from "../../there.ts";
 import { start } from "../cli/processes.ts";

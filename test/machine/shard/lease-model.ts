@@ -5,7 +5,7 @@
  * constant time. Knows nothing of imports and request ids.
  */
 
-import { bytesEqual, compareBytes } from "../../../src/base/bytes.ts";
+import { compareBytes } from "../../../src/base/bytes.ts";
 import { type Span, spansOverlap } from "../../../src/base/span.ts";
 import type { ExpectedRange, RenewalPair } from "../../../src/machine/shard/types.ts";
 import type { Grant } from "../../../src/machine/shard/grants/grants.ts";
@@ -558,14 +558,6 @@ export function isSame(a: ModelOwner | undefined, b: ModelOwner | undefined): bo
 function isInside(key: Uint8Array, { startKey, endKey }: Span): boolean {
   const isBelow = endKey === undefined || compareBytes(key, endKey) < 0;
   return compareBytes(startKey, key) < 0 && isBelow;
-}
-
-export function isSameSpan(a: Span, b: Span): boolean {
-  const sameEnd =
-    a.endKey === undefined || b.endKey === undefined
-      ? a.endKey === b.endKey
-      : compareBytes(a.endKey, b.endKey) === 0;
-  return bytesEqual(a.startKey, b.startKey) && sameEnd;
 }
 
 function isOfOneNode(left: ModelRange, right: ModelRange): boolean {

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { LINEARIZABLE, listRequest, others, services, WAIT } from "../services/harness.ts";
+import { LINEARIZABLE, listRequest, others } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { type Delay, type SlowCluster, slowCluster } from "./slow-cluster.ts";
 
 /** A node has 6.2 s from the time at which a renewal is due until its lease lapses. */
@@ -34,7 +34,7 @@ describe.each(DELAYS)("with %o everywhere", (delay) => {
     const { currentAtMs = 0 } = cluster.core(follower).groups.root.replica;
     expect(cluster.clock.nowMs() - currentAtMs).toBeLessThan(4_000);
     const request = listRequest({ read: LINEARIZABLE });
-    await cluster.answer(services(cluster, follower).directory.listRanges(request, WAIT));
+    await cluster.answer(cluster.at(follower).directory.listRanges(request, WAIT));
   });
 
   test.each([1, 2, 3, 4, 5, 6])("a dead leader is replaced in time (seed %i)", async (seed) => {
@@ -57,7 +57,7 @@ describe.each(DELAYS)("with %o everywhere", (delay) => {
     const { cluster, leader, follower, work } = await slowAlike(delay, 1);
     await work(3_000, follower);
     const request = { group: SHARD, toServerId: follower };
-    const moving = services(cluster, leader).cluster.transferLeader(request, WAIT);
+    const moving = cluster.at(leader).cluster.transferLeader(request, WAIT);
     expect((await cluster.answer(moving)).leaderServerId).toBe(follower);
   });
 });

@@ -4,8 +4,8 @@ import type { ServerId } from "../../../src/base/brands.ts";
 import type { DurableStep, LogStore, Timers } from "../../../src/replica/ports.ts";
 import { createServerCore } from "../../../src/server/process/server-core.ts";
 import type { Owner } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { clusterWith, join, services, WAIT } from "../services/harness.ts";
+import { clusterWith, join } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 export interface Delay {
   syncMs?: number;
@@ -40,7 +40,7 @@ export async function slowCluster(options: {
   const write = async (at: ServerId): Promise<number> => {
     const startMs = clock.nowMs();
     const request = { owner, group: SHARD, ranges: [], untrusted: false };
-    const answer = await services(cluster, at).ownership.release(request, WAIT);
+    const answer = await cluster.at(at).ownership.release(request, WAIT);
     return answer.ok ? clock.nowMs() - startMs : Infinity;
   };
   const coresOf = (id: ServerId) => {

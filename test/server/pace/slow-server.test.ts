@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { handOverAll } from "../../../src/server/features/cluster/slow-leader.ts";
 import { FORGIVEN_MS, Probation } from "../../../src/server/peers/pace/probation.ts";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
-import { listRequest, others, services, WAIT } from "../services/harness.ts";
+import { listRequest, others } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { type Delay, slowCluster } from "./slow-cluster.ts";
 
 async function started(count = 3) {
@@ -33,7 +33,7 @@ test.each<[Delay, string]>([
   const heir = await cluster.leader(SHARD);
   const ofRoot = await cluster.leader(ROOT);
   const request = { group: ROOT, toServerId: heir };
-  await cluster.result(services(cluster, ofRoot).cluster.transferLeader(request, WAIT));
+  await cluster.result(cluster.at(ofRoot).cluster.transferLeader(request, WAIT));
   await work(12_000, follower);
   expect([leads(leader), blamed()]).toEqual([0, [leader]]);
   expect(await cluster.result(write(follower))).toBeLessThan(50);
@@ -91,7 +91,7 @@ test("a slow follower disturbs nobody, sends readers away, and loses the electio
   await work(4_000, third);
   expect(await cluster.result(write(third))).toBeLessThan(50);
   const startMs = cluster.clock.nowMs();
-  const read = services(cluster, follower).directory.listRanges(listRequest(), WAIT);
+  const read = cluster.at(follower).directory.listRanges(listRequest(), WAIT);
   expect(await cluster.result(read)).toMatchObject({ error: { reason: "TRANSIENT" } });
   expect(cluster.clock.nowMs() - startMs).toBeLessThan(600);
   expect(terms(third)).toBeLessThanOrEqual(before + 1);
@@ -104,7 +104,7 @@ test("a server that is cut off does not hold its clients until their deadline", 
   cluster.cutOff(follower);
   await cluster.clock.advance(5_000);
   const startMs = cluster.clock.nowMs();
-  const read = services(cluster, follower).directory.listRanges(listRequest(), WAIT);
+  const read = cluster.at(follower).directory.listRanges(listRequest(), WAIT);
   expect(await cluster.result(read)).toMatchObject({ error: { reason: "TRANSIENT" } });
   expect(await cluster.result(write(follower))).toBe(Infinity);
   expect(cluster.clock.nowMs() - startMs).toBeLessThan(2_200);

@@ -1,14 +1,14 @@
 // Hand-overs are asked for (law 40) and paced, with whole servers and real nodes on virtual time.
 import { expect, test, vi } from "vitest";
 import type { HandOverAsk, HandOverProgress } from "../../../src/wire/api.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { followerAndLeader } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { followerAndLeader, services, WAIT } from "../services/harness.ts";
-import { Placed } from "./placed.ts";
 
 /** Node "a" owns everything and "b" has just joined. The test answers a's asks in its place. */
 async function answering(state: HandOverProgress["state"] | "mute", partitions = 2) {
-  const placed = await Placed.with([], { partitions });
+  const placed = await VirtualNodes.with([], { partitions });
   await placed.join("a");
   await placed.until({ a: partitions });
   const { ownership } = placed.client;
@@ -92,7 +92,7 @@ test("a node whose reports do not arrive is not balanced, but can be drained", a
 });
 
 test("a slow node gets few ranges at a time, and delays neither a quick one nor a leave", async () => {
-  const placed = await Placed.with([], { partitions: 60 });
+  const placed = await VirtualNodes.with([], { partitions: 60 });
   const a = await placed.join("a");
   await placed.pass(5_000);
   let [queue, waiting, waitingMax] = [Promise.resolve(), 0, 0];
@@ -115,7 +115,7 @@ test("a slow node gets few ranges at a time, and delays neither a quick one nor 
 });
 
 test("a node with 3,000 ranges leaves in seconds", async () => {
-  const placed = await Placed.with([], { partitions: 3_000 });
+  const placed = await VirtualNodes.with([], { partitions: 3_000 });
   const a = await placed.join("a");
   await placed.pass(1_000);
   await placed.join("b");
@@ -126,10 +126,10 @@ test("a node with 3,000 ranges leaves in seconds", async () => {
 });
 
 test("nodes that reach only a follower are balanced, and relieved when they are sick", async () => {
-  const placed = await Placed.with([]);
+  const placed = await VirtualNodes.with([]);
   const { follower } = await followerAndLeader(placed.cluster);
   vi.spyOn(placed.client.ownership, "reportReadiness").mockImplementation(async (report) => {
-    const answer = await services(placed.cluster, follower).ownership.reportReadiness(report, WAIT);
+    const answer = await placed.cluster.at(follower).ownership.reportReadiness(report, WAIT);
     return answer.ok ? answer.value : expect.unreachable(answer.error.message);
   });
   let isHealthy = true;

@@ -1,13 +1,13 @@
 // Balancing by load and the operator's controls, on whole servers and real storage nodes.
 import { expect, test } from "vitest";
-import { ROOT } from "../../sim/virtual-cluster.ts";
+import { ROOT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { Placed } from "./placed.ts";
 
 const keyspace = "kv";
 
 /** 100 requests a second, all to keys that start in the first of twelve ranges. */
-async function serve(placed: Placed, seconds: number): Promise<Record<string, number>> {
+async function serve(placed: VirtualNodes, seconds: number): Promise<Record<string, number>> {
   let served: Record<string, number> = {};
   for (let second = 0; second < seconds; second++) {
     served = {};
@@ -29,7 +29,7 @@ async function serve(placed: Placed, seconds: number): Promise<Record<string, nu
 }
 
 test("a hot range is only advised on, then split and spread", async () => {
-  const placed = await Placed.with(["a", "b", "c"]);
+  const placed = await VirtualNodes.with(["a", "b", "c"]);
   const { keyspaces } = placed.client;
   const status = () => placed.run(keyspaces.getBalancer({ keyspace }));
   await placed.run(keyspaces.updateBalancing({ keyspace, balanceBy: "load", adviseOnly: true }));
@@ -47,7 +47,7 @@ test("a hot range is only advised on, then split and spread", async () => {
 }, 60_000);
 
 test("a pause outlasts the leader, lets failover go on, and ends by itself", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { keyspaces } = placed.client;
   await placed.run(keyspaces.pauseBalancer({ durationMs: 30_000 }));
   await placed.join("c");
@@ -64,7 +64,7 @@ test("a pause outlasts the leader, lets failover go on, and ends by itself", asy
 }, 60_000);
 
 test("a range whose owners die in turn is parked, and the last node lives", async () => {
-  const placed = await Placed.with(["a", "b", "c", "d"]);
+  const placed = await VirtualNodes.with(["a", "b", "c", "d"]);
   await placed.run(placed.client.keyspaces.updateBalancing({ keyspace, balanceBy: "load" }));
   const { rangeId } = there(there(placed.nodes.get("a")).ranges()[0]);
   const ownerId = () =>

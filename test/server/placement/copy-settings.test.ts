@@ -6,14 +6,14 @@ import { minInSyncOf } from "../../../src/machine/shard/moves/in-sync.ts";
 import { ownerOf } from "../../../src/machine/shard/ranges/ranges.ts";
 import type { ShardState } from "../../../src/machine/shard/state.ts";
 import type * as api from "../../../src/wire/api.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { Placed } from "./placed.ts";
 
 const LOCAL = { data: "local", partitions: 1, replicas: 2 } as const;
 const OLD = { protocol: undefined };
 
-class Scene extends Placed {
+class Scene extends VirtualNodes {
   get shard(): ShardState {
     return there(this.cluster.core(1 as ServerId).groups.shards.get(SHARD)).state;
   }

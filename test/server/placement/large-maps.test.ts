@@ -8,11 +8,11 @@ import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts
 import { SLICE_SIZE } from "../../../src/machine/shard/grants/pacing.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
 import { METHODS } from "../../../src/wire/methods.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { listRequest, tiles } from "../services/harness.ts";
+import { listRequest, tiles } from "../../kit/virtual/calls.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { watchRequest } from "../watch/watch-table.ts";
 import { there } from "../../there.ts";
-import { LEASE_MS, Placed } from "./placed.ts";
 
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 const PART_ROWS = 2_000;
@@ -22,7 +22,7 @@ function keyOf(at: number, length: number): Bytes {
 }
 
 async function importMap(
-  placed: Placed,
+  placed: VirtualNodes,
   count: number,
   keyLength: number,
   nodeIds: readonly string[] = [],
@@ -41,7 +41,7 @@ async function importMap(
 }
 
 test("20,000 leases outlast their import and a change of leaders, and fail over in slices", async () => {
-  const placed = await Placed.with([], { reassignAfterMs: 1_000, placement: "manual" });
+  const placed = await VirtualNodes.with([], { reassignAfterMs: 1_000, placement: "manual" });
   const { cluster } = placed;
   await importMap(placed, 20_000, 8, ["a", "b"]);
   for (const nodeId of ["a", "b"]) await placed.join(nodeId);
@@ -75,7 +75,7 @@ test("20,000 leases outlast their import and a change of leaders, and fail over 
 }, 120_000);
 
 test("50,000 ranges with long keys are listed and watched at one revision while they split", async () => {
-  const placed = await Placed.with([], {
+  const placed = await VirtualNodes.with([], {
     placement: "manual",
     kind: "range",
     partitions: undefined,

@@ -1,14 +1,16 @@
 // A dead node's leases while each leader lives only briefly (laws 7 and 11), on virtual time.
 import { expect, test } from "vitest";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { LEASE_MS, Placed } from "./placed.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 
 const TERM_MS = 900;
 const TERMS_MAX = 40;
 
 /** How long there was a leader between the node's death and the end of its leases. */
-async function ledMsUntilExpiry(beforeKill: (placed: Placed) => Promise<unknown>): Promise<number> {
-  const placed = await Placed.with(["a", "b"]);
+async function ledMsUntilExpiry(
+  beforeKill: (placed: VirtualNodes) => Promise<unknown>,
+): Promise<number> {
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { cluster } = placed;
   await placed.kill("a");
   for (let terms = 1; terms <= TERMS_MAX; terms++) {

@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
-import { freshId, services, SETTINGS, WAIT } from "../services/harness.ts";
-import { LEASE_MS, Placed } from "./placed.ts";
+import { freshId, SETTINGS } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 
 /** A session outlasts the node's leases. */
 const SESSION_MS = 11_000;
 
-async function nodeIds(placed: Placed): Promise<string[]> {
+async function nodeIds(placed: VirtualNodes): Promise<string[]> {
   const { nodes } = await placed.run(placed.client.directory.listNodes({}));
   return nodes.map(({ nodeId }) => nodeId);
 }
 
 test("a drain lasts across restarts until undrain, and the last node is not drained", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { ownership } = placed.client;
   await placed.run(ownership.drainNode({ nodeId: "a" }));
   await placed.until({ b: 12 }, 1_000);
@@ -31,7 +31,7 @@ test("a drain lasts across restarts until undrain, and the last node is not drai
 });
 
 test("a node that leaves hands over at once, and gets ranges again after its restart", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   await placed.run(there(placed.nodes.get("a")).leave());
   await placed.until({ b: 12 }, 200);
   await placed.join("a");
@@ -39,7 +39,7 @@ test("a node that leaves hands over at once, and gets ranges again after its res
 });
 
 test("removal waits for the session and the data, then frees the id and fences the old process", async () => {
-  const placed = await Placed.with(["a", "b"], { data: "local" });
+  const placed = await VirtualNodes.with(["a", "b"], { data: "local" });
   const { ownership } = placed.client;
   const owners = (await placed.ranges()).map(({ descriptor }) => descriptor.owner);
   const owner = there(owners.find((one) => one?.nodeId === "a"));
@@ -61,7 +61,11 @@ test("removal waits for the session and the data, then frees the id and fences t
 
 test("dead registrations expire only if configured, and never with local data", async () => {
   for (const expireAfterMs of [0, 5_000]) {
-    const placed = await Placed.with(["data"], { data: "local" }, { nodes: { expireAfterMs } });
+    const placed = await VirtualNodes.with(
+      ["data"],
+      { data: "local" },
+      { nodes: { expireAfterMs } },
+    );
     for (const id of ["dead", "live"]) await placed.join(id);
     for (const id of ["data", "dead"]) await placed.kill(id);
     await placed.pass(SESSION_MS + 8_000);
@@ -70,8 +74,8 @@ test("dead registrations expire only if configured, and never with local data", 
 });
 
 test("the registry is bounded", async () => {
-  const { cluster } = await Placed.with([]);
-  const { ownership } = services(cluster, await cluster.leader(ROOT));
+  const { cluster } = await VirtualNodes.with([]);
+  const { ownership } = cluster.at(await cluster.leader(ROOT));
   const labels = Object.fromEntries(
     Array.from({ length: 32 }, (_, at) => [`l${at}`, "x".repeat(256)]),
   );
@@ -92,13 +96,13 @@ test("the registry is bounded", async () => {
   expect((await cluster.result(register(0))).ok).toBe(true);
 }, 60_000);
 
-async function deleteKv(placed: Placed): Promise<void> {
+async function deleteKv(placed: VirtualNodes): Promise<void> {
   const request = { keyspace: "kv", force: true };
   while (!(await placed.run(placed.client.keyspaces.deleteKeyspace(request))).deleted);
 }
 
 test("deletion waits for the leases, and the name starts again above the old epochs", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const node = there(placed.nodes.get("a"));
   await placed.create({ partitions: 1 }, "other");
   await placed.until({ a: 13 });
@@ -119,7 +123,7 @@ test("deletion waits for the leases, and the name starts again above the old epo
 });
 
 test("a deletion goes on without its caller and its leaders, and ends watches", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const { client, cluster } = placed;
   const watching = (async () => {
     for await (const frame of client.watch({ keyspace: "kv", span: WHOLE_SPAN })) void frame;
@@ -132,7 +136,7 @@ test("a deletion goes on without its caller and its leaders, and ends watches", 
 });
 
 test("a deletion ends even if the root's leader stops hearing the shard", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const { client, cluster } = placed;
   const root = await cluster.leader(ROOT);
   const { access } = there(cluster.core(root).groups.shards.get(SHARD));
@@ -144,7 +148,7 @@ test("a deletion ends even if the root's leader stops hearing the shard", async 
 });
 
 test("a route cache follows a name that is used again with another hash function", async () => {
-  const placed = await Placed.with(["a"]);
+  const placed = await VirtualNodes.with(["a"]);
   const old = await placed.run(placed.client.routes({ keyspace: "kv" }));
   await deleteKv(placed);
   await placed.create({ hashFunction: "crc16-redis" });
@@ -156,7 +160,7 @@ test("a route cache follows a name that is used again with another hash function
 });
 
 test("replicas are not imported below cluster version 3", async () => {
-  const placed = new Placed({ versionOf: () => 2 });
+  const placed = new VirtualNodes({ versionOf: () => 2 });
   const { keyspaces } = placed.client;
   await placed.run(keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
   const stage = (intendedReplicas: string[]) => {
@@ -169,12 +173,12 @@ test("replicas are not imported below cluster version 3", async () => {
 
 test("new features are rejected by name until every server supports them", async () => {
   const older = new Set([3]);
-  const placed = new Placed({ versionOf: (id) => (older.has(id) ? 1 : undefined) });
+  const placed = new VirtualNodes({ versionOf: (id) => (older.has(id) ? 1 : undefined) });
   const { client, cluster } = placed;
   const versions = (): number[] =>
     cluster.runningIds.map((id) => cluster.core(id).groups.rootState.version);
   await placed.run(client.keyspaces.createKeyspace({ name: "kv", ...SETTINGS }));
-  const { keyspaces, ownership } = services(cluster, 1 as ServerId);
+  const { keyspaces, ownership } = cluster.at(1 as ServerId);
   const refused = await cluster.result(
     Promise.all([
       keyspaces.updateKeyspace(
@@ -205,7 +209,7 @@ test("new features are rejected by name until every server supports them", async
   older.add(4);
   cluster.join(4 as ServerId);
   const addresses = { grpcAddress: "s4:1", peerAddress: "s4:2", httpAddress: "s4:3" };
-  const admin = services(cluster, await cluster.leader(ROOT)).cluster;
+  const admin = cluster.at(await cluster.leader(ROOT)).cluster;
   const server = { serverId: 4 as ServerId, storeUuid: "4".repeat(32), ...addresses };
   await cluster.answer(admin.putServer(server, WAIT));
   const lists = { addServerIds: [server.serverId], promoteServerIds: [], removeServerIds: [] };
@@ -216,15 +220,13 @@ test("new features are rejected by name until every server supports them", async
 });
 
 test("a call that names the keyspace's id is never told NOT_FOUND while it is deleted", async () => {
-  const placed = await Placed.with([], {}, { peerDelayMs: 3 });
+  const placed = await VirtualNodes.with([], {}, { peerDelayMs: 3 });
   const { client, cluster } = placed;
   const { keyspaceId } = there((await placed.run(client.keyspaces.listKeyspaces({}))).keyspaces[0]);
   const calls = [];
   for (let ms = 0; ms < 300; ms++) {
     for (const id of cluster.ids) {
-      calls.push(
-        services(cluster, id).keyspaces.deleteKeyspace({ keyspace: "kv", keyspaceId }, WAIT),
-      );
+      calls.push(cluster.at(id).keyspaces.deleteKeyspace({ keyspace: "kv", keyspaceId }, WAIT));
     }
     await placed.pass(1);
   }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { give, localOnA, makeAutomatic, STOPPED } from "../../backup/operator.ts";
 import { backupOf, restore } from "../../backup/support.ts";
-import { Placed } from "./placed.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 
 const EMPTY = { dataDir: "empty", wait: true };
 
@@ -12,7 +12,7 @@ function takenFor(cause: string): object {
 }
 
 test.each(["none", "shared"] as const)("with data %s it waits, and serves again", async (data) => {
-  const placed = await Placed.with(["a"], { data });
+  const placed = await VirtualNodes.with(["a"], { data });
   await placed.kill("a");
   const causes = new Set<string>();
   await placed.join("a", { ...EMPTY, onWait: ({ message }) => causes.add(message) });
@@ -24,7 +24,7 @@ test.each(["none", "shared"] as const)("with data %s it waits, and serves again"
 });
 
 test("an operator's drain and overrides stay", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { directory, ownership } = placed.client;
   await placed.run(ownership.updateNode({ nodeId: "a", capacity: 7, setLabels: { rack: "1" } }));
   await placed.run(ownership.drainNode({ nodeId: "a" }));
@@ -35,7 +35,7 @@ test("an operator's drain and overrides stay", async () => {
 });
 
 test("local data keeps its node's id, also once its ranges are unowned", async () => {
-  const placed = await Placed.with(["a"], { data: "local" });
+  const placed = await VirtualNodes.with(["a"], { data: "local" });
   await placed.join("b");
   for (const id of ["a", "b"]) await placed.kill(id);
   await expect(placed.join("a", EMPTY)).rejects.toMatchObject(takenFor("data"));
@@ -47,7 +47,7 @@ test("local data keeps its node's id, also once its ranges are unowned", async (
 });
 
 test("a replica keeps its node's id, although another node has the data too", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   for (const id of ["a", "b"]) await placed.join(id, { mover: new MemoryStore() });
   await placed.create({ data: "local", replicas: 2, partitions: 1 });
   await placed.pass(20_000);
@@ -66,21 +66,21 @@ test.each([
 ] as const)(
   "after a restore, a node that may have local data must report it: %s, serving %j",
   async (data, keyspaces, outcome) => {
-    const before = await Placed.with(["a"], { data });
+    const before = await VirtualNodes.with(["a"], { data });
     await before.join("b");
     for (const id of ["a", "b"]) await before.kill(id);
     await restore(before.cluster, await backupOf(before.cluster), STOPPED);
-    const joining = new Placed({}, before).join("b", { ...EMPTY, keyspaces });
+    const joining = new VirtualNodes({}, before).join("b", { ...EMPTY, keyspaces });
     expect(await joining.catch((error: unknown) => error)).toMatchObject(outcome);
   },
 );
 
 test("after a restore, both errors about a lost directory name a command that works", async () => {
-  const before = await Placed.with(["a"], { data: "local" });
+  const before = await VirtualNodes.with(["a"], { data: "local" });
   await before.join("b");
   for (const id of ["a", "b"]) await before.kill(id);
   await restore(before.cluster, await backupOf(before.cluster), STOPPED);
-  const placed = new Placed({}, before);
+  const placed = new VirtualNodes({}, before);
   await placed.join("a");
   const remove = (acceptDataLoss: boolean) =>
     placed.run(placed.client.ownership.removeNode({ nodeId: "b", acceptDataLoss }));
@@ -93,7 +93,7 @@ test("after a restore, both errors about a lost directory name a command that wo
 });
 
 test("below cluster version 4 an id stays bound, and a node needs an address", async () => {
-  const placed = await Placed.with(["a"], {}, { versionOf: () => 3 });
+  const placed = await VirtualNodes.with(["a"], {}, { versionOf: () => 3 });
   await placed.kill("a");
   await placed.pass(30_000);
   await expect(placed.join("a", EMPTY)).rejects.toMatchObject({ reason: "NODE_ID_TAKEN" });
@@ -113,7 +113,7 @@ test("a directory that is newer than the backup is told how to report its data",
   await give(before, 0, "b");
   for (const id of ["a", "b"]) await before.kill(id);
   await restore(before.cluster, backup);
-  const placed = new Placed({}, before);
+  const placed = new VirtualNodes({}, before);
   const { cluster, ownership } = placed.client;
   await makeAutomatic(placed);
   await placed.join("a");
@@ -126,7 +126,7 @@ test("a directory that is newer than the backup is told how to report its data",
 });
 
 test("a retired copy keeps its node's id", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   await placed.join("a", { mover: new MemoryStore() });
   await placed.create({ data: "local", partitions: 1 });
   await placed.until({ a: 1 });
@@ -139,7 +139,7 @@ test("a retired copy keeps its node's id", async () => {
 });
 
 test("an import that names a stopped node keeps its id", async () => {
-  const placed = new Placed();
+  const placed = new VirtualNodes();
   await placed.join("a");
   await placed.kill("a");
   await placed.pass(15_000);
@@ -153,14 +153,14 @@ test("an import that names a stopped node keeps its id", async () => {
 });
 
 test("a restore keeps an id while old leases run, and for data of a lost keyspace", async () => {
-  const before = new Placed();
+  const before = new VirtualNodes();
   await before.join("a");
   const backup = await backupOf(before.cluster);
   await before.create({ data: "local" });
   await before.until({ a: 12 });
   await before.kill("a");
   await restore(before.cluster, backup);
-  const placed = new Placed({}, before);
+  const placed = new VirtualNodes({}, before);
   const early = placed.join("a", { dataDir: "empty" });
   await expect(early).rejects.toMatchObject({ refusal: { metadata: { cause: "restore" } } });
   await placed.join("a");

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
-import { grantItem, register } from "../services/harness.ts";
-import { byCode, LEASE_MS, Placed } from "./placed.ts";
+import { grantItem, register } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
+import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 
 test("a dead node's ranges fail over when its lease ends, and no others move", async () => {
-  const placed = await Placed.with(["a", "b", "c"]);
+  const placed = await VirtualNodes.with(["a", "b", "c"]);
   await placed.kill("a");
   await placed.pass(LEASE_MS / 2);
   expect(placed.counts()).toEqual({ b: 4, c: 4 });
@@ -27,7 +27,7 @@ test("a dead node's ranges fail over when its lease ends, and no others move", a
 });
 
 test("a manual keyspace is left alone until it is switched to auto", async () => {
-  const placed = await Placed.with([], { placement: "manual" });
+  const placed = await VirtualNodes.with([], { placement: "manual" });
   await placed.join("a");
   await placed.pass(3_000);
   expect([placed.counts(), await placed.reasons()]).toEqual([{}, ["manual"]]);
@@ -36,7 +36,7 @@ test("a manual keyspace is left alone until it is switched to auto", async () =>
 });
 
 test("ranges wait for a restarting node, and go elsewhere when it stays away", async () => {
-  const placed = await Placed.with(["a", "b"], { reassignAfterMs: 8_000 });
+  const placed = await VirtualNodes.with(["a", "b"], { reassignAfterMs: 8_000 });
   await placed.kill("a");
   await placed.pass(LEASE_MS + 4_000);
   expect(await placed.reasons()).toEqual(["awaitingOwner", "balanced"]);
@@ -50,7 +50,7 @@ test("ranges wait for a restarting node, and go elsewhere when it stays away", a
 test.each([0, 2, 5, 10, 20])(
   "a leader that dies %i ms into a plan repeats and loses no move",
   async (afterMs) => {
-    const placed = await Placed.with(["a", "b"], { leaseMs: 9_000 });
+    const placed = await VirtualNodes.with(["a", "b"], { leaseMs: 9_000 });
     const { cluster } = placed;
     const leader = await cluster.leader(SHARD);
     await placed.join("c");
@@ -66,7 +66,7 @@ test.each([0, 2, 5, 10, 20])(
 );
 
 test("a node that keeps crashing stops being given ranges", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   for (let life = 0; life < 6; life++) {
     await placed.join("c");
     await placed.pass(6_000);
@@ -78,7 +78,7 @@ test("a node that keeps crashing stops being given ranges", async () => {
 });
 
 test("a process that registers and dies does not stop grants to the one that runs", async () => {
-  const placed = await Placed.with([]);
+  const placed = await VirtualNodes.with([]);
   await placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "manual" }));
   await placed.join("a");
   const [{ dataUuid }] = placed.cluster
@@ -90,7 +90,7 @@ test("a process that registers and dies does not stop grants to the one that run
 });
 
 test("nodes get ranges only of keyspaces that they name and have the labels for", async () => {
-  const placed = await Placed.with([], { requiredLabels: { disk: "ssd" } });
+  const placed = await VirtualNodes.with([], { requiredLabels: { disk: "ssd" } });
   await placed.create({ placement: "manual" }, "other");
   await placed.join("plain");
   await placed.join("elsewhere", { keyspaces: ["other"], labels: { disk: "ssd" } });
@@ -105,7 +105,7 @@ test("nodes get ranges only of keyspaces that they name and have the labels for"
 });
 
 test("local data waits for its node, and a grant to another is rejected", async () => {
-  const placed = await Placed.with(["a", "b"], { data: "local" });
+  const placed = await VirtualNodes.with(["a", "b"], { data: "local" });
   await placed.kill("a");
   await placed.pass(15_000);
   expect(await placed.reasons()).toEqual(["awaitingData", "localData"]);
@@ -125,7 +125,7 @@ test("local data waits for its node, and a grant to another is rejected", async 
 });
 
 test("a node with the epochs of an earlier cluster says once why it serves nothing", async () => {
-  const placed = await Placed.with([]);
+  const placed = await VirtualNodes.with([]);
   const epochs = { highWater: () => 1e6, lowWater: () => 1e6, remember: async () => {} };
   const node = await placed.join("a", { epochs: epochs as never });
   const warnings: string[] = [];
@@ -139,7 +139,7 @@ test("a node with the epochs of an earlier cluster says once why it serves nothi
 });
 
 test("ranges fail over while the shard's leader cannot reach the root's leader", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { cluster } = placed;
   const root = await cluster.leader(ROOT);
   if ((await cluster.leader(SHARD)) === root) {
@@ -153,7 +153,7 @@ test("ranges fail over while the shard's leader cannot reach the root's leader",
 });
 
 test("without any current root, leadership is passed on ever more rarely", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const { cluster } = placed;
   for (const id of cluster.ids) {
     Object.defineProperty(cluster.core(id).groups.root.replica, "currentAtMs", { value: 0 });

@@ -4,14 +4,14 @@ import { takeSeat } from "../../../src/fence/seat.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { MemoryEpochs } from "../../../test/fence/support.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { followerAndLeader } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { followerAndLeader, services, WAIT } from "../services/harness.ts";
-import { Placed } from "./placed.ts";
 
 const EVEN = { a: 4, b: 4, c: 4 };
 
-class Ward extends Placed {
+class Ward extends VirtualNodes {
   fails: (nodeId: string, rangeId: string, keyspace: string) => boolean = () => false;
 
   static async start(keyspace: KeyspaceOptions = {}, counts: Record<string, number> = EVEN) {
@@ -62,7 +62,7 @@ class Ward extends Placed {
   /** Asks a follower, which has no reports. */
   async explain(rangeId = "") {
     const { follower } = await followerAndLeader(this.cluster);
-    const { ownership } = services(this.cluster, follower);
+    const { ownership } = this.cluster.at(follower);
     return (await this.cluster.answer(ownership.explainRange({ rangeId }, WAIT))).message;
   }
 }
@@ -184,7 +184,7 @@ test("a new leader gives an emptied node one range, and a leave avoids it while 
 });
 
 test("a node that makes no reports is sick when it lets its leases expire", async () => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   const {
     client,
     cluster: { clock },
@@ -216,7 +216,7 @@ test.each([
   ["abandon", true],
   ["leave", false],
 ] as const)("a node that ends by %s every 70 s is flapping: %s", async (end, isFlapping) => {
-  const placed = await Placed.with(["a", "b"]);
+  const placed = await VirtualNodes.with(["a", "b"]);
   for (let run = 0; run < 3; run++) {
     await placed.pass(62_000);
     await placed.run(there(placed.nodes.get("b"))[end]());

@@ -9,7 +9,6 @@ import type { AdminPort } from "../../../src/admin/port.ts";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { type AdminFacts, adminPort } from "../../../src/server/process/admin-port.ts";
 import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   clusterWith,
   followerAndLeader,
@@ -17,9 +16,8 @@ import {
   join,
   others,
   revisionAt,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 function portOf(
@@ -81,7 +79,7 @@ test("the last of three servers is live for as long as it is alone, and no call 
     expect(problems(livenessChecks(port.health()))).toEqual({});
     expect(isReady(port)).toBe(false);
     const startMs = cluster.clock.nowMs();
-    await cluster.answer(services(cluster, last).cluster.getStatus({}, WAIT));
+    await cluster.answer(cluster.at(last).cluster.getStatus({}, WAIT));
     expect(cluster.clock.nowMs() - startMs).toBeLessThan(5);
   }
   cluster.restart(first);
@@ -126,7 +124,7 @@ test("the status names every group, its leader as this server sees it, and the r
   await cluster.clock.advance(200);
   const statuses = [];
   for (const id of [leader, follower]) {
-    statuses.push(await cluster.answer(services(cluster, id).cluster.getStatus({}, WAIT)));
+    statuses.push(await cluster.answer(cluster.at(id).cluster.getStatus({}, WAIT)));
   }
   const [atLeader, atFollower] = statuses.map(({ groups }) => groups[1]);
   expect(atLeader).toMatchObject({ group: SHARD, role: "leader", leaderServerId: leader });
@@ -145,7 +143,7 @@ test("metrics count proposals, watches and renewals by how they ended", async ()
   const { leader, follower } = await followerAndLeader(cluster);
   const owner = await join(cluster, follower, "n1");
   const asOf = revisionAt(cluster, leader, SHARD);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const renewal = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
   await cluster.answer(ownership.renew(renewal, WAIT));
   await cluster.result(ownership.renew({ ...renewal, owner: { ...owner, nodeId: "n2" } }, WAIT));
@@ -165,9 +163,7 @@ test("a restarted server asked for a group's current revision catches up first, 
   const granted = revisionAt(cluster, leader, SHARD);
   cluster.restart(follower);
   const ask = () =>
-    cluster.result(
-      services(cluster, follower).cluster.getStatus({ linearizableGroup: SHARD }, WAIT),
-    );
+    cluster.result(cluster.at(follower).cluster.getStatus({ linearizableGroup: SHARD }, WAIT));
   expect(revisionAt(cluster, follower, SHARD)).toBeLessThan(granted);
   let answer = await ask();
   while (!answer.ok) answer = await cluster.clock.advance(10).then(ask);

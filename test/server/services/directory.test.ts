@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { REVISION_INDEX_LIMIT, type Revision, type ServerId } from "../../../src/base/brands.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { LookupAnswer, ReadOptions } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
+import type { ApiServices } from "../../../src/wire/api-services.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -20,9 +20,8 @@ import {
   ranges,
   register,
   revisionAt,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 function lookup(
@@ -31,9 +30,9 @@ function lookup(
   key: string,
   read: ReadOptions = LINEARIZABLE,
   timeoutMs = 10_000,
-): ReturnType<ReturnType<typeof services>["directory"]["lookup"]> {
+): ReturnType<ApiServices["directory"]["lookup"]> {
   const request = { keyspace: "demo", key: utf8ToBytes(key), read };
-  return services(cluster, id).directory.lookup(request, { timeoutMs });
+  return cluster.at(id).directory.lookup(request, { timeoutMs });
 }
 
 async function found(
@@ -99,7 +98,7 @@ test("without a quorum a linearizable read is answered by its deadline, as TRANS
   const refused = await cluster.result(lookup(cluster, last, "k", LINEARIZABLE, 1_000));
   expect(refused).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
   const unknown = { keyspace: "other", key: utf8ToBytes(""), read: LINEARIZABLE };
-  const call = services(cluster, last).directory.lookup(unknown, { timeoutMs: 1_000 });
+  const call = cluster.at(last).directory.lookup(unknown, { timeoutMs: 1_000 });
   expect(await cluster.result(call)).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
   expect(cluster.clock.nowMs() - startMs).toBeLessThan(2_200);
 });
@@ -109,7 +108,7 @@ test("a call of several steps answers within the caller's time, not once per ste
   const [, , cutOff] = cluster.ids as [ServerId, ServerId, ServerId];
   cluster.cutOff(cutOff);
   await cluster.clock.advance(3_000);
-  const { ownership, directory, keyspaces } = services(cluster, cutOff);
+  const { ownership, directory, keyspaces } = cluster.at(cutOff);
   const context = { timeoutMs: 2_000 };
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
   const except = ["a", "b", "c"].map((keyspace) => ({ keyspace, span }));
@@ -137,7 +136,7 @@ test("what the first step of a call has used up is not given to the second", asy
   await addKeyspace(cluster, "late");
   expect(revisionAt(cluster, leader, SHARD)).toBeGreaterThan(revisionAt(cluster, follower, SHARD));
   const request = { keyspace: "late", key: utf8ToBytes(""), read: LINEARIZABLE };
-  const call = services(cluster, follower).directory.lookup(request, { timeoutMs: 2_000 });
+  const call = cluster.at(follower).directory.lookup(request, { timeoutMs: 2_000 });
   const startMs = cluster.clock.nowMs();
   await cluster.clock.advance(1_500);
   cluster.unstall(follower, ROOT);
@@ -230,7 +229,7 @@ test("a batch is answered in the order of its keys, routes in key order, each on
   const [id] = cluster.ids as [ServerId];
   const keys = ["zz", "", "m", "b", "azz", "m\0", "lzz", "ÿÿÿÿ"];
   const request = { keyspace: "demo", keys: keys.map(utf8ToBytes), read: LINEARIZABLE };
-  const answer = await cluster.answer(services(cluster, id).directory.lookupBatch(request, WAIT));
+  const answer = await cluster.answer(cluster.at(id).directory.lookupBatch(request, WAIT));
   const starts = answer.routes.map(({ descriptor }) => bytesToUtf8(descriptor.span.startKey));
   expect(starts).toEqual(["", "b", "m"]);
   expect(answer.routeOfKey).toEqual([2, 0, 2, 1, 0, 2, 1, 2]);
@@ -246,7 +245,7 @@ test("a range whose lease has run out is one route, too", async () => {
   await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
   await cluster.clock.advance(12_000);
   const request = { keyspace: "demo", keys: ["a", "b"].map(utf8ToBytes), read: LINEARIZABLE };
-  const answer = services(cluster, leader).directory.lookupBatch(request, WAIT);
+  const answer = cluster.at(leader).directory.lookupBatch(request, WAIT);
   expect((await cluster.answer(answer)).routes).toMatchObject([
     { descriptor: { owner: undefined } },
   ]);
@@ -256,7 +255,7 @@ test("a batch whose routes outgrow an answer is refused by field, nothing is cut
   const keys = Array.from({ length: 600 }, (_, at) => String(at).padStart(3, "0"));
   const cluster = await clusterWith();
   const { leader } = await followerAndLeader(cluster);
-  const { keyspaces, directory } = services(cluster, leader);
+  const { keyspaces, directory } = cluster.at(leader);
   for (let part = 0; part < 15; part++) {
     const rows = keys.slice(part * 40, part * 40 + 40).map((key, at) => ({
       startKey: part === 0 && at === 0 ? new Uint8Array(0) : utf8ToBytes(key.padEnd(4_000, "x")),
@@ -285,14 +284,14 @@ test("a replica that has not come to a range's making does not deny the range", 
   const cluster = await clusterWith();
   const { follower } = await followerAndLeader(cluster);
   const request = { rangeId: `1.${revisionAt(cluster, follower, SHARD) + 100}.0`, read: LOCAL };
-  const answer = services(cluster, follower).directory.getRange(request, WAIT);
+  const answer = cluster.at(follower).directory.getRange(request, WAIT);
   expect(await cluster.result(answer)).toMatchObject({ error: { reason: "TRANSIENT" } });
 });
 
 test("a range id that is none is INVALID, an unknown one NOT_FOUND", async () => {
   const cluster = await clusterWith();
   const [id] = cluster.ids as [ServerId];
-  const { directory } = services(cluster, id);
+  const { directory } = cluster.at(id);
   const get = (rangeId: string): ReturnType<typeof directory.getRange> =>
     directory.getRange({ rangeId, read: LINEARIZABLE }, WAIT);
   for (const bad of ["", "1", "1.2", "1.2.3.4", "a.b.c", "-1.2.3", "1.2.3\n", "99999999999.1.0"]) {
@@ -316,7 +315,7 @@ test("a range is told with its owner's addresses and what is left of its lease",
   await grant(cluster, leader, [0], owner);
   const [record] = await ranges(cluster, leader);
   const rangeId = record?.descriptor.rangeId ?? "";
-  const get = services(cluster, follower).directory.getRange({ rangeId, read: LINEARIZABLE }, WAIT);
+  const get = cluster.at(follower).directory.getRange({ rangeId, read: LINEARIZABLE }, WAIT);
   const answer = await cluster.answer(get);
   expect(answer).toMatchObject({ range: record, addresses: ["n1:1"] });
   expect(answer.leaseRemainingMs).toBeGreaterThan(5_000);
@@ -347,7 +346,7 @@ test("a keyspace that does not exist is NOT_FOUND through every server", async (
   const cluster = await clusterWith();
   for (const id of cluster.ids) {
     const request = { keyspace: "none", key: utf8ToBytes(""), read: LOCAL };
-    const call = services(cluster, id).directory.lookup(request, WAIT);
+    const call = cluster.at(id).directory.lookup(request, WAIT);
     expect(await cluster.result(call)).toMatchObject({
       ok: false,
       error: { reason: "NOT_FOUND", metadata: { keyspace: "none" } },
@@ -363,7 +362,7 @@ test("a read of a revision that never comes ends soon after its caller has gone"
   const caller = new AbortController();
   const context = { timeoutMs: 60_000, signal: caller.signal };
   const startMs = cluster.clock.nowMs();
-  const ended = services(cluster, follower).directory.lookup(request as never, context);
+  const ended = cluster.at(follower).directory.lookup(request as never, context);
   await cluster.clock.advance(2_000);
   caller.abort();
   expect(await cluster.result(ended)).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
@@ -388,14 +387,13 @@ test("a server that hears the shard and not the root serves a keyspace that is n
   const [root = leader] = others(cluster, follower, leader);
   const move = { group: ROOT, toServerId: root };
   const before = await cluster.leader(ROOT);
-  if (before !== root)
-    await cluster.answer(services(cluster, before).cluster.transferLeader(move, WAIT));
+  if (before !== root) await cluster.answer(cluster.at(before).cluster.transferLeader(move, WAIT));
   cluster.network.cut(follower, root);
   await addKeyspace(cluster, "late", ["k"]);
   await cluster.until(() => cluster.core(follower).groups.root.leaderServerId === undefined);
   const lookUp = (keyspace: string) => {
     const request = { keyspace, key: utf8ToBytes("z"), read: LINEARIZABLE };
-    return cluster.result(services(cluster, follower).directory.lookup(request, WAIT));
+    return cluster.result(cluster.at(follower).directory.lookup(request, WAIT));
   };
   expect(await lookUp("late")).toMatchObject({
     value: { route: { descriptor: { keyspace: "late", span: { startKey: utf8ToBytes("k") } } } },

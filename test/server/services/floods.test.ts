@@ -10,8 +10,8 @@ import type { Epoch } from "../../../src/base/brands.ts";
 import { EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import { SLICE_COST } from "../../../src/server/groups/read-slices.ts";
-import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { clusterWith, grant, join, list, listRequest, services, WAIT } from "./harness.ts";
+import { clusterWith, grant, join, list, listRequest } from "../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { open, pull } from "../watch/watch-table.ts";
 
 const FLOOD = 500;
@@ -34,7 +34,7 @@ async function mostAtOnce(cluster: VirtualCluster, ask: () => Promise<unknown>):
 
 /** One entry with so many changes. */
 async function importRows(cluster: VirtualCluster, rowCount: number): Promise<void> {
-  const { keyspaces } = services(cluster, await cluster.leader(SHARD));
+  const { keyspaces } = cluster.at(await cluster.leader(SHARD));
   const rows = Array.from({ length: rowCount }, (_, at) => {
     const startKey = at === 0 ? EMPTY_BYTES : utf8ToBytes(String(at).padStart(5, "0"));
     return { startKey, intendedNodeId: undefined };
@@ -48,7 +48,7 @@ test("of long lists that become answerable at one moment, each has a turn for it
   const cluster = await clusterWith(["b"]);
   const longList = listRequest({ pageSize: 10_000 });
   for (const id of [await cluster.leader(SHARD), cluster.ids[0] ?? 1]) {
-    const { directory } = services(cluster, id as never);
+    const { directory } = cluster.at(id as never);
     const atOnce = await mostAtOnce(cluster, () => directory.listRanges(longList, WAIT));
     expect(atOnce).toBe(1);
   }
@@ -56,7 +56,7 @@ test("of long lists that become answerable at one moment, each has a turn for it
 
 test("of look-ups a slice is answered in one turn, no more", async () => {
   const cluster = await clusterWith(["b"]);
-  const { directory } = services(cluster, await cluster.leader(SHARD));
+  const { directory } = cluster.at(await cluster.leader(SHARD));
   const lookup = { keyspace: "demo", key: EMPTY_BYTES, read: LINEARIZABLE };
   const atOnce = await mostAtOnce(cluster, () => directory.lookup(lookup, WAIT));
   expect(atOnce).toBe(SLICE_COST);
@@ -64,7 +64,7 @@ test("of look-ups a slice is answered in one turn, no more", async () => {
 
 test("watches that begin at one moment get their snapshots one after the other", async () => {
   const cluster = await clusterWith(["b"]);
-  const { directory } = services(cluster, await cluster.leader(SHARD));
+  const { directory } = cluster.at(await cluster.leader(SHARD));
   const filter = { keyspace: "demo", span: WHOLE_SPAN, nodeId: undefined };
   const request = {
     ...filter,
@@ -87,7 +87,7 @@ test("small pages that undo many changes have a turn for themselves, too", async
   const leader = await cluster.leader(SHARD);
   const { nextPageToken } = await list(cluster, leader, { pageSize: 1 });
   await importRows(cluster, 6_000);
-  const { directory } = services(cluster, leader);
+  const { directory } = cluster.at(leader);
   const page = listRequest({ pageSize: 1, pageToken: nextPageToken });
   const atOnce = await mostAtOnce(cluster, async () => {
     expect(await directory.listRanges(page, WAIT)).toMatchObject({ ok: true });
@@ -99,7 +99,7 @@ test("small pages of storage nodes have turns for themselves while much is untru
   const cluster = await clusterWith();
   const leader = await cluster.leader(SHARD);
   await join(cluster, leader, "n1");
-  const { directory } = services(cluster, leader);
+  const { directory } = cluster.at(leader);
   const { state } = defined(cluster.core(leader).groups.shards.get(SHARD), "it has the shard");
   for (let at = 0; at < 6_000; at++) {
     state.untrusted.set(`1.5.${at}`, { epoch: 0 as Epoch, nodeId: "n1" });

@@ -14,7 +14,6 @@ import { RenewalBatcher } from "../../../src/server/features/leases/renewal-batc
 import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import type { Owner } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   clusterWith,
   followerAndLeader,
@@ -23,9 +22,8 @@ import {
   others,
   register,
   revisionAt,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 const INTERVAL_MS = 50;
@@ -52,10 +50,9 @@ async function renewAll(
 ): Promise<boolean[]> {
   const calls = cluster.runningIds.flatMap((id) =>
     owners.map((owner) =>
-      services(cluster, id).ownership.renew(
-        { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN },
-        WAIT,
-      ),
+      cluster
+        .at(id)
+        .ownership.renew({ owner, group: SHARD, asOf, except: [], ...SENT_AGAIN }, WAIT),
     ),
   );
   const results: boolean[] = [];
@@ -71,9 +68,7 @@ test("a command through a follower is forwarded exactly once, to the leader", as
   const owner = await register(cluster, follower, "n1");
   expect(cluster.forwards).toEqual([{ from: follower, to: rootLeader, group: ROOT }]);
   cluster.forwards.length = 0;
-  await cluster.answer(
-    services(cluster, follower).ownership.openSession({ owner, group: SHARD }, WAIT),
-  );
+  await cluster.answer(cluster.at(follower).ownership.openSession({ owner, group: SHARD }, WAIT));
   await grant(cluster, follower, [0], owner);
   const sent = { from: follower, to: leader, group: SHARD };
   expect(cluster.forwards).toEqual([sent, sent]);
@@ -117,7 +112,7 @@ test("renewals that waited out an election reach the next leader as one entry pe
     for (const id of cluster.runningIds) {
       const owner = owners[round % owners.length] as Owner;
       const request = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
-      calls.push(services(cluster, id).ownership.renew(request, WAIT));
+      calls.push(cluster.at(id).ownership.renew(request, WAIT));
     }
     await cluster.clock.advance(INTERVAL_MS / 2);
     const now = Math.max(...cluster.runningIds.map((id) => renewEntries(cluster, id).length));
@@ -175,10 +170,10 @@ test("a server that can't reach the leader is served through one that does", asy
   expect(cluster.core(follower).groups.shards.get(SHARD)?.access.leaderServerId).toBeUndefined();
   cluster.forwards.length = 0;
   const release = { owner, group: SHARD, ranges: [], untrusted: false };
-  await cluster.answer(services(cluster, follower).ownership.release(release, WAIT));
+  await cluster.answer(cluster.at(follower).ownership.release(release, WAIT));
   const asOf = revisionAt(cluster, leader, SHARD);
   const renewal = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
-  await cluster.answer(services(cluster, follower).ownership.renew(renewal, WAIT));
+  await cluster.answer(cluster.at(follower).ownership.renew(renewal, WAIT));
   const ways = cluster.forwards.filter(({ group }) => group === SHARD);
   expect(ways.slice(-2)).toEqual([
     { from: follower, to: third, group: SHARD },
@@ -189,7 +184,7 @@ test("a server that can't reach the leader is served through one that does", asy
   cluster.network.heal(leader, follower);
   await cluster.clock.advance(1_000);
   cluster.forwards.length = 0;
-  await cluster.answer(services(cluster, follower).ownership.release(release, WAIT));
+  await cluster.answer(cluster.at(follower).ownership.release(release, WAIT));
   expect(cluster.forwards).toEqual([{ from: follower, to: leader, group: SHARD }]);
 });
 
@@ -303,7 +298,7 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   );
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
-  const { keyspaces, ownership } = services(cluster, leader);
+  const { keyspaces, ownership } = cluster.at(leader);
   for (let part = 0; part < 8; part++) {
     const rows = keys.slice(part * 50, part * 50 + 50).map((key, at) => ({
       startKey: part === 0 && at === 0 ? new Uint8Array(0) : utf8ToBytes(key),
@@ -319,7 +314,7 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   const owner = await join(cluster, leader, "n1");
   const view = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
   // A renewal extends no grant that is newer than its view, so of those the last is enough.
-  const granted = await cluster.answer(services(cluster, follower).ownership.renew(view, WAIT));
+  const granted = await cluster.answer(cluster.at(follower).ownership.renew(view, WAIT));
   expect(granted.changes.map(({ kind }) => kind)).toEqual(["granted"]);
   const shard = cluster.core(leader).groups.shards.get(SHARD);
   const ranges = [...(shard?.state.rangesById.values() ?? [])].map(({ record }) => {
@@ -328,7 +323,7 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   });
   await cluster.answer(ownership.release({ owner, group: SHARD, ranges, untrusted: false }, WAIT));
   for (const id of [follower, leader]) {
-    const refused = await cluster.result(services(cluster, id).ownership.renew(view, WAIT));
+    const refused = await cluster.result(cluster.at(id).ownership.renew(view, WAIT));
     expect(refused).toMatchObject({ ok: false, error: { reason: "VIEW_TOO_OLD" } });
     if (refused.ok) continue;
     const floor = Number(refused.error.metadata["floor"]) as Revision;

@@ -5,15 +5,19 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { GetHistoryRequest, HistoryEvent } from "../../../src/wire/api.ts";
 import { backupOf, restore } from "../../backup/support.ts";
-import { SHARD, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
+import { grantOf } from "../../kit/virtual/calls.ts";
+import {
+  SHARD,
+  VirtualCluster,
+  type VirtualClusterOptions,
+  WAIT,
+} from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { Placed } from "../placement/placed.ts";
-import { grantOf, services, WAIT } from "./harness.ts";
-import { Sharded } from "../shards/sharded.ts";
 
 const X = { keyspace: "kv", key: utf8ToBytes("x") };
 
-class Scene extends Placed {
+class Scene extends VirtualNodes {
   /** Nodes a and b, and a keyspace of one range, which a owns. */
   static async start(options: VirtualClusterOptions = {}): Promise<Scene> {
     const scene = new Scene(options);
@@ -146,9 +150,7 @@ test("the caller's identity is recorded, whichever server it asks", async () => 
       identity: { role: "operator", name: `op${id}`, keyspaces: undefined },
       remote: "",
     } as const;
-    await scene.cluster.answer(
-      services(scene.cluster, id).ownership.grant(request, { ...WAIT, caller }),
-    );
+    await scene.cluster.answer(scene.cluster.at(id).ownership.grant(request, { ...WAIT, caller }));
     expect((await scene.story()).at(-1)).toBe(`grantedNow ${nodeId} operator/op${id} hung`);
   }
 });
@@ -288,7 +290,7 @@ test("history continues through two shard splits", async () => {
 });
 
 test("every server answers when none holds both the key's shard and its parent", async () => {
-  const cluster = new Sharded({ count: 7 });
+  const cluster = new VirtualCluster({ count: 7 });
   await cluster.create("kv");
   const child = await cluster.split("kv", "m");
   for (const [group, serverIds] of [

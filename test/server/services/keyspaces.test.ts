@@ -8,19 +8,8 @@ import type { Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { KeyspaceTerms } from "../../../src/machine/shard/types.ts";
 import type { ImportRow, RequestId } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { grant, join } from "./harness.ts";
-
-const WAIT = { timeoutMs: 10_000 };
-
-const SETTINGS = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
-  leaseDurationMs: 3_000,
-  renewIntervalMs: 1_000,
-} as const;
+import { grant, join } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 function requestId(sequence: number): RequestId {
   return { clientId: "k", sequence, seenRevision: 0 as Revision, acknowledgedBelow: 0 };
@@ -41,7 +30,7 @@ for (const [step, isReached] of Object.entries(STEPS)) {
     const cluster = new VirtualCluster();
     const leader = await cluster.leader(ROOT);
     await cluster.until(() => cluster.core(leader).groups.rootState.cluster !== undefined);
-    const request = { requestId: requestId(1), name: "demo", ...SETTINGS };
+    const request = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
     const call = cluster.core(leader).services.keyspaces.createKeyspace(request, WAIT);
     await cluster.until(() => isReached(cluster, leader));
     cluster.crash(leader);
@@ -76,7 +65,7 @@ for (const [step, isReached] of Object.entries(UPDATE_STEPS)) {
   test(`lease terms whose leader dies right after ${step} are in force by the next one`, async () => {
     const cluster = new VirtualCluster();
     const leader = await cluster.leader(ROOT);
-    const create = { requestId: requestId(1), name: "demo", ...SETTINGS };
+    const create = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
     await cluster.answer(cluster.core(leader).services.keyspaces.createKeyspace(create, WAIT));
     const terms = { leaseDurationMs: 30_000, renewIntervalMs: 9_000 };
     const request = { requestId: requestId(2), keyspace: "demo", ...terms };
@@ -100,7 +89,7 @@ for (const [step, isReached] of Object.entries(UPDATE_STEPS)) {
 test("new lease terms are in force at the shard when they are answered, through every server", async () => {
   const cluster = new VirtualCluster();
   const leader = await cluster.leader(ROOT);
-  const create = { requestId: requestId(1), name: "demo", ...SETTINGS };
+  const create = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
   await cluster.answer(cluster.core(leader).services.keyspaces.createKeyspace(create, WAIT));
   for (const id of cluster.ids) {
     const terms = { leaseDurationMs: 10_000 + id, renewIntervalMs: 1_000 };
@@ -115,7 +104,7 @@ test("new lease terms are in force at the shard when they are answered, through 
 test("a keyspace created at one server is found at once through every other", async () => {
   const cluster = new VirtualCluster();
   const leader = await cluster.leader(ROOT);
-  const request = { requestId: requestId(1), name: "demo", ...SETTINGS };
+  const request = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
   await cluster.answer(cluster.core(leader).services.keyspaces.createKeyspace(request, WAIT));
   for (const id of cluster.ids) {
     const read = { kind: "linearizable" } as const;
@@ -127,7 +116,7 @@ test("a keyspace created at one server is found at once through every other", as
 test("a name is taken once, and a request id means one creation", async () => {
   const cluster = new VirtualCluster();
   const leader = await cluster.leader(ROOT);
-  const first = { requestId: requestId(1), name: "demo", ...SETTINGS };
+  const first = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
   const { keyspaces } = cluster.core(leader).services;
   const created = await cluster.answer(keyspaces.createKeyspace(first, WAIT));
   for (const id of cluster.ids) {
@@ -155,7 +144,7 @@ test("boundaries are set until something was granted, then no more", async () =>
   const cluster = new VirtualCluster();
   const leader = await cluster.leader(SHARD);
   const { keyspaces } = cluster.core(leader).services;
-  const create = { requestId: requestId(1), name: "demo", ...SETTINGS };
+  const create = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
   await cluster.answer(keyspaces.createKeyspace(create, WAIT));
   const define = (
     sequence: number,
@@ -209,7 +198,7 @@ for (let crashAfter = 0; crashAfter <= PARTS; crashAfter++) {
   test(`an import whose leader dies at entry ${crashAfter} leaves the old map or the new one`, async () => {
     const cluster = new VirtualCluster();
     let leader = await cluster.leader(SHARD);
-    const create = { requestId: requestId(1), name: "demo", ...SETTINGS };
+    const create = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
     const first = cluster.core(leader).services.keyspaces;
     await cluster.answer(first.createKeyspace(create, WAIT));
     for (let part = 0; part < PARTS; part++) {
@@ -237,7 +226,7 @@ test("what was staged and never committed expires, and the old map stays", async
   const cluster = new VirtualCluster();
   const leader = await cluster.leader(SHARD);
   const { services } = cluster.core(leader);
-  const create = { requestId: requestId(1), name: "demo", ...SETTINGS };
+  const create = { requestId: requestId(1), name: "demo", ...SHORT_LEASES };
   await cluster.answer(services.keyspaces.createKeyspace(create, WAIT));
   const stage = { keyspace: "demo", importId: "i", part: 0, rows: rowsOf(0) };
   const staged = await cluster.answer(services.keyspaces.stageImport(stage, WAIT));

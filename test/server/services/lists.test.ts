@@ -8,7 +8,6 @@ import type { ServerId } from "../../../src/base/brands.ts";
 import { base64ToBytes, bytesToBase64 } from "../../../src/base/base64.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { ListRangesRequest, RangeRecord } from "../../../src/wire/api.ts";
-import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -21,11 +20,10 @@ import {
   list,
   listRequest,
   ranges,
-  services,
   SETTINGS,
   tiles,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 /** "a" to "t": with the first range, 21 ranges. */
 const LETTERS = Array.from({ length: 20 }, (_, at) => String.fromCharCode(97 + at));
@@ -44,7 +42,7 @@ function refusedList(
   id: ServerId,
   more: Partial<ListRangesRequest>,
 ): Promise<unknown> {
-  const { directory } = services(cluster, id);
+  const { directory } = cluster.at(id);
   return cluster.result(directory.listRanges(listRequest(more), WAIT));
 }
 
@@ -53,7 +51,7 @@ test("a filter that few ranges match gives pages without any, and misses none", 
   const cluster = await clusterWith(keys);
   const { leader } = await followerAndLeader(cluster);
   const owner = await join(cluster, leader, "n1");
-  const { directory, ownership } = services(cluster, leader);
+  const { directory, ownership } = cluster.at(leader);
   const key = utf8ToBytes(keys.at(-1) ?? "");
   const lookup = { keyspace: "demo", key, read: { kind: "linearizable" } } as const;
   const { route } = await cluster.answer(directory.lookup(lookup, WAIT));
@@ -116,7 +114,7 @@ test("new boundaries between two pages do not show in the second", async () => {
   const copy = await ranges(cluster, leader);
   const first = await list(cluster, leader, { pageSize: 1 });
   const define = { requestId: freshId(), keyspace: "demo", splitKeys: LETTERS.map(utf8ToBytes) };
-  await cluster.answer(services(cluster, leader).keyspaces.defineRanges(define, WAIT));
+  await cluster.answer(cluster.at(leader).keyspaces.defineRanges(define, WAIT));
   const second = await list(cluster, leader, { pageSize: 9, pageToken: first.nextPageToken });
   expect([...first.ranges, ...second.ranges]).toEqual(copy);
 });
@@ -214,7 +212,7 @@ test("filters by owner and by none judge ranges as they stood at the list's revi
 test("a page ends before its records outgrow an answer", async () => {
   const cluster = await clusterWith();
   const { leader } = await followerAndLeader(cluster);
-  const { keyspaces } = services(cluster, leader);
+  const { keyspaces } = cluster.at(leader);
   const rowsOf = (part: number): { startKey: Uint8Array; intendedNodeId: undefined }[] =>
     Array.from({ length: 50 }, (_, at) => {
       const key = String(part * 50 + at).padStart(4, "0");
@@ -246,7 +244,7 @@ test("storage nodes come in pages, with what the shard knows of their sessions",
     const owner = await join(cluster, leader, nodeId);
     if (nodeId === "b") await grant(cluster, leader, [0, 1], owner);
   }
-  const { directory } = services(cluster, follower);
+  const { directory } = cluster.at(follower);
   const first = await cluster.answer(directory.listNodes({ pageSize: 3, pageToken: "" }, WAIT));
   const { nextPageToken } = first;
   const rest = await cluster.answer(
@@ -268,7 +266,7 @@ test("storage nodes come in pages, with what the shard knows of their sessions",
 test("a page of storage nodes with long labels ends before it outgrows an answer", async () => {
   const cluster = await clusterWith();
   const { leader } = await followerAndLeader(cluster);
-  const { ownership, directory } = services(cluster, leader);
+  const { ownership, directory } = cluster.at(leader);
   const labels = Object.fromEntries(
     Array.from({ length: 32 }, (_, at) => [`label-${at}`.padEnd(64, "x"), "y".repeat(256)]),
   );
@@ -305,7 +303,7 @@ test("keyspaces come in pages by name, with their settings and counts", async ()
   const cluster = await clusterWith(["m"]);
   for (const name of ["c", "a", "b"]) await addKeyspace(cluster, name);
   const { follower } = await followerAndLeader(cluster);
-  const { keyspaces } = services(cluster, follower);
+  const { keyspaces } = cluster.at(follower);
   const names: string[] = [];
   let pageToken = "";
   do {

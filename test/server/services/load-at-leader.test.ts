@@ -1,16 +1,14 @@
 // Every server's console shows the load, although only the shard's leader receives the reports.
 import { expect, test } from "vitest";
-import { clusterWith, followerAndLeader, services, WAIT } from "./harness.ts";
+import { clusterWith, followerAndLeader } from "../../kit/virtual/calls.ts";
+import { WAIT } from "../../kit/virtual/cluster.ts";
 
 test("a follower fetches the leader's load on request, and says so if it cannot", async () => {
   const cluster = await clusterWith([]);
   const { follower } = await followerAndLeader(cluster);
   const ask = (askLeader: boolean) =>
     cluster.answer(
-      services(cluster, follower).ownership.getLoad(
-        { keyspace: "demo", limit: 0, askLeader },
-        WAIT,
-      ),
+      cluster.at(follower).ownership.getLoad({ keyspace: "demo", limit: 0, askLeader }, WAIT),
     );
   expect(await ask(false)).toMatchObject({ isLeader: false });
   expect(await ask(true)).toMatchObject({ isLeader: true, header: { serverId: follower } });

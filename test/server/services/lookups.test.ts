@@ -4,15 +4,14 @@ import { expect, test } from "vitest";
 import { bytesToHex, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { spanContains } from "../../../src/base/span.ts";
 import { tokenToKey } from "../../../src/keys/token.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { addHashKeyspace } from "./hash-keyspace.ts";
-import { clusterWith, LINEARIZABLE, services, WAIT } from "./harness.ts";
+import { addHashKeyspace, clusterWith, LINEARIZABLE } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import type { HashFunction } from "../../../src/wire/api.ts";
 
 async function directoryWith(hashFunction: HashFunction) {
   const cluster = await clusterWith(["m"]);
   await addHashKeyspace(cluster, "ring", hashFunction);
-  const { directory } = services(cluster, await cluster.leader(SHARD));
+  const { directory } = cluster.at(await cluster.leader(SHARD));
   const request = { keyspace: "ring", read: LINEARIZABLE };
   return {
     one: (key: Uint8Array, more = {}) =>

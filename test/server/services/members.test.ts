@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import type { Result } from "../../../src/base/result.ts";
 import type * as api from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -12,9 +11,8 @@ import {
   join,
   LINEARIZABLE,
   others,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 const FOUR = 4 as ServerId;
 
@@ -34,13 +32,13 @@ function change(
 ): Promise<Result<api.ChangeMembersAnswer, api.Refusal>> {
   const lists = { addServerIds: add, promoteServerIds: promote, removeServerIds: remove };
   const request = { group, ...lists, asOf, dryRun };
-  return services(cluster, at).cluster.changeMembers(request, WAIT);
+  return cluster.at(at).cluster.changeMembers(request, WAIT);
 }
 
 function put(cluster: VirtualCluster, serverId: ServerId, storeUuid = `store-${serverId}`) {
   const addresses = { grpcAddress: "d:1", peerAddress: "d:2", httpAddress: "d:3" };
   const at = cluster.runningIds[0] as ServerId;
-  return services(cluster, at).cluster.putServer({ serverId, ...addresses, storeUuid }, WAIT);
+  return cluster.at(at).cluster.putServer({ serverId, ...addresses, storeUuid }, WAIT);
 }
 
 async function refusal<T>(
@@ -65,7 +63,7 @@ async function withLearner(): Promise<{ cluster: VirtualCluster; leader: ServerI
 test("a server learns, then votes, and answers as the others do (Ongaro §4.2.1)", async () => {
   const { cluster, leader } = await withLearner();
   const members = { voterServerIds: [1, 2, 3], learnerServerIds: [FOUR], changeCount: 1 };
-  const status = await cluster.answer(services(cluster, leader).cluster.getStatus({}, WAIT));
+  const status = await cluster.answer(cluster.at(leader).cluster.getStatus({}, WAIT));
   const shard = status.groups.find(({ group }) => group === SHARD);
   expect(shard).toMatchObject({ membership: members, removed: false });
   await cluster.until(
@@ -164,7 +162,7 @@ async function takeOut(cluster: VirtualCluster, server: ServerId): Promise<void>
 test("a server leaves the cluster only once it is in no group, and then for good", async () => {
   const cluster = await clusterWith();
   const gone = await idleServer(cluster);
-  const { removeServer } = services(cluster, await cluster.leader(ROOT)).cluster;
+  const { removeServer } = cluster.at(await cluster.leader(ROOT)).cluster;
   const remove = () => removeServer({ serverId: gone }, WAIT);
   const inGroup = await refusal(cluster, remove());
   expect(inGroup).toMatchObject({ reason: "MEMBERS_STAY", metadata: { cause: "inGroup" } });
@@ -185,7 +183,7 @@ test("a server that left one group has others answer for it (law 27)", async () 
     const shard = cluster.core(gone).groups.shards.get(SHARD);
     return shard?.access.replica.core.isPast === true;
   });
-  const { directory } = services(cluster, gone);
+  const { directory } = cluster.at(gone);
   const lookup = { keyspace: "demo", key: new Uint8Array(0), read: LINEARIZABLE };
   const found = await cluster.answer(directory.lookup(lookup, WAIT));
   expect(found).toMatchObject({ header: { serverId: gone, group: SHARD }, route: {} });

@@ -17,7 +17,6 @@ import type {
   RenewAnswer,
   RenewRequest,
 } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   clusterWith,
   followerAndLeader,
@@ -30,10 +29,9 @@ import {
   ranges,
   register,
   revisionAt,
-  services,
   SETTINGS,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 function renewRequest(
@@ -50,7 +48,7 @@ function renew(
   owner: Owner,
   asOf: Revision,
 ): Promise<RenewAnswer> {
-  const { ownership } = services(cluster, at);
+  const { ownership } = cluster.at(at);
   return cluster.answer(ownership.renew(renewRequest(owner, asOf), WAIT));
 }
 
@@ -87,7 +85,7 @@ test("a storage node registers again with its data directory, another is refused
     capacity: 0,
     start: undefined,
   };
-  const taken = await cluster.result(services(cluster, follower).ownership.register(request, WAIT));
+  const taken = await cluster.result(cluster.at(follower).ownership.register(request, WAIT));
   expect(taken).toMatchObject({ ok: false, error: { reason: "NODE_ID_TAKEN", field: "node_id" } });
 });
 
@@ -102,7 +100,7 @@ test("a registration that is repeated through another server makes one incarnati
 test("a session needs the present registration, and waits for an earlier one's leases", async () => {
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const openAs = (owner: Owner): ReturnType<typeof ownership.openSession> =>
     ownership.openSession({ owner, group: SHARD }, WAIT);
   const nobody = { nodeId: "n1", incarnation: 99 as Incarnation };
@@ -133,7 +131,7 @@ test("a session needs the present registration, and waits for an earlier one's l
 test("a registration that proves the end of the one before gets its ranges at once (law 13)", async () => {
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const start = {
     bootId: "b".repeat(32),
     lockFile: "8:77",
@@ -154,7 +152,7 @@ test("a registration that proves the end of the one before gets its ranges at on
 
 test("a registration says what it proves, and which one was before it (law 13)", async () => {
   const cluster = await clusterWith();
-  const { ownership } = services(cluster, await cluster.leader(ROOT));
+  const { ownership } = cluster.at(await cluster.leader(ROOT));
   const facts = { nodeId: "n1", dataUuid: "0".repeat(32), addresses: ["n1:1"], zone: "" };
   const registerWith = (startCount: number): Promise<RegisterAnswer> => {
     const start = { bootId: "b".repeat(32), lockFile: "8:77", startCount, lockSurvivesClose: true };
@@ -184,7 +182,7 @@ test("accept and release judge each range on its own", async () => {
   const stale = { ...own, epoch: (own.epoch - 1) as Epoch };
   const none = { ...own, rangeId: "1.999.0", epoch: 1 as Epoch };
   const named = [foreign, stale, none, unowned, own];
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const request = { owner: n1, group: SHARD, ranges: named, untrusted: false };
   const refusals = ["NOT_OWNER", "STALE_EPOCH", "NOT_FOUND", "NOT_OWNER", undefined];
   for (const call of [ownership.accept, ownership.accept, ownership.release]) {
@@ -238,7 +236,7 @@ test("renewals extend what was in the view, but not what they except", async () 
     await cluster.clock.advance(2_000);
     const asOf = round === 0 ? header.revision : revisionAt(cluster, leader, SHARD);
     const request = renewRequest(owner, asOf, { except });
-    await cluster.answer(services(cluster, follower).ownership.renew(request, WAIT));
+    await cluster.answer(cluster.at(follower).ownership.renew(request, WAIT));
   }
   const owners = (await ranges(cluster, leader)).map(({ descriptor }) => descriptor.owner);
   expect(owners).toEqual([owner, undefined, owner]);
@@ -252,7 +250,7 @@ test("what a renewal excepts again and again is one span for the group", async (
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
   const except = Array.from({ length: 256 }, () => ({ keyspace: "demo", span }));
   const request = renewRequest(owner, revisionAt(cluster, leader, SHARD), { except });
-  await cluster.answer(services(cluster, follower).ownership.renew(request, WAIT));
+  await cluster.answer(cluster.at(follower).ownership.renew(request, WAIT));
   const [renewals] = renewed.mock.calls[0] ?? [];
   renewed.mockRestore();
   expect(renewals?.map((one) => one.except.length)).toEqual([1]);
@@ -261,7 +259,7 @@ test("what a renewal excepts again and again is one span for the group", async (
 test("a renewal that does not fit is refused by name, and by field where one is wrong", async () => {
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const owner = await join(cluster, leader, "n1");
   const now = revisionAt(cluster, leader, SHARD);
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
@@ -305,7 +303,7 @@ test("two processes of one incarnation are told so through every server, and run
   const asOf = revisionAt(cluster, leader, SHARD);
   const renewAs = (sequence: number, nonce: number, ...known: RenewRequest["known"]) => {
     const request = renewRequest(owner, asOf, { pair: { sequence, nonce }, known });
-    return cluster.result(services(cluster, follower).ownership.renew(request, WAIT));
+    return cluster.result(cluster.at(follower).ownership.renew(request, WAIT));
   };
   expect(await renewAs(1, 10)).toMatchObject({ ok: true });
   expect(await renewAs(2, 20, { sequence: 1, nonce: 10 })).toMatchObject({ ok: true });
@@ -318,7 +316,7 @@ test("two processes of one incarnation are told so through every server, and run
   expect(await renewAs(3, 30, { sequence: 2, nonce: 20 })).toMatchObject(closed);
   const [range] = await ranges(cluster, leader);
   if (range === undefined) throw new Error("there is a range");
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const request = { owner, group: SHARD, ranges: [held(range)], untrusted: false };
   const release = ownership.release(request, WAIT);
   expect((await cluster.answer(release)).outcomes).toMatchObject([{ refused: "SESSION_CLOSED" }]);
@@ -337,7 +335,7 @@ test("a range is handed over by the entry that releases it, or not at all (law 1
   const { leader, follower } = await followerAndLeader(cluster);
   const [n1, n2] = [await join(cluster, leader, "n1"), await join(cluster, leader, "n2")];
   await grant(cluster, leader, [0], n1);
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const request = await grantRequest(cluster, leader, n2, { handOver: true });
   const asked = await cluster.answer(ownership.grant(request, WAIT));
   const [outcome] = asked.outcomes;
@@ -368,7 +366,7 @@ test("a grant is all or nothing, and names the item whose expectation fails", as
   const cluster = await clusterWith(["b", "c"]);
   const { leader, follower } = await followerAndLeader(cluster);
   const owner = await join(cluster, leader, "n1");
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const good = (await grantRequest(cluster, leader, owner)).items;
   const [first, second, third] = good as [(typeof good)[0], (typeof good)[0], (typeof good)[0]];
   const bad: [GrantRequest["items"], Record<string, unknown>][] = [
@@ -419,7 +417,7 @@ test("a successor is recorded, granted by the entry that ends the lease, or with
     expect(outcome.waitMs).toBeGreaterThan(0);
     expect(outcome.range).toMatchObject({ successor: n2, descriptor: { owner: n1 } });
   }
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const [, second] = await ranges(cluster, leader);
   if (second === undefined) throw new Error("there are two ranges");
   const { rangeId, expectedEpoch, expectedDescriptorRevision } = grantItem(second.descriptor, n1);
@@ -428,7 +426,7 @@ test("a successor is recorded, granted by the entry that ends the lease, or with
   const first = await cluster.answer(ownership.withdrawSuccessor(withdraw, WAIT));
   expect(first).toMatchObject({ replayed: false, range: { successor: undefined } });
   const repeated = await cluster.answer(
-    services(cluster, leader).ownership.withdrawSuccessor(withdraw, WAIT),
+    cluster.at(leader).ownership.withdrawSuccessor(withdraw, WAIT),
   );
   expect(repeated).toMatchObject({ replayed: true, range: first.range });
   const again = ownership.withdrawSuccessor({ ...withdraw, requestId: freshId() }, WAIT);
@@ -449,7 +447,7 @@ test("an immediate grant takes a range from its owner, who is told by its next r
   if (before === undefined) throw new Error("a range was granted");
   const items = [grantItem(before.range.descriptor, n2)];
   const request = { ...grantOf(items), nowWhy: "n1 hangs" };
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const taken = await cluster.answer(ownership.grant(request, WAIT));
   const [outcome] = taken.outcomes;
   expect(outcome).toMatchObject({ kind: "granted", range: { descriptor: { owner: n2 } } });
@@ -474,7 +472,7 @@ test("a leader that dies right after the append: the same request id has one eff
     const owner = await join(cluster, leader, "n1");
     const request = await grantRequest(cluster, leader, owner);
     const before = revisionAt(cluster, leader, SHARD);
-    const call = services(cluster, leader).ownership.grant(request, WAIT);
+    const call = cluster.at(leader).ownership.grant(request, WAIT);
     if (timing === "appended") {
       for (const id of others(cluster, leader)) cluster.stall(id, SHARD);
       await cluster.clock.advance(3);
@@ -489,7 +487,7 @@ test("a leader that dies right after the append: the same request id has one eff
     if (!outcome.ok) expect(outcome.error.reason).toBe("UNCERTAIN");
     const answers = [];
     for (const id of cluster.runningIds) {
-      answers.push(await cluster.answer(services(cluster, id).ownership.grant(request, WAIT)));
+      answers.push(await cluster.answer(cluster.at(id).ownership.grant(request, WAIT)));
     }
     const epochs = new Set(
       (await ranges(cluster, await cluster.leader(SHARD))).map(
@@ -510,7 +508,7 @@ test("the same request id with another body, or from the future, or forgotten, i
   const cluster = await clusterWith(["b"]);
   const { leader, follower } = await followerAndLeader(cluster);
   const owner = await join(cluster, leader, "n1");
-  const { ownership } = services(cluster, follower);
+  const { ownership } = cluster.at(follower);
   const request = await grantRequest(cluster, leader, owner);
   const id = freshId();
   const items = request.items.slice(0, 1);
@@ -537,7 +535,7 @@ test("a grant through a server that has yet to hear of the keyspace is answered 
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
   cluster.stall(follower, SHARD);
-  const { keyspaces } = services(cluster, leader);
+  const { keyspaces } = cluster.at(leader);
   const settings = { leaseMode: "exclusive", dataKind: "none", hashFunction: undefined } as const;
   const create = {
     requestId: freshId(),
@@ -551,14 +549,14 @@ test("a grant through a server that has yet to hear of the keyspace is answered 
   const owner = await join(cluster, leader, "n1");
   const read = { kind: "linearizable" } as const;
   const lookup = { keyspace: "late", key: utf8ToBytes(""), read };
-  const { route } = await cluster.answer(services(cluster, leader).directory.lookup(lookup, WAIT));
-  const { ownership } = services(cluster, follower);
+  const { route } = await cluster.answer(cluster.at(leader).directory.lookup(lookup, WAIT));
+  const { ownership } = cluster.at(follower);
   const items = [grantItem(route.descriptor, owner)];
   const request = grantOf(items);
   const early = await cluster.result(ownership.grant(request, { timeoutMs: 300 }));
   // It is not even proposed before this server knows the range.
   expect(early).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
-  await cluster.answer(services(cluster, leader).ownership.grant(request, WAIT));
+  await cluster.answer(cluster.at(leader).ownership.grant(request, WAIT));
   const asOf = route.descriptor.descriptorRevision;
   const renewal = ownership.renew(renewRequest(owner, asOf), { timeoutMs: 300 });
   expect((await cluster.result(renewal)).ok).toBe(false);
@@ -574,7 +572,7 @@ test("the root, from which sessions get their addresses, has no new ones before 
   const leader = await cluster.leader(SHARD);
   const request = { owner: await join(cluster, leader, "n1"), sequence: 1, addresses: ["n1:2"] };
   for (const id of cluster.ids) cluster.stall(id, SHARD);
-  const call = services(cluster, leader).ownership.setAddresses(request, { timeoutMs: 300 });
+  const call = cluster.at(leader).ownership.setAddresses(request, { timeoutMs: 300 });
   expect(await cluster.result(call)).toMatchObject({ error: { reason: "UNCERTAIN" } });
   expect(cluster.core(leader).groups.rootState.nodes.get("n1")?.addresses).toEqual(["n1:1"]);
 });

@@ -3,8 +3,6 @@
  */
 
 import { expect, test } from "vitest";
-import { SHARD, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
-import type { GrantRequest } from "../../../src/wire/api.ts";
 import {
   clusterWith,
   followerAndLeader,
@@ -13,9 +11,9 @@ import {
   join,
   others,
   ranges,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
+import type { GrantRequest } from "../../../src/wire/api.ts";
 
 async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const keys = Array.from({ length: count - 1 }, (_, at) => String(10_000 + at));
@@ -25,7 +23,7 @@ async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const descriptors = (await ranges(cluster, leader)).map(({ descriptor }) => descriptor);
   const requests = descriptors.map((one) => grantOf([grantItem(one, owner)]));
   const grantAll = async (all: readonly GrantRequest[], at = leader) => {
-    const calls = all.map((one) => services(cluster, at).ownership.grant(one, WAIT));
+    const calls = all.map((one) => cluster.at(at).ownership.grant(one, WAIT));
     const answers = [];
     for (const call of calls) answers.push(await cluster.answer(call));
     return { answers, entryCount: new Set(answers.map(({ header }) => header.revision)).size };
@@ -70,7 +68,7 @@ test("each command keeps its own reason in the history", async () => {
   expect((await grantAll(asked)).entryCount).toBe(1);
   for (const [at, { rangeId }] of descriptors.entries()) {
     const request = { rangeId, pageSize: 10, pageToken: "" } as never;
-    const call = services(cluster, follower).directory.getHistory(request, WAIT);
+    const call = cluster.at(follower).directory.getHistory(request, WAIT);
     const grants = (await cluster.answer(call)).events.filter(({ cause }) => cause === "granted");
     expect(grants.map(({ reason }) => reason)).toEqual([reasons[at]]);
   }
@@ -78,7 +76,7 @@ test("each command keeps its own reason in the history", async () => {
 
 test("one command's deadline ends only its own wait", async () => {
   const { cluster, leader, requests } = await setUp(2);
-  const { ownership } = services(cluster, leader);
+  const { ownership } = cluster.at(leader);
   const followers = others(cluster, leader);
   for (const id of followers) cluster.freeze(id);
   const hasty = ownership.grant(requests[0] as GrantRequest, { timeoutMs: 50 });

@@ -19,7 +19,7 @@ import {
 import { ERROR_TEXTS } from "../../../src/server/features/services.ts";
 import type { Descriptor, Refusal } from "../../../src/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/wire/errors.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 
 const RANGE: RangeRecord = {
   rangeId: "1.4.0",

@@ -37,7 +37,7 @@ function renewal(nodeId: string, exceptedBytes = 0): Renewal {
   };
 }
 
-class World {
+class BatcherBench {
   readonly clock = new VirtualClock();
   /** Node ids of each entry, and when and with which timeout it was submitted. */
   readonly entries: { nodeIds: string[]; atMs: number; timeoutMs: number }[] = [];
@@ -113,7 +113,7 @@ function answerFor(nodeId: string, changes: readonly HoldChange[]): RenewalAnswe
 }
 
 test("the first renewal after a quiet interval leaves at once, the next ones gather", async () => {
-  const { clock, entries, ...world } = new World();
+  const { clock, entries, ...world } = new BatcherBench();
   const batcher = world.batcher;
   const renew = (nodeId: string): void =>
     void batcher.renew([renewal(nodeId)], { timeoutMs: 1_000, isForwarded: false });
@@ -134,7 +134,7 @@ test("the first renewal after a quiet interval leaves at once, the next ones gat
 });
 
 test("a grant sends its node's renewal at once, also if that is already waiting", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.granted.add("b");
   for (const nodeId of ["a", "b", "c"]) {
     world.renew(nodeId);
@@ -150,7 +150,7 @@ test("a grant sends its node's renewal at once, also if that is already waiting"
 });
 
 test("a flood of grants adds at most 20 renewal entries a second, after a burst of 8", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.granted.add("a");
   for (let count = 0; count < 500; count++) {
     world.renew("a");
@@ -160,7 +160,7 @@ test("a flood of grants adds at most 20 renewal entries a second, after a burst 
 });
 
 test("routine renewals gather for longer, within bounds, and leave with one that cannot wait", async () => {
-  const { batcher, clock, entries } = new World();
+  const { batcher, clock, entries } = new BatcherBench();
   const renew = async (nodeId: string, mayWaitMs: number, thenMs: number, timeoutMs = 5_000) => {
     void batcher.renew([renewal(nodeId)], { timeoutMs, isForwarded: false, mayWaitMs });
     await clock.advance(thenMs);
@@ -181,7 +181,7 @@ test("routine renewals gather for longer, within bounds, and leave with one that
 });
 
 test("each renewal gets its own answer and the entry's revision", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const outcomes = ["a", "gone", "old"].map((nodeId) => world.renew(nodeId));
   await world.clock.settle();
   const kinds = outcomes.map(({ value }) =>
@@ -196,12 +196,12 @@ test("each renewal gets its own answer and the entry's revision", async () => {
 });
 
 test("a batch is bounded in number and in bytes; one renewal always fits", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   for (let number = 0; number < 600; number++) world.renew(`n${number}`);
   await world.clock.advance(500);
   expect(world.entries.map(({ nodeIds }) => nodeIds.length)).toEqual([256, 256, 88]);
   expect(world.entries.map(({ atMs }) => atMs)).toEqual([0, 100, 200]);
-  const heavy = new World();
+  const heavy = new BatcherBench();
   for (const [at, kibibytes] of [100, 100, 20, 900, 1].entries()) {
     heavy.renew(`n${at}`, { exceptedBytes: kibibytes * 1_024 });
   }
@@ -211,7 +211,7 @@ test("a batch is bounded in number and in bytes; one renewal always fits", async
 });
 
 test("a batch waits as long as the most patient of its callers", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.renew("a", { timeoutMs: 50 });
   world.renew("b", { timeoutMs: 700 });
   await world.clock.settle();
@@ -219,7 +219,7 @@ test("a batch waits as long as the most patient of its callers", async () => {
 });
 
 test("while nobody leads renewals wait in one batch, each up to its own timeout", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.leaderServerId = undefined;
   world.isLeader = false;
   const short = world.renew("a", { timeoutMs: 250 });
@@ -237,7 +237,7 @@ test("while nobody leads renewals wait in one batch, each up to its own timeout"
 });
 
 test("what certainly had no effect is sent again, first, when a leader is known", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.fail = { kind: "failed", outcome: "notApplied", reason: "leaderChanged" };
   const early = world.renew("a");
   await world.clock.settle();
@@ -249,7 +249,7 @@ test("what certainly had no effect is sent again, first, when a leader is known"
 });
 
 test("changes that weigh too much are cut short: that answer extends nothing (law 8)", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const range: RangeRecord = {
     rangeId: "1.1.0",
     keyspaceId: 1,
@@ -287,7 +287,7 @@ test("changes that weigh too much are cut short: that answer extends nothing (la
 });
 
 test("a failure is that of every renewal in the batch, as certain as it was", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   world.fail = { kind: "failed", outcome: "unknown", reason: "deadlineExceeded" };
   const outcomes = ["a", "b"].map((nodeId) => world.renew(nodeId));
   await world.clock.settle();
@@ -296,7 +296,7 @@ test("a failure is that of every renewal in the batch, as certain as it was", as
 });
 
 test("a forwarded renewal that finds another leader goes back, own ones go on to it", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const first = world.renew("a");
   await world.clock.settle();
   expect(first.value?.kind).toBe("answered");
@@ -310,7 +310,7 @@ test("a forwarded renewal that finds another leader goes back, own ones go on to
 });
 
 /** A server whose shard group is scripted: what the forwarded handler does with a command. */
-function server(world: World): {
+function server(world: BatcherBench): {
   handle: (request: ShardRequest) => Promise<unknown>;
   proposed: Uint8Array[];
 } {
@@ -339,7 +339,7 @@ function server(world: World): {
 }
 
 test("forwarded renewals share the leader's next entry, and come back as the machine's answer", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const { handle, proposed } = server(world);
   const own = world.renew("own");
   const command = { kind: "renew", renewals: [renewal("a"), renewal("old")] } as const;
@@ -357,7 +357,7 @@ test("forwarded renewals share the leader's next entry, and come back as the mac
 });
 
 test("other commands are proposed here, with what came of them; a follower refuses all", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const { handle, proposed } = server(world);
   const expire: ShardRequest = { requestId: undefined, command: { kind: "expire" } };
   expect(await handle(expire)).toEqual({
@@ -376,7 +376,7 @@ test("other commands are proposed here, with what came of them; a follower refus
 });
 
 test("a timer that fires early, as Node's do, makes no more entries than one an interval", async () => {
-  const world = new World();
+  const world = new BatcherBench();
   const { clock, entries } = world;
   const after = clock.after.bind(clock);
   vi.spyOn(clock, "after").mockImplementation((ms, run) => after(Math.max(1, ms - 2), run));

@@ -1,7 +1,7 @@
 // Which starts of a storage node prove that its previous process is dead (law 13).
 import { expect, test } from "vitest";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { freshId, services, clusterWith, WAIT } from "./harness.ts";
+import { clusterWith, freshId } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 
 test.each([
   { before: true, now: true, proven: true },
@@ -10,7 +10,7 @@ test.each([
   { before: undefined, now: undefined, proven: false },
 ])("only two locks that survive a backup make a proof: %o", async ({ before, now, proven }) => {
   const cluster = await clusterWith();
-  const { ownership } = services(cluster, await cluster.leader(SHARD));
+  const { ownership } = cluster.at(await cluster.leader(SHARD));
   const register = (startCount: number, lockSurvivesClose: boolean | undefined) => {
     const start = { bootId: "b".repeat(32), lockFile: "8:77", startCount, lockSurvivesClose };
     const node = { nodeId: "a", dataUuid: "0".repeat(32), addresses: ["a:1"], zone: "" };

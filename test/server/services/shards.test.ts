@@ -1,23 +1,8 @@
 /** Keyspaces in several metadata shards, on whole servers in virtual time (law 27). */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../../src/base/brands.ts";
-import type { RequestId } from "../../../src/wire/api.ts";
-import { ROOT, VirtualCluster } from "../../sim/virtual-cluster.ts";
-
-const WAIT = { timeoutMs: 10_000 };
-const SETTINGS = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
-  leaseDurationMs: 3_000,
-  renewIntervalMs: 1_000,
-} as const;
-
-function requestId(clientId: string): RequestId {
-  return { clientId, sequence: 1, seenRevision: 0 as Revision, acknowledgedBelow: 0 };
-}
+import type { GroupId } from "../../../src/base/brands.ts";
+import { requestId, ROOT, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 async function start(shards: number) {
   const cluster = new VirtualCluster({ shards });
@@ -30,7 +15,7 @@ async function start(shards: number) {
   };
   /** The keyspace's shard, or the reason for the rejection. */
   const create = async (name: string, shard?: number) => {
-    const request = { requestId: requestId(name), name, ...SETTINGS, shard: shard as GroupId };
+    const request = { requestId: requestId(name), name, ...SHORT_LEASES, shard: shard as GroupId };
     const made = await run(keyspaces.createKeyspace(request, WAIT));
     return made.ok ? made.value.keyspace.group : made.error.reason;
   };

@@ -7,7 +7,6 @@ import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -18,9 +17,8 @@ import {
   LOCAL,
   ranges,
   revisionAt,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { endOf, open, pull, WatchTable } from "../watch/watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
@@ -122,7 +120,7 @@ test("a watch that wants no fresh snapshot ends as COMPACTED, and resumes elsewh
 test("reads after an install are of the new state, and pages from before it are COMPACTED", async () => {
   const cluster = await clusterWith(LETTERS, { storage: SHORT });
   const { follower, leader } = await followerAndLeader(cluster);
-  const { directory } = services(cluster, follower);
+  const { directory } = cluster.at(follower);
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
   const query = { keyspace: "demo", span, nodeId: undefined, unownedOnly: false, pageSize: 4 };
   const first = await cluster.answer(

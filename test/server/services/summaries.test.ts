@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { type Span, WHOLE_SPAN } from "../../../src/base/span.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { clusterWith, LINEARIZABLE, services, WAIT } from "./harness.ts";
+import { clusterWith, LINEARIZABLE } from "../../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 
 /** Several chunks of the range set. */
 const RANGES = 1_000;
@@ -13,7 +13,7 @@ const keyOf = (index: number): string => `k${String(index).padStart(5, "0")}`;
 
 test("buckets tile the ranges that overlap any span, and sample at most 16 each", async () => {
   const cluster = await clusterWith(Array.from({ length: RANGES - 1 }, (_, at) => keyOf(at + 1)));
-  const { directory } = services(cluster, await cluster.leader(SHARD));
+  const { directory } = cluster.at(await cluster.leader(SHARD));
   const check = async (span: Span, buckets: number, covered: Span, count: number) => {
     const request = { keyspace: "demo", span, buckets, read: LINEARIZABLE };
     const answer = await cluster.result(directory.summarizeRanges(request, WAIT));

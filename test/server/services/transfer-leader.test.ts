@@ -7,8 +7,8 @@ import { configurationOf } from "../../../src/raft/configuration.ts";
 import type { ClusterGroups } from "../../../src/server/groups/cluster-groups.ts";
 import { transferLeader } from "../../../src/server/features/cluster/transfer-leader.ts";
 import type { Refusal, TransferLeaderAnswer } from "../../../src/wire/api.ts";
-import { ROOT, SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { clusterWith, followerAndLeader, join, others, services, WAIT } from "./harness.ts";
+import { clusterWith, followerAndLeader, join, others } from "../../kit/virtual/calls.ts";
+import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 function transfer(
   cluster: VirtualCluster,
@@ -17,7 +17,7 @@ function transfer(
   group: GroupId = SHARD,
 ): Promise<Result<TransferLeaderAnswer, Refusal>> {
   const request = { group, toServerId: to as ServerId | undefined };
-  return services(cluster, at).cluster.transferLeader(request, WAIT);
+  return cluster.at(at).cluster.transferLeader(request, WAIT);
 }
 
 async function refused(
@@ -131,7 +131,7 @@ test("a call whose time is over says that it may still move", async () => {
   const { leader, follower } = await followerAndLeader(cluster);
   cluster.crash(follower);
   const request = { group: SHARD, toServerId: follower };
-  const call = services(cluster, leader).cluster.transferLeader(request, { timeoutMs: 100 });
+  const call = cluster.at(leader).cluster.transferLeader(request, { timeoutMs: 100 });
   const late = await refused(cluster, call);
   expect(late).toMatchObject({ reason: "UNCERTAIN", metadata: { group: "1" } });
 });

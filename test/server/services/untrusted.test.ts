@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import type { Owner, RangeRecord } from "../../../src/wire/api.ts";
-import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -11,14 +10,13 @@ import {
   grantOf,
   join,
   list,
-  services,
-  WAIT,
-} from "./harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 /** A range of the keyspace, accepted by n1 and released; then granted to n2. */
 async function moved(cluster: VirtualCluster, keyspace: string): Promise<{ readonly n2: Owner }> {
   const { follower, leader } = await followerAndLeader(cluster);
-  const { ownership } = services(cluster, leader);
+  const { ownership } = cluster.at(leader);
   const [n1, n2] = [await join(cluster, leader, "n1"), await join(cluster, follower, "n2")];
   const own = { owner: n1, group: SHARD };
   await cluster.answer(ownership.grant(grantOf([await itemOf(cluster, keyspace, n1)]), WAIT));
@@ -65,7 +63,7 @@ test("an untrusted range is unowned and named, until an operator has its node be
   await addKeyspace(cluster, "disks", [], { dataKind: "local" });
   const { n2 } = await moved(cluster, "disks");
   const { follower } = await followerAndLeader(cluster);
-  const { directory, ownership } = services(cluster, follower);
+  const { directory, ownership } = cluster.at(follower);
   const { epoch, rangeId } = (await only(cluster, "disks")).descriptor;
   const ranges = [{ rangeId, epoch, handOverRevision: undefined, descriptorRevision: undefined }];
   const report = { owner: n2, group: SHARD, ranges, untrusted: true };

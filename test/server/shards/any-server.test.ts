@@ -4,11 +4,10 @@ import { expect, test } from "vitest";
 import type { Epoch, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { backupOf, imageIn, restore, untilServed } from "../../backup/support.ts";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
+import { grantItem, LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
+import { requestId, ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { Placed } from "../placement/placed.ts";
-import { grantItem, listRequest } from "../services/harness.ts";
-import { LINEARIZABLE, requestId, Sharded, WAIT } from "./sharded.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 
 const EMPTY = 7 as ServerId;
@@ -16,12 +15,12 @@ const PAGE = { pageSize: 0, pageToken: "" };
 
 /** Keyspace "kv" is split over two shards, which share no server. */
 async function start(
-  options: ConstructorParameters<typeof Sharded>[0] = {},
+  options: ConstructorParameters<typeof VirtualCluster>[0] = {},
   data: "none" | "local" = "none",
 ) {
-  const cluster = new Sharded({ count: 7, ...options });
+  const cluster = new VirtualCluster({ count: 7, ...options });
   await cluster.settled();
-  const placed = await Placed.with(["a", "b"], { data }, cluster);
+  const placed = await VirtualNodes.with(["a", "b"], { data }, cluster);
   const key = there((await placed.ranges())[6]).descriptor.span.startKey;
   await placed.run(placed.client.keyspaces.splitShard({ keyspace: "kv", key, enable: true }));
   await placed.pass(5_000);
@@ -163,7 +162,7 @@ test("a backup has the shards of other servers, and the restored cluster places 
   for (const id of ["a", "b"]) await placed.kill(id);
   await restore(cluster, backup, { ownersStopped: true });
   await cluster.settled();
-  const again = new Placed({}, placed);
+  const again = new VirtualNodes({}, placed);
   for (const id of ["a", "b"]) await again.join(id);
   await untilServed(again, 12, 1);
   expect(new Set([...cluster.holders(1), ...cluster.holders(2)]).size).toBe(6);
@@ -192,7 +191,7 @@ test("a backup has the shards of other servers, and the restored cluster places 
 });
 
 test("a backup of many pages is whole, or fails by name if its holder is lost", async () => {
-  const cluster = new Sharded({ count: 7 });
+  const cluster = new VirtualCluster({ count: 7 });
   await cluster.settled();
   for (const keyspace of ["a", "b", "c", "d"]) {
     await cluster.create(keyspace);
@@ -217,7 +216,7 @@ test("a backup of many pages is whole, or fails by name if its holder is lost", 
 test.each(["return", "abort", "drain"])(
   "a relayed watch that waits ends at once on %s",
   async (how) => {
-    const cluster = new Sharded({ count: 7 });
+    const cluster = new VirtualCluster({ count: 7 });
     await cluster.settled();
     await cluster.create("users");
     const caller = new AbortController();

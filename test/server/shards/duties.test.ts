@@ -4,21 +4,21 @@ import { describe, expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import type { RootCommand } from "../../../src/machine/root/commands.ts";
 import { replicaOf } from "../../../src/replica/host.ts";
+import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
-import { Sharded, WAIT } from "./sharded.ts";
 
 const TERMS = { leaseDurationMs: 6_000, renewIntervalMs: 2_000 };
 const FIRST = 1 as ServerId;
 
-async function record(cluster: Sharded, command: RootCommand): Promise<void> {
+async function record(cluster: VirtualCluster, command: RootCommand): Promise<void> {
   const { root } = cluster.core(FIRST).groups;
   const outcome = await cluster.result(root.submit({ requestId: undefined, command }, 5_000));
   expect(outcome.kind === "applied" && outcome.answer.result.kind !== "refused").toBe(true);
 }
 
 describe.each(["crash", "deafen"] as const)("after a %s of two holders of shard 1", (fault) => {
-  async function start(shardReplicas = 0): Promise<Sharded> {
-    const cluster = new Sharded({ count: 5, shards: 3, shardReplicas });
+  async function start(shardReplicas = 0): Promise<VirtualCluster> {
+    const cluster = new VirtualCluster({ count: 5, shards: 3, shardReplicas });
     await cluster.create("lost", 1);
     await cluster.create("kept", 2);
     for (const group of [1, 2, 3])
@@ -76,7 +76,7 @@ describe.each(["crash", "deafen"] as const)("after a %s of two holders of shard 
 });
 
 test("a split whose new shard is frozen delays no later split of another shard", async () => {
-  const cluster = new Sharded({ count: 3, shards: 2 });
+  const cluster = new VirtualCluster({ count: 3, shards: 2 });
   await cluster.create("a", 1);
   await cluster.create("b", 2);
   const to = await cluster.leader(1 as GroupId);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { ServerId } from "../../../src/base/brands.ts";
-import { Sharded, WAIT } from "./sharded.ts";
+import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 const THIRD = 3 as ServerId;
 const TIGHT = { checkpointBytesMin: 1, logTrailingBytes: 0, snapshotBytesPerSecond: 1e9 };
@@ -10,7 +10,7 @@ const TIGHT = { checkpointBytesMin: 1, logTrailingBytes: 0, snapshotBytesPerSeco
 test.each([{}, { storage: TIGHT }])(
   "a server that missed a split catches up, and all restart: %j",
   async (options) => {
-    const cluster = new Sharded(options);
+    const cluster = new VirtualCluster(options);
     await cluster.create("users");
     cluster.crash(THIRD);
     await cluster.clock.advance(3_000);
@@ -25,7 +25,7 @@ test.each([{}, { storage: TIGHT }])(
 );
 
 test("an abandoned child is deleted, and a replay of the root does not bring it back", async () => {
-  const cluster = new Sharded();
+  const cluster = new VirtualCluster();
   await cluster.create("users");
   const group = await cluster.beginSplit("users", "m");
   await cluster.until(() => cluster.holders(group).length === 3);

@@ -11,14 +11,14 @@ import {
 import { OperatedCluster } from "../../../src/cli/cluster/operated-cluster.ts";
 import type { Connection } from "../../../src/cli/verb-world.ts";
 import { serversOf } from "../../../src/replica/host.ts";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
+import { ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { pass } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
-import { Sharded, WAIT } from "./sharded.ts";
 
 const ALL = { dryRun: false, onlyGroup: undefined, onStep: (): void => {} };
 const addressOf = (id: number): string => `server-${id}:1`;
 
-function operator(cluster: Sharded): OperatedCluster {
+function operator(cluster: VirtualCluster): OperatedCluster {
   const { clock, runningIds } = cluster;
   const channels = (address: string) => ({
     address,
@@ -29,12 +29,12 @@ function operator(cluster: Sharded): OperatedCluster {
   return new OperatedCluster(connection as unknown as Connection, {
     timeoutMs: 20_000,
     nowMs: () => clock.nowMs(),
-    sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
+    sleep: (ms) => pass(clock, ms),
   });
 }
 
 /** Starts a server and makes it a learner of the root alone. */
-async function introduce(cluster: Sharded, id: number): Promise<ServerId> {
+async function introduce(cluster: VirtualCluster, id: number): Promise<ServerId> {
   const serverId = id as ServerId;
   cluster.join(serverId);
   const addresses = {
@@ -50,13 +50,13 @@ async function introduce(cluster: Sharded, id: number): Promise<ServerId> {
   return serverId;
 }
 
-async function voters(cluster: Sharded, group: GroupId): Promise<ServerId[]> {
+async function voters(cluster: VirtualCluster, group: GroupId): Promise<ServerId[]> {
   const { shards } = cluster.core(await cluster.leader(group)).groups;
   return serversOf(there(shards.get(group)).access.replica.core.configuration.configuration.voters);
 }
 
 test("learners from before a split are promoted in the new shard too, in any order", async () => {
-  const cluster = new Sharded();
+  const cluster = new VirtualCluster();
   await cluster.create("users");
   for (const id of [4, 5]) {
     await introduce(cluster, id);
@@ -87,10 +87,10 @@ test("learners from before a split are promoted in the new shard too, in any ord
 test.each([0, 20])(
   "a split that begins %i ms into a replacement gets the new server",
   async (ms) => {
-    const cluster = new Sharded();
+    const cluster = new VirtualCluster();
     await cluster.create("users");
     await introduce(cluster, 4);
-    const split = new Promise<void>((resolve) => void cluster.clock.after(ms, resolve)).then(() =>
+    const split = pass(cluster.clock, ms).then(() =>
       cluster
         .at(1)
         .keyspaces.splitShard({ keyspace: "users", key: Buffer.from("m"), enable: true }, WAIT),
@@ -103,7 +103,7 @@ test.each([0, 20])(
 );
 
 test("a move goes on when the shard's leader is removed before the new servers vote", async () => {
-  const cluster = new Sharded({ count: 7 });
+  const cluster = new VirtualCluster({ count: 7 });
   await cluster.settled();
   const to = [4, 5, 6] as ServerId[];
   for (const id of to) cluster.stall(id, SHARD);
@@ -117,7 +117,7 @@ test("a move goes on when the shard's leader is removed before the new servers v
 });
 
 test("a shard's last holder leaves the root only when the shard has another", async () => {
-  const cluster = new Sharded({ count: 7 });
+  const cluster = new VirtualCluster({ count: 7 });
   await cluster.settled();
   await cluster.create("users");
   for (const id of cluster.holders(SHARD)) {

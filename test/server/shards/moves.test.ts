@@ -3,13 +3,12 @@
 import { expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { ROOT, SHARD } from "../../sim/virtual-cluster.ts";
+import { ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { Placed } from "../placement/placed.ts";
-import { Sharded, WAIT } from "./sharded.ts";
 
-async function seven(shards = 1, seed = 0): Promise<Sharded> {
-  const cluster = new Sharded({ count: 7, shards, seed });
+async function seven(shards = 1, seed = 0): Promise<VirtualCluster> {
+  const cluster = new VirtualCluster({ count: 7, shards, seed });
   await cluster.settled();
   return cluster;
 }
@@ -31,14 +30,14 @@ test.each([
   [5, 3, 3],
   [9, 5, 5],
 ])("%i servers, shardReplicas %i: %i hold the shard", async (count, shardReplicas, held) => {
-  const cluster = new Sharded({ count, shardReplicas });
+  const cluster = new VirtualCluster({ count, shardReplicas });
   await cluster.clock.advance(6_000);
   expect(cluster.holders(1)).toHaveLength(held);
 });
 
 test("a shard moves away and back, and splits onto other servers, and no lease ends", async () => {
   const cluster = await seven();
-  const placed = await Placed.with(["a", "b"], {}, cluster);
+  const placed = await VirtualNodes.with(["a", "b"], {}, cluster);
   for (const to of [
     [5, 6, 7],
     [1, 2, 3],

@@ -4,10 +4,10 @@ import type { GroupId, ServerId } from "../../../src/base/brands.ts";
 import { rebindingsOf } from "../../../src/machine/root/rebinding.ts";
 import { reportsReadiness } from "../../../src/machine/root/state.ts";
 import type { Owner, RegisterRequest } from "../../../src/wire/api.ts";
-import { latch } from "../../api/world.ts";
+import { freshId } from "../../kit/virtual/calls.ts";
+import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
-import { freshId } from "../services/harness.ts";
-import { Sharded, WAIT } from "./sharded.ts";
 
 const EXPIRY_MS = 30_000;
 const PASSING = { error: { reason: "NODE_ID_TAKEN", retryAfterMs: 1_000 } };
@@ -15,8 +15,8 @@ const STALE = { error: { reason: "STALE_INCARNATION" } };
 const START = { bootId: "b".repeat(32), lockFile: "1:1", startCount: 1, lockSurvivesClose: true };
 
 /** Two shards, and node "n" on directory "a", whose session in the second shard has expired. */
-async function withSilentNode(options: ConstructorParameters<typeof Sharded>[0] = {}) {
-  const cluster = new Sharded(options);
+async function withSilentNode(options: ConstructorParameters<typeof VirtualCluster>[0] = {}) {
+  const cluster = new VirtualCluster(options);
   await cluster.create("kv");
   await cluster.split("kv", "m");
   const register = (directory: string, more: Partial<RegisterRequest> = {}, at = 1) => {
@@ -34,7 +34,12 @@ async function withSilentNode(options: ConstructorParameters<typeof Sharded>[0] 
 }
 
 /** Starts a call, and holds its first command of this kind back until `resume` is called. */
-async function heldAt<T>(cluster: Sharded, group: number, kind: string, call: () => Promise<T>) {
+async function heldAt<T>(
+  cluster: VirtualCluster,
+  group: number,
+  kind: string,
+  call: () => Promise<T>,
+) {
   const { root, shards } = cluster.core(1 as ServerId).groups;
   const access: { submit(request: { command: { kind: string } }, ms: number): Promise<unknown> } =
     group === 0 ? root : there(shards.get(group as GroupId)).access;

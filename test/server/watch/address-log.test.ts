@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import type { Incarnation, Revision } from "../../../src/base/brands.ts";
 import { AddressLog, FRAME_NODES_MAX } from "../../../src/server/groups/address-log.ts";
 import { PROGRESS_MS } from "../../../src/server/features/watch/stream.ts";
-import { VirtualClients } from "../../sim/virtual-clients.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { clusterWith, grant, join, revisionAt } from "../services/harness.ts";
+import { clusterWith, grant, join, revisionAt } from "../../kit/virtual/calls.ts";
+import { VirtualClients } from "../../kit/virtual/clients.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { open, pull } from "./watch-table.ts";
 
 const ASKED = { withAddresses: true };

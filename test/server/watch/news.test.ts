@@ -19,7 +19,7 @@ class CountingDrain extends Drain {
   }
 }
 
-class World {
+class WaitingStreams {
   readonly clock = new VirtualClock();
   readonly drainSignal = new AbortController();
   readonly drain = new CountingDrain(this.drainSignal.signal);
@@ -57,14 +57,14 @@ class World {
 }
 
 test("a wait ends with news, with the caller, with the server, with the stream, or in time", async () => {
-  const wakers: ((world: World, news: News) => void)[] = [
+  const wakers: ((world: WaitingStreams, news: News) => void)[] = [
     ({ applied }) => applied.forEach((run) => run()),
     ({ callers }) => callers[0]?.abort(),
     ({ drainSignal }) => drainSignal.abort(),
     (_, news) => news.close(),
   ];
   for (const wake of wakers) {
-    const world = new World();
+    const world = new WaitingStreams();
     const news = world.news();
     news.listen(world.shard);
     const wait = news.wait(100);
@@ -72,14 +72,14 @@ test("a wait ends with news, with the caller, with the server, with the stream, 
     wake(world, news);
     expect(await world.isWoken(wait)).toBe(true);
   }
-  const world = new World();
+  const world = new WaitingStreams();
   const wait = world.news().wait(100);
   await world.clock.advance(100);
   expect(await world.isWoken(wait)).toBe(true);
 });
 
 test("a stream that is closed leaves no listener and no timer, a waiting one included", async () => {
-  const world = new World();
+  const world = new WaitingStreams();
   const streams = Array.from({ length: 20 }, () => world.news());
   for (const news of streams) news.listen(world.shard);
   for (const news of streams)

@@ -3,8 +3,8 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { Drain } from "../../../src/server/features/watch/news.ts";
 import { shardFeeds } from "../../../src/server/features/watch/shard-feed.ts";
 import { watchService } from "../../../src/server/features/watch/stream.ts";
-import { SHARD } from "../../sim/virtual-cluster.ts";
-import { clusterWith } from "../services/harness.ts";
+import { clusterWith } from "../../kit/virtual/calls.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { pull, watchRequest } from "./watch-table.ts";
 
 test("watches that stall in their snapshots keep a bounded number of records (law 22)", async () => {

@@ -9,8 +9,6 @@ import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { decodeToken, encodeToken, type WatchToken } from "../../../src/fanout/tokens.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
 import { collectGarbage } from "../../collect-garbage.ts";
-import { SHARD, type VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { there } from "../../there.ts";
 import {
   addKeyspace,
   clusterWith,
@@ -20,10 +18,10 @@ import {
   others,
   ranges,
   revisionAt,
-  services,
   tiles,
-  WAIT,
-} from "../services/harness.ts";
+} from "../../kit/virtual/calls.ts";
+import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { there } from "../../there.ts";
 import { endOf, open, pull, WatchTable } from "./watch-table.ts";
 
 const LETTERS = Array.from({ length: 12 }, (_, at) => String.fromCharCode(97 + at));
@@ -309,7 +307,7 @@ test("an operator sees who watches, and how far behind", async () => {
   const [quick, slow] = [{ nodeId: "n1" }, {}].map((filter) => open(cluster, follower, filter));
   if (quick === undefined || slow === undefined) throw new Error("two streams");
   for (const stream of [quick, slow]) await pull(cluster, stream);
-  const list = () => cluster.answer(services(cluster, follower).cluster.listWatches({}, WAIT));
+  const list = () => cluster.answer(cluster.at(follower).cluster.listWatches({}, WAIT));
   expect((await list()).watches.map(({ revisionsBehind }) => revisionsBehind)).toEqual([0, 0]);
   await grant(cluster, leader, [3], await join(cluster, leader, "n1"));
   await pull(cluster, quick);
@@ -435,7 +433,7 @@ test("closing a stream leaves no timer and no listener, also while it waits", as
 test("a large snapshot is cut into frames and stays one revision while changes go on", async () => {
   const cluster = await clusterWith();
   const { leader, follower } = await followerAndLeader(cluster);
-  const { keyspaces } = services(cluster, leader);
+  const { keyspaces } = cluster.at(leader);
   for (let part = 0; part < 6; part++) {
     const rows = Array.from({ length: 60 }, (_, at) => {
       const key = String(part * 60 + at).padStart(4, "0");
@@ -520,7 +518,7 @@ test("a watch of a node gets what concerns it, before or after the change", asyn
   const named = { handOverRevision: undefined, descriptorRevision: undefined };
   const ranges = [{ rangeId, epoch, ...named }];
   const release = { owner: n1, group: SHARD, ranges, untrusted: false };
-  const released = await cluster.answer(services(cluster, leader).ownership.release(release, WAIT));
+  const released = await cluster.answer(cluster.at(leader).ownership.release(release, WAIT));
   await watcher.reach(released.header.revision);
   expect(watcher.revisions).toEqual([own, next, released].map(({ header }) => header.revision));
 });

@@ -8,8 +8,7 @@ import type { Revision, ServerId } from "../../../src/base/brands.ts";
 import type { Result } from "../../../src/base/result.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
 import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
-import type { VirtualCluster } from "../../sim/virtual-cluster.ts";
-import { services } from "../services/harness.ts";
+import type { VirtualCluster } from "../../kit/virtual/cluster.ts";
 
 type Stream = AsyncIterator<Result<WatchFrame, Refusal>>;
 
@@ -34,7 +33,7 @@ export function open(
   signal?: AbortSignal,
 ): Stream {
   const context = signal === undefined ? {} : { signal };
-  const stream = services(cluster, id).directory.watch(watchRequest(more), context);
+  const stream = cluster.at(id).directory.watch(watchRequest(more), context);
   return stream[Symbol.asyncIterator]();
 }
 

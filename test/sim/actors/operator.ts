@@ -8,7 +8,7 @@ import { CoordinationError } from "../../../src/client/errors.ts";
 import type { GrantItem, RangeRecord } from "../../../src/wire/api.ts";
 import { askGrant } from "../../history/ask-grant.ts";
 import type { GrantOutcome, Operation } from "../../history/judge.ts";
-import { SHARD } from "../virtual-cluster.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
 import { AUTO, SPLIT_KEYS } from "./keyspaces.ts";
 

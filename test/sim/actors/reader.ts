@@ -6,7 +6,7 @@
 
 import type { ServerChannel } from "../../../src/client/channel.ts";
 import type { ReadOptions, Route } from "../../../src/wire/api.ts";
-import { SHARD } from "../virtual-cluster.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 import { type ActorWorld, Party } from "./party.ts";
 

@@ -6,7 +6,7 @@
 import { concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
 import { expectedOf } from "../../../src/client/expected-range.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
-import { SHARD } from "../virtual-cluster.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Administrator } from "./administrator.ts";
 
 /** About so many ranges a keyspace comes to have. */

@@ -10,11 +10,11 @@ import type { Bytes } from "../../../src/base/bytes.ts";
 import { spanContains } from "../../../src/base/span.ts";
 import type { ServedAnswer, ServedCall } from "../../../src/testing/faulty-channels.ts";
 import type * as api from "../../../src/wire/api.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import type { Covered } from "../coverage.ts";
 import { hashOf } from "../hash.ts";
 import { must } from "../must.ts";
 import type { MapHistory } from "../range-versions.ts";
-import { SHARD } from "../virtual-cluster.ts";
 import { asRecorded, wireRecordOf } from "../wire-records.ts";
 
 type Judge = (answer: ServedAnswer) => void;

@@ -6,9 +6,9 @@
 import { FrameAssembler } from "../../../src/client/watch-assembler.ts";
 import { decodeToken } from "../../../src/fanout/tokens.ts";
 import type { WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { BrokenProperty, must } from "../must.ts";
 import type { MapHistory } from "../range-versions.ts";
-import { SHARD } from "../virtual-cluster.ts";
 import { WatchChecker } from "./p20-watch.ts";
 
 export function streamJudge(

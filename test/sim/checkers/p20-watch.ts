@@ -12,10 +12,10 @@ import type {
   RevisionChanges,
   WatchFrame,
 } from "../../../src/wire/api.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { hashOf } from "../hash.ts";
 import { must } from "../must.ts";
 import type { MapHistory, RangeChangeSeen } from "../range-versions.ts";
-import { SHARD } from "../virtual-cluster.ts";
 import { asRecorded, wireRecordOf } from "../wire-records.ts";
 
 export class WatchChecker {

@@ -7,9 +7,9 @@
 import { Prng } from "../../../src/base/prng.ts";
 import type { MoveRecord } from "../../../src/machine/shard/moves/records.ts";
 import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
 import { must } from "../must.ts";
-import { SHARD } from "../virtual-cluster.ts";
 import { checkAtRest } from "./copy-checks.ts";
 import { KEYSPACE, LEASE_MS, NODE_IDS } from "./layout.ts";
 import { Load } from "./load.ts";

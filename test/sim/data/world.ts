@@ -4,7 +4,7 @@
  * passes that clock's gate. So a process can be killed or frozen between any two of its steps.
  */
 
-import { Cadastre } from "../../../src/api/cadastre.ts";
+import type { Cadastre } from "../../../src/api/cadastre.ts";
 import type { KeyspaceOptions } from "../../../src/api/keyspace-terms.ts";
 import type { JoinOptions } from "../../../src/api/node/join-options.ts";
 import type { StorageNode } from "../../../src/api/node/storage-node.ts";
@@ -12,19 +12,18 @@ import type { ServerId } from "../../../src/base/brands.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { failed } from "../../../src/base/result.ts";
 import type { ServerChannel } from "../../../src/client/channel.ts";
-import { Client } from "../../../src/client/client.ts";
 import { localRefusal } from "../../../src/client/errors.ts";
 import type { MoverLimits } from "../../../src/mover/limits.ts";
 import type { OpenTransfer } from "../../../src/mover/ports.ts";
-import { MemoryHttp } from "../../../src/testing/memory-http.ts";
 import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
 import { ProcessClock } from "../../../src/testing/process-clock.ts";
 import type { KeyspaceRecord } from "../../../src/wire/api.ts";
 import { type AnyStream, type CallContext, methodOf } from "../../../src/wire/api-services.ts";
 import { byMethod } from "../../../src/wire/methods.ts";
+import { clientOf, cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
+import { VirtualCluster, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
+import { pass } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
-import { VirtualClients } from "../virtual-clients.ts";
-import { VirtualCluster, type VirtualClusterOptions } from "../virtual-cluster.ts";
 import { Disk, type DiskOptions } from "./disk.ts";
 import { Events, show, type TraceOptions } from "./events.ts";
 import { KEYSPACE, LEASE_MS } from "./layout.ts";
@@ -143,7 +142,7 @@ export class DataWorld {
 
   /** For actors. Only the run itself moves the time. */
   pass(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.cluster.clock.after(ms, resolve));
+    return pass(this.cluster.clock, ms);
   }
 
   createKeyspace(name: string, options: KeyspaceOptions): Promise<KeyspaceRecord> {
@@ -242,24 +241,15 @@ export class DataWorld {
       resources.push(endpoint);
       return { ...endpoint, send: (...sent) => inside(clock, endpoint.send(...sent)) };
     };
-    return new Cadastre({
-      client: new Client({
-        endpoints: this.cluster.ids.map((server) => `server-${server}:1`),
-        channels: (address) => this.#channel(id, address, clock),
-        clock,
-        timers: clock,
-        prng: Prng.fromSeed(this.between(0, 2 ** 31)),
-        clientId: `process-${++this.#processCount}`,
-      }),
-      clock,
-      timers: clock,
-      agent: new MemoryHttp().agent(),
+    const endpoints = this.cluster.ids.map((server) => `server-${server}:1`);
+    const client = clientOf(clock, endpoints, (address) => this.#channel(id, address, clock), {
+      seed: this.between(0, 2 ** 31),
+      clientId: `process-${++this.#processCount}`,
+    });
+    return cadastreOf(client, clock, {
       openNodeData: async (name) => (this.workerDisks.get(name) ?? this.diskOf(id)).openDirectory(),
       openTransfer,
       moverLimits: this.options.limits,
-      startRenewalThread: () => undefined,
-      onSignals: () => () => {},
-      onHttpListener: () => {},
     });
   }
 

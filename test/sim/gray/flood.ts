@@ -7,14 +7,14 @@ import { CoordinationError } from "../../../src/client/errors.ts";
 import { ignoreFailure } from "../../history/ask-grant.ts";
 import type { Party } from "../actors/party.ts";
 import { must } from "../must.ts";
-import type { World } from "../world.ts";
+import type { SimWorld } from "../world.ts";
 import { throttle } from "./injections.ts";
 import { emptyGrant } from "./probe.ts";
 
 /** About 3,000 calls a second. */
 const CALLBACK_MS = 0.3;
 
-export function flood(world: World, party: Party, calls: number): void {
+export function flood(world: SimWorld, party: Party, calls: number): void {
   for (const { clock } of [party, ...world.servers.all]) throttle(world, clock, CALLBACK_MS);
   const request = emptyGrant(world);
   const burst = Array.from({ length: Math.round(calls) }, () =>

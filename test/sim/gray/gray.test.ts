@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { commandOf, parseOptions } from "../options.ts";
-import type { World } from "../world.ts";
+import type { SimWorld } from "../world.ts";
 import { slowDisk } from "./injections.ts";
 import { runGraySeed } from "./run-gray-seed.ts";
 
@@ -30,17 +30,17 @@ describe("the checker accuses a run", () => {
   const harmless = { fault: "node-links", severity: 20 };
 
   test("in which a sound node loses a lease", SLOW, async () => {
-    const plant = (world: World) => void world.processes[0]?.clock.block(12_000);
+    const plant = (world: SimWorld) => void world.processes[0]?.clock.block(12_000);
     await expect(runGraySeed(1, { ...harmless, plant })).rejects.toThrow("property 47: n1#1");
   });
 
   test("in which calls stay slow", SLOW, async () => {
-    const plant = (world: World) => world.servers.all.forEach((server) => slowDisk(server, 450));
+    const plant = (world: SimWorld) => world.servers.all.forEach((server) => slowDisk(server, 450));
     await expect(runGraySeed(1, { ...harmless, plant })).rejects.toThrow("a tenth of the writes");
   });
 
   test("in which leaders change with no server at fault", SLOW, async () => {
-    const plant = (world: World) => void world.shardLeader()?.clock.block(3_000);
+    const plant = (world: SimWorld) => void world.shardLeader()?.clock.block(3_000);
     await expect(runGraySeed(1, { ...harmless, plant })).rejects.toThrow("property 49");
   });
 });

@@ -6,7 +6,7 @@ import type { SlowChannels } from "../../../src/testing/channel-ways.ts";
 import type { ProcessClock } from "../../../src/testing/process-clock.ts";
 import type { Party } from "../actors/party.ts";
 import type { SimServer } from "../sim-server.ts";
-import type { World } from "../world.ts";
+import type { SimWorld } from "../world.ts";
 
 /** Linux waits this long before it sends a lost packet again, and twice as long each next time. */
 const RESEND_MS = 200;
@@ -36,7 +36,7 @@ export function lossy(prng: Prng, loss: number): Delay {
 
 /** A message that would take longer than the silence limit comes when the next stream is up. */
 export function slowPeers(
-  { network, shape }: World,
+  { network, shape }: SimWorld,
   isHit: (from: ServerId, to: ServerId) => boolean,
   delay: Delay,
 ): void {
@@ -46,7 +46,7 @@ export function slowPeers(
 }
 
 export function slowChannels(
-  { channels, shape }: World,
+  { channels, shape }: SimWorld,
   isHit: (...link: Parameters<SlowChannels>) => boolean,
   delay: Delay,
 ): void {
@@ -54,14 +54,14 @@ export function slowChannels(
 }
 
 /** Every link of a server: to its peers and to its clients, both ways. */
-export function slowServerLinks(world: World, server: SimServer, delay: Delay): void {
+export function slowServerLinks(world: SimWorld, server: SimServer, delay: Delay): void {
   slowPeers(world, (from, to) => from === server.id || to === server.id, delay);
   slowChannels(world, (_, address) => address === server.address, delay);
 }
 
 /** The open connections of these clients, and with `hasPeers` those between servers. */
 export function forgetConnections(
-  world: World,
+  world: SimWorld,
   parties: readonly Party[],
   hasPeers: boolean,
 ): void {
@@ -75,12 +75,12 @@ export function forgetConnections(
 }
 
 /** The process works in steps that block, and gives its event loop a millisecond between two. */
-export function blockInSteps(world: World, process: ProcessClock, stepMs: number): void {
+export function blockInSteps(world: SimWorld, process: ProcessClock, stepMs: number): void {
   repeatedly(world, process, 1, () => stepMs);
 }
 
 /** Each callback of the process takes this long. */
-export function throttle(world: World, process: ProcessClock, callbackMs: number): void {
+export function throttle(world: SimWorld, process: ProcessClock, callbackMs: number): void {
   let paid = process.runCount;
   repeatedly(world, process, SLICE_MS, () => {
     const owedMs = (process.runCount - paid) * callbackMs;
@@ -90,7 +90,7 @@ export function throttle(world: World, process: ProcessClock, callbackMs: number
 }
 
 function repeatedly(
-  world: World,
+  world: SimWorld,
   process: ProcessClock,
   gapMs: number,
   blockMs: () => number,

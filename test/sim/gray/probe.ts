@@ -6,11 +6,11 @@
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
 import type { Descriptor } from "../../../src/wire/api.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 import { AUTO } from "../actors/keyspaces.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Party } from "../actors/party.ts";
-import { SHARD } from "../virtual-cluster.ts";
-import type { World } from "../world.ts";
+import type { SimWorld } from "../world.ts";
 
 /** Its ranges are granted by hand. */
 export const MANUAL = "space0";
@@ -30,7 +30,7 @@ export interface Sample {
 }
 
 /** A grant that takes an entry of the log and changes nothing, since its range has an owner. */
-export function emptyGrant({ operator }: World): ReturnType<typeof grantOf> {
+export function emptyGrant({ operator }: SimWorld): ReturnType<typeof grantOf> {
   const [first] = operator.ranges;
   if (first === undefined) throw new Error("the operator has listed no range");
   return { ...grantOf(first.descriptor, "n1"), onlyUnowned: true };
@@ -47,9 +47,9 @@ export class Probe {
   /** At each look, the share of the automatically placed keys that nobody served. */
   readonly unserved: { readonly atMs: number; readonly share: number }[] = [];
   readonly parties: readonly Party[];
-  readonly #world: World;
+  readonly #world: SimWorld;
 
-  constructor(world: World) {
+  constructor(world: SimWorld) {
     this.#world = world;
     this.parties = [world.operator, world.surveyor, ...world.readers];
   }

@@ -15,7 +15,7 @@ import type { DataRun } from "../data/run-data-seed.ts";
 import { must } from "../must.ts";
 import { SeedFailure } from "../seed-failure.ts";
 import type { SimServer } from "../sim-server.ts";
-import { World } from "../world.ts";
+import { SimWorld } from "../world.ts";
 import { judgeRun, judgeVerdict, LeaseJudge, NOTICE_MS } from "./judge.ts";
 import { MANUAL, Probe } from "./probe.ts";
 import { isTooMuch, type Scenario, SCENARIOS } from "./scenarios.ts";
@@ -34,7 +34,7 @@ export interface GrayOptions {
   readonly severity?: number | undefined;
   readonly print?: ((line: string) => void) | undefined;
   /** Does harm behind the run's back when the fault begins, which must accuse it then. */
-  readonly plant?: ((world: World) => void) | undefined;
+  readonly plant?: ((world: SimWorld) => void) | undefined;
 }
 
 export async function runGraySeed(seed: number, options: GrayOptions = {}): Promise<DataRun> {
@@ -46,7 +46,7 @@ class GraySimulation {
   readonly #prng: Prng;
   readonly #scenario: Scenario;
   readonly #severity: number;
-  readonly #world: World;
+  readonly #world: SimWorld;
   readonly #plant: GrayOptions["plant"];
   readonly #leases = new LeaseJudge();
 
@@ -64,7 +64,7 @@ class GraySimulation {
     this.#severity = severity ?? Number(drawn.toPrecision(3));
     this.#plant = plant;
     const ignore = (): void => {};
-    this.#world = new World({
+    this.#world = new SimWorld({
       seed,
       shape: defaultShape(this.#prng.chance(FIVE_SERVERS_SHARE) ? 5 : 3),
       print,

@@ -7,7 +7,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Party } from "../actors/party.ts";
 import type { SimServer } from "../sim-server.ts";
-import type { World } from "../world.ts";
+import type { SimWorld } from "../world.ts";
 import { flood } from "./flood.ts";
 import {
   blockInSteps,
@@ -32,7 +32,7 @@ const CALLBACK_MS_MAX = 50;
 const LOSS_MAX = 0.05;
 
 export interface Scene {
-  readonly world: World;
+  readonly world: SimWorld;
   readonly prng: Prng;
   readonly severity: number;
   /** The shard's leader, or a follower, as the scenario says. */

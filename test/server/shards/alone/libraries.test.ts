@@ -10,21 +10,12 @@ import { routerSurface } from "../../../../src/router/surface.ts";
 import { adminPort, type AdminPortOptions } from "../../../../src/server/process/admin-port.ts";
 import { servingGroups } from "../../../../src/server/process/serving.ts";
 import { MemoryStore } from "../../../../src/testing/index.ts";
-import { SHARD } from "../../../sim/virtual-cluster.ts";
+import { grantItem } from "../../../kit/virtual/calls.ts";
+import { requestId, SHARD, SHORT_LEASES, WAIT } from "../../../kit/virtual/cluster.ts";
 import { there } from "../../../there.ts";
-import { grantItem } from "../../services/harness.ts";
-import { requestId, WAIT } from "../sharded.ts";
 import { DEAD, FAULTS, Outage } from "./outage.ts";
 
 const NEVER = new AbortController().signal;
-const SETTINGS = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
-  leaseDurationMs: 3_000,
-  renewIntervalMs: 1_000,
-} as const;
 const PAGE = { pageSize: 0, pageToken: "" };
 
 test.each(FAULTS)("nodes fail over, join and leave, and routes open, with $name", async (fault) => {
@@ -72,7 +63,7 @@ async function copyAndSplit(outage: Outage): Promise<void> {
   const { cluster, placed } = outage;
   const { keyspaces, ownership } = placed.client;
   for (const id of "ab") await placed.run(there(placed.nodes.get(id)).leave());
-  const settings = { ...SETTINGS, dataKind: "local", replicas: 2, placement: "auto" } as const;
+  const settings = { ...SHORT_LEASES, dataKind: "local", replicas: 2, placement: "auto" } as const;
   await placed.run(keyspaces.createKeyspace({ ...settings, name: "copied", shard: SHARD }));
   const range = expectedOf(await outage.range("copied", "x"));
   await placed.run(ownership.splitRange({ group: SHARD, range, splitKey: Buffer.from("m") }));
@@ -145,7 +136,7 @@ test("a creation is a repeat of itself after the dead shard has returned", async
   const request = {
     requestId: requestId("twice", cluster.root.revision),
     name: "twice",
-    ...SETTINGS,
+    ...SHORT_LEASES,
   } as const;
   const create = () => cluster.answer(cluster.at(7).keyspaces.createKeyspace(request, WAIT));
   await create();

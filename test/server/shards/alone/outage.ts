@@ -7,15 +7,13 @@
 
 import { GENERATION_LIMIT, type GroupId, type ServerId } from "../../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../../src/base/bytes.ts";
-import { Prng } from "../../../../src/base/prng.ts";
 import type { ServerChannel } from "../../../../src/client/channel.ts";
-import { Client } from "../../../../src/client/client.ts";
+import type { Client } from "../../../../src/client/client.ts";
 import type { Descriptor } from "../../../../src/wire/api.ts";
 import { backupOf, restore } from "../../../backup/support.ts";
-import { VirtualClients } from "../../../sim/virtual-clients.ts";
-import { ROOT } from "../../../sim/virtual-cluster.ts";
-import { Placed } from "../../placement/placed.ts";
-import { Sharded, WAIT } from "../sharded.ts";
+import { clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
+import { ROOT, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 
 export const HEALTHY = 2 as GroupId;
 export const NAMES_DEAD_SHARD = /(shard|group) 1\b/i;
@@ -45,8 +43,8 @@ export const FAULTS: readonly Fault[] = [
 ];
 
 export class Outage {
-  readonly cluster = new Sharded({ count: 7, shards: 2, tracksLinks: true });
-  readonly placed = new Placed(this.cluster);
+  readonly cluster = new VirtualCluster({ count: 7, shards: 2, tracksLinks: true });
+  readonly placed = new VirtualNodes(this.cluster);
   readonly clients = new VirtualClients(this.cluster);
   readonly fault: Fault;
   #seed = 0;
@@ -88,11 +86,9 @@ export class Outage {
 
   /** A client that reaches only the entry server, as one behind a load balancer may. */
   client(): Client {
-    const { clock } = this.cluster;
     const address = `server-${this.fault.entry}:1`;
     const channels = (): ServerChannel => this.clients.channel(address);
-    const prng = Prng.fromSeed(++this.#seed);
-    return new Client({ endpoints: [address], channels, clock, timers: clock, prng });
+    return clientOf(this.cluster.clock, [address], channels, { seed: ++this.#seed });
   }
 
   async range(keyspace: string, key: string): Promise<Descriptor> {
@@ -102,7 +98,7 @@ export class Outage {
 
   /** The holder freezes anew for each call, so that no server has learnt to avoid it. */
   async timed<T>(
-    call: () => Promise<T> & { loaded?: Promise<void> },
+    call: () => Promise<T> & { loaded?: Promise<unknown> },
   ): Promise<{ value: T; tookMs: number }> {
     const { cluster } = this;
     const frozen = this.fault.isDead ? undefined : await cluster.leader(HEALTHY);

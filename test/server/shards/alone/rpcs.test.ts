@@ -7,7 +7,7 @@ import { WHOLE_SPAN } from "../../../../src/base/span.ts";
 import type { CoordinationError } from "../../../../src/client/errors.ts";
 import type { Descriptor, Owner, Refusal } from "../../../../src/wire/api.ts";
 import { methodRows } from "../../../../src/wire/methods.ts";
-import { ROOT } from "../../../sim/virtual-cluster.ts";
+import { ROOT } from "../../../kit/virtual/cluster.ts";
 import { there } from "../../../there.ts";
 import { FAULTS, HEALTHY as group, NAMES_DEAD_SHARD, Outage } from "./outage.ts";
 

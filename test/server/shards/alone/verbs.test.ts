@@ -8,8 +8,8 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ServerId } from "../../../../src/base/brands.ts";
 import { loadCommands } from "../../../../src/cli/command-loaders.ts";
 import type { CliContext } from "../../../../src/cli/context.ts";
-import type { VerbWorld } from "../../../../src/cli/verb-world.ts";
-import { type CliRun, run } from "../../../cli/run-cli.ts";
+import type { CliRun } from "../../../cli/run-cli.ts";
+import { startCommand } from "../../../kit/virtual/cli.ts";
 import { DEAD, FAULTS, NAMES_DEAD_SHARD, Outage } from "./outage.ts";
 
 interface Expected {
@@ -122,7 +122,7 @@ test.each(FAULTS)("every verb with $name", { timeout: 120_000 }, async (fault) =
     await placed.pass(20_000);
   });
   for (const id of [8, 9]) outage.cluster.join(id as ServerId);
-  const cli = await cliOf(outage);
+  const cli = cliOf(outage);
   const [range, splitOff] = [await outage.range("map", "a"), await outage.range("wide", "x")];
   const wrong: string[] = [];
   for (const [line, { dead, exit = 0, needsAll, waitsMs = 0 } = {}] of ROWS) {
@@ -145,7 +145,7 @@ test.each(FAULTS)("every verb with $name", { timeout: 120_000 }, async (fault) =
 test("counts that are unknown are not shown as zeros", async () => {
   const outage = await Outage.start(DEAD);
   outage.cluster.crash(4 as ServerId);
-  const cli = await cliOf(outage);
+  const cli = cliOf(outage);
   const text = async (line: string) => (await outage.timed(() => cli(line))).value.stdout;
   const json = async (line: string): Promise<unknown> => JSON.parse(await text(`${line} -o json`));
   const keyspaces = ["12", null, "4", null].map((rangeCount) => ({ rangeCount }));
@@ -166,7 +166,7 @@ test("counts that are unknown are not shown as zeros", async () => {
 
 test("a node's ranges in healthy shards are released, also in half of a keyspace", async () => {
   const outage = await Outage.start(DEAD);
-  const cli = await cliOf(outage);
+  const cli = cliOf(outage);
   const { rangeId } = await outage.range("wide", "x");
   await outage.timed(() => cli(`grant --range ${rangeId} --to a`));
   await outage.placed.kill("a");
@@ -179,37 +179,18 @@ test("a node's ranges in healthy shards are released, also in half of a keyspace
   expect(value.exitCode).toBe(5);
 });
 
-async function cliOf(outage: Outage): Promise<(line: string) => Promise<CliRun>> {
-  const { clock } = outage.cluster;
+function cliOf(outage: Outage): (line: string) => Promise<CliRun> {
   const cwd = mkdtempSync(join(tmpdir(), "cadastre-verbs-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
-  const endpoints = [`server-${outage.fault.entry}:1`];
-  let onConnect = (): void => {};
-  const world: VerbWorld = {
-    connect: () => {
-      onConnect();
-      return Promise.resolve({
+  return (line) =>
+    startCommand(line.split(" "), {
+      clock: outage.cluster.clock,
+      connect: () => ({
         client: outage.client(),
-        endpoints,
+        endpoints: [`server-${outage.fault.entry}:1`],
         channels: (address) => outage.clients.channel(address),
-      });
-    },
-    catchInterrupt: () => {
-      const interrupt = new AbortController();
-      return {
-        signal: interrupt.signal,
-        dispose: clock.after(interruptMs, () => interrupt.abort()),
-      };
-    },
-    readInput: () => [Buffer.from('{"start":"","end":null}\n')],
-    wallNow: () => new Date(clock.nowMs()),
-    sleep: (ms) => new Promise((resolve) => void clock.after(ms, resolve)),
-  };
-  const commands = await loadCommands([], world);
-  let interruptMs = 0;
-  return (line) => {
-    interruptMs = line.startsWith("watch") ? WATCH_MS : 60_000;
-    const loaded = new Promise<void>((resolve) => (onConnect = resolve));
-    return Object.assign(run(line.split(" "), commands, { cwd }), { loaded });
-  };
+      }),
+      cwd,
+      interruptMs: line.startsWith("watch") ? WATCH_MS : 60_000,
+    });
 }

@@ -1,24 +1,22 @@
-// Three whole servers and real storage nodes, on virtual time.
-import { Cadastre } from "../../../src/api/cadastre.ts";
+// Real storage nodes on a virtual cluster, which places their ranges. The test moves the clock.
+import type { Cadastre } from "../../../src/api/cadastre.ts";
 import type { KeyspaceOptions } from "../../../src/api/keyspace-terms.ts";
 import type { JoinOptions } from "../../../src/api/node/join-options.ts";
 import type { StorageNode } from "../../../src/api/node/storage-node.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { CoordinationError } from "../../../src/client/errors.ts";
-import { MemoryHttp } from "../../../src/testing/memory-http.ts";
-import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
 import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
 import type { RangeRecord } from "../../../src/wire/api.ts";
-import { VirtualClients } from "../../sim/virtual-clients.ts";
-import { VirtualCluster, type VirtualClusterOptions } from "../../sim/virtual-cluster.ts";
-import { listRequest } from "../services/harness.ts";
 import { there } from "../../there.ts";
+import { listRequest } from "./calls.ts";
+import { cadastreOf, VirtualClients } from "./clients.ts";
+import { VirtualCluster, type VirtualClusterOptions } from "./cluster.ts";
 
 export const LEASE_MS = 3_000;
 
 export const byCode = (a: string, b: string): number => Number(a > b) - Number(a < b);
 
-export class Placed {
+export class VirtualNodes {
   readonly cluster: VirtualCluster;
   readonly cadastre: Cadastre;
   readonly client: Client;
@@ -29,23 +27,15 @@ export class Placed {
   readonly #directories: MemoryNodeData;
 
   /** With `earlier`: its cluster and its nodes' disks, and a client that has seen nothing yet. */
-  constructor(options: VirtualClusterOptions | VirtualCluster = {}, earlier?: Placed) {
+  constructor(options: VirtualClusterOptions | VirtualCluster = {}, earlier?: VirtualNodes) {
     this.cluster =
       earlier?.cluster ??
       (options instanceof VirtualCluster ? options : new VirtualCluster(options));
     const { clock } = this.cluster;
     const directories = (this.#directories = earlier ? earlier.#directories : new MemoryNodeData());
     this.client = new VirtualClients(this.cluster).client(earlier ? "again" : "test");
-    this.cadastre = new Cadastre({
-      client: this.client,
-      clock,
-      timers: clock,
-      agent: new MemoryHttp().agent(),
-      openNodeData: (dataDir) => directories.open(dataDir),
-      openTransfer: new MemoryTransfers(clock).open,
-      startRenewalThread: () => undefined,
-      onSignals: () => () => {},
-      onHttpListener: () => {},
+    this.cadastre = cadastreOf(this.client, clock, {
+      openNodeData: (dir) => directories.open(dir),
     });
   }
 
@@ -54,8 +44,8 @@ export class Placed {
     nodeIds: readonly string[],
     keyspace: KeyspaceOptions = {},
     options: VirtualClusterOptions | VirtualCluster = {},
-  ): Promise<Placed> {
-    const placed = new Placed(options);
+  ): Promise<VirtualNodes> {
+    const placed = new VirtualNodes(options);
     for (const id of nodeIds) await placed.join(id);
     await placed.create(keyspace);
     if (nodeIds.length > 0)

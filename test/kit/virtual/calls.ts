@@ -1,14 +1,16 @@
-/** What the tests of the services share: a cluster with a keyspace, nodes, and short calls. */
+/** Calls straight to the services of a virtual cluster's servers, without a client. */
 
 import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/base/brands.ts";
 import { utf8ToBytes } from "../../../src/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { partitionBounds } from "../../../src/keys/partitions.ts";
 import type {
   CreateKeyspaceRequest,
   Descriptor,
   GrantAnswer,
   GrantItem,
   GrantRequest,
+  HashFunction,
   ListRangesAnswer,
   ListRangesRequest,
   Owner,
@@ -16,23 +18,20 @@ import type {
   RangeRecord,
   RequestId,
 } from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
 import {
   ROOT,
   SHARD,
+  SHORT_LEASES,
   VirtualCluster,
   type VirtualClusterOptions,
-} from "../../sim/virtual-cluster.ts";
+  WAIT,
+} from "./cluster.ts";
 
-export const WAIT = { timeoutMs: 10_000 };
 export const LINEARIZABLE = { kind: "linearizable" } as const;
 export const LOCAL = { kind: "local" } as const;
 
 export const SETTINGS = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
+  ...SHORT_LEASES,
   leaseDurationMs: 6_000,
   renewIntervalMs: 2_000,
 } as const;
@@ -44,10 +43,6 @@ export function freshId(more: Partial<RequestId> = {}): RequestId {
   clients++;
   const seenRevision = 0 as Revision;
   return { clientId: `c${clients}`, sequence: 1, seenRevision, acknowledgedBelow: 0, ...more };
-}
-
-export function services(cluster: VirtualCluster, id: ServerId): ApiServices {
-  return cluster.core(id).services;
 }
 
 /** A running cluster with one keyspace, cut at these keys. */
@@ -69,11 +64,25 @@ export async function addKeyspace(
   splitKeys: readonly string[] = [],
   more: Partial<Pick<CreateKeyspaceRequest, "dataKind">> = {},
 ): Promise<void> {
-  const { keyspaces } = services(cluster, await cluster.leader(SHARD));
+  const { keyspaces } = cluster.at(await cluster.leader(SHARD));
   const create = { requestId: freshId(), name, ...SETTINGS, ...more };
   await cluster.answer(keyspaces.createKeyspace(create, WAIT));
   if (splitKeys.length === 0) return;
   const define = { requestId: freshId(), keyspace: name, splitKeys: splitKeys.map(utf8ToBytes) };
+  await cluster.answer(keyspaces.defineRanges(define, WAIT));
+}
+
+/** It has 16 equal ranges. */
+export async function addHashKeyspace(
+  cluster: VirtualCluster,
+  name: string,
+  hashFunction: HashFunction,
+): Promise<void> {
+  const { keyspaces } = cluster.at(await cluster.leader(SHARD));
+  const create = { ...SETTINGS, requestId: freshId(), name, kind: "hash", hashFunction } as const;
+  await cluster.answer(keyspaces.createKeyspace(create, WAIT));
+  const splitKeys = partitionBounds(hashFunction, 16);
+  const define = { requestId: freshId(), keyspace: name, splitKeys };
   await cluster.answer(keyspaces.defineRanges(define, WAIT));
 }
 
@@ -113,14 +122,14 @@ export async function register(
     capacity: 0,
     start: more.start,
   };
-  const answer = await cluster.answer(services(cluster, at).ownership.register(request, WAIT));
+  const answer = await cluster.answer(cluster.at(at).ownership.register(request, WAIT));
   return { nodeId, incarnation: answer.incarnation };
 }
 
 /** Registers a storage node and opens its session. */
 export async function join(cluster: VirtualCluster, at: ServerId, nodeId: string): Promise<Owner> {
   const owner = await register(cluster, at, nodeId);
-  const open = services(cluster, at).ownership.openSession({ owner, group: SHARD }, WAIT);
+  const open = cluster.at(at).ownership.openSession({ owner, group: SHARD }, WAIT);
   await cluster.answer(open);
   return owner;
 }
@@ -143,7 +152,7 @@ export function list(
   at: ServerId,
   more: Partial<ListRangesRequest> = {},
 ): Promise<ListRangesAnswer> {
-  const { directory } = services(cluster, at);
+  const { directory } = cluster.at(at);
   return cluster.answer(directory.listRanges(listRequest(more), WAIT));
 }
 
@@ -192,7 +201,7 @@ export async function grant(
     if (record === undefined) throw new Error(`there is no range ${position}`);
     return grantItem(record.descriptor, owner);
   });
-  return cluster.answer(services(cluster, at).ownership.grant(grantOf(items), WAIT));
+  return cluster.answer(cluster.at(at).ownership.grant(grantOf(items), WAIT));
 }
 
 export function revisionAt(cluster: VirtualCluster, id: ServerId, group: GroupId): Revision {

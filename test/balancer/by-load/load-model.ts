@@ -64,7 +64,7 @@ interface Range {
   rates: number[];
 }
 
-export class World {
+export class LoadModel {
   nodeIds: string[];
   ranges: Range[];
   second = 0;

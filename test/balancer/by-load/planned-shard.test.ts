@@ -2,20 +2,23 @@
 import { expect, test } from "vitest";
 import { LOAD_TUNING } from "../../../src/balancer/by-load/types.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { Fleet, type FleetOptions } from "./fleet.ts";
-import { sum } from "./world.ts";
+import { sum } from "./load-model.ts";
+import { PlannedShard, type PlannedShardOptions } from "./planned-shard.ts";
 
 const TRACKED_MAX = 200;
 
 /** Each node starts with 1,000 ranges, and the requests arrive at random. */
-function fleetWith(demand: FleetOptions["demand"], more: Partial<FleetOptions> = {}): Fleet {
+function fleetWith(
+  demand: PlannedShardOptions["demand"],
+  more: Partial<PlannedShardOptions> = {},
+): PlannedShard {
   const prng = Prng.fromSeed(1);
   const draw = (expected: number): number => {
     let count = -1;
     for (let left = expected; left >= 0; left += Math.log(prng.nextFraction())) count++;
     return count;
   };
-  return new Fleet({
+  return new PlannedShard({
     rangeCount: 4_000,
     nodeCount: 4,
     trackedMax: TRACKED_MAX,
@@ -25,7 +28,7 @@ function fleetWith(demand: FleetOptions["demand"], more: Partial<FleetOptions> =
   });
 }
 
-test.each<[string, FleetOptions["demand"], Partial<FleetOptions>]>([
+test.each<[string, PlannedShardOptions["demand"], Partial<PlannedShardOptions>]>([
   ["lukewarm ranges", (range) => (range < 1_000 ? 3 : 2), {}],
   ["rarely used ranges", (range) => (range < 1_000 ? 0.3 : 0.2), {}],
   ["warm ranges among idle ones", (range) => (range < 200 ? 20 : 0), {}],

@@ -1,16 +1,25 @@
 // Clients of a virtual cluster for tests of single cases: real clients over channels onto whole
 // servers. A call takes 1 ms each way, ends with its server, and can be tampered with on its way
 // back, after it took effect. Watches are the server's own, with nothing in between.
-import type { ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { failed, type Result } from "../../src/base/result.ts";
-import type { ServerChannel } from "../../src/client/channel.ts";
-import { Client } from "../../src/client/client.ts";
-import { localRefusal } from "../../src/client/errors.ts";
-import { calledServices } from "../../src/testing/called-services.ts";
-import type { Refusal } from "../../src/wire/api.ts";
-import type { AnyStream, ApiServices, CallContext } from "../../src/wire/api-services.ts";
-import type { VirtualCluster } from "./virtual-cluster.ts";
+import { Cadastre } from "../../../src/api/cadastre.ts";
+import type { Host } from "../../../src/api/host.ts";
+import type { ServerId } from "../../../src/base/brands.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { failed, type Result } from "../../../src/base/result.ts";
+import type { ChannelFactory, ServerChannel } from "../../../src/client/channel.ts";
+import type { ClientOptions } from "../../../src/client/client-options.ts";
+import { Client } from "../../../src/client/client.ts";
+import { localRefusal } from "../../../src/client/errors.ts";
+import type { Clock, Timers } from "../../../src/replica/ports.ts";
+import { routerServices } from "../../../src/router/services.ts";
+import { RouterShards } from "../../../src/router/shards.ts";
+import { calledServices } from "../../../src/testing/called-services.ts";
+import { MemoryHttp } from "../../../src/testing/memory-http.ts";
+import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
+import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
+import type { Refusal } from "../../../src/wire/api.ts";
+import type { AnyStream, ApiServices, CallContext } from "../../../src/wire/api-services.ts";
+import type { VirtualCluster } from "./cluster.ts";
 
 const ONE_WAY_MS = 1;
 
@@ -45,14 +54,8 @@ export class VirtualClients {
 
   client(clientId: string): Client {
     const { clock, ids } = this.#cluster;
-    return new Client({
-      endpoints: ids.map((id) => `server-${id}:1`),
-      channels: (address) => this.channel(address),
-      clock,
-      timers: clock,
-      prng: Prng.fromSeed(++this.#made),
-      clientId,
-    });
+    const endpoints = ids.map((id) => `server-${id}:1`);
+    return clientOf(clock, endpoints, (at) => this.channel(at), { seed: ++this.#made, clientId });
   }
 
   channel(address: string): ServerChannel {
@@ -112,6 +115,45 @@ export class VirtualClients {
       });
     });
   }
+}
+
+type Time = Clock & Timers;
+type ClientChoices = Partial<ClientOptions> & { readonly seed?: number };
+
+export function clientOf(
+  clock: Time,
+  endpoints: readonly string[],
+  channels: ChannelFactory,
+  { seed = 1, ...more }: ClientChoices = {},
+): Client {
+  const prng = Prng.fromSeed(seed);
+  return new Client({ endpoints, channels, clock, timers: clock, prng, ...more });
+}
+
+/** The library as `connect` gives it, without threads, signals or sockets. */
+export function cadastreOf(client: Client, clock: Time, more: Partial<Host> = {}): Cadastre {
+  return new Cadastre({
+    client,
+    clock,
+    timers: clock,
+    agent: new MemoryHttp().agent(),
+    openNodeData: (dataDir) => new MemoryNodeData().open(dataDir),
+    openTransfer: new MemoryTransfers(clock).open,
+    startRenewalThread: () => undefined,
+    onSignals: () => () => {},
+    onHttpListener: () => {},
+    ...more,
+  });
+}
+
+/** A router that follows the cluster through `upstream`, once `shards.run()` is called. */
+export function routerOver(upstream: Client, clock: Time) {
+  const { signal } = new AbortController();
+  const shards = new RouterShards({ client: upstream, clock, timers: clock, signal });
+  const services = routerServices(shards.reads, shards.watch, clock);
+  const channel = { address: "router:1", services, close: () => {} };
+  const connect = (more?: ClientChoices) => clientOf(clock, [channel.address], () => channel, more);
+  return { shards, services, signal, connect };
 }
 
 type Method = (request: unknown, context: CallContext) => Promise<Answer>;

@@ -32,6 +32,7 @@ import {
   snapshotFrame,
   status,
 } from "../support.ts";
+import { finish, pass } from "../../kit/virtual/time.ts";
 
 export const LEASE_MS = 9_000;
 export const LEFT = { id: "r1", end: "m", epoch: 10, node: "n1" };
@@ -49,7 +50,7 @@ export function redirect(to: RecordFields): Signal {
   return said("NOT_OWNER", { descriptors: [record(to).descriptor] });
 }
 
-export class World {
+export class RoutingBench {
   readonly network = new FakeNetwork();
   readonly clock = this.network.clock;
   readonly sent: (Destination & { readonly atMs: number })[] = [];
@@ -134,18 +135,11 @@ export class World {
 
   /** Of virtual time. */
   after(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.clock.after(ms, resolve);
-    });
+    return pass(this.clock, ms);
   }
 
-  async run<T>(work: Promise<T>): Promise<T> {
-    let isOver = false;
-    void Promise.allSettled([work]).then(() => (isOver = true));
-    await this.clock.settle();
-    if (!isOver) await this.clock.runUntil(this.clock.nowMs() + 120_000, () => isOver);
-    if (!isOver) throw new Error("it does not end");
-    return work;
+  run<T>(work: Promise<T>): Promise<T> {
+    return finish(this.clock, work);
   }
 
   /** One entry that puts these in the place of what they overlap. Watches hear it 20 ms later. */

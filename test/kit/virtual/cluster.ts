@@ -3,31 +3,49 @@
  * and in-memory disks. Servers crash and restart from what their disks held.
  */
 
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import type { Result } from "../../src/base/result.ts";
-import { replicaOf } from "../../src/replica/host.ts";
-import type { Clock, LoadedReplica, Logger, LogStore, Timers } from "../../src/replica/ports.ts";
+import type { GroupId, Revision, ServerId } from "../../../src/base/brands.ts";
+import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Result } from "../../../src/base/result.ts";
+import type { RootState } from "../../../src/machine/root/state.ts";
+import { replicaOf } from "../../../src/replica/host.ts";
+import type { Clock, LoadedReplica, Logger, LogStore, Timers } from "../../../src/replica/ports.ts";
 import {
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../src/raft/configuration.ts";
-import type { Envelope } from "../../src/raft/messages.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import { startTicker, type Ticker } from "../../src/replica/ticker.ts";
-import type { BackupPorts } from "../../src/server/features/backups/duties.ts";
-import { PROBE } from "../../src/server/features/problems/vitals.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { HistoryBounds } from "../../src/fanout/history.ts";
-import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
-import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
-import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import { MemoryNetwork } from "../../src/testing/memory-transport.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import type { Refusal } from "../../src/wire/api.ts";
+} from "../../../src/raft/configuration.ts";
+import type { Envelope } from "../../../src/raft/messages.ts";
+import type { Entry } from "../../../src/raft/types.ts";
+import { startTicker, type Ticker } from "../../../src/replica/ticker.ts";
+import type { BackupPorts } from "../../../src/server/features/backups/duties.ts";
+import { PROBE } from "../../../src/server/features/problems/vitals.ts";
+import type { ServerConfig } from "../../../src/server/config/schema.ts";
+import type { HistoryBounds } from "../../../src/fanout/history.ts";
+import { createServerCore, type ServerCore } from "../../../src/server/process/server-core.ts";
+import { MemoryLogStore } from "../../../src/testing/memory-log-store.ts";
+import {
+  MemorySnapshotNetwork,
+  MemorySnapshotStore,
+} from "../../../src/testing/memory-snapshots.ts";
+import { MemoryNetwork } from "../../../src/testing/memory-transport.ts";
+import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import type { ApiServices } from "../../../src/wire/api-services.ts";
+import type { Refusal, RequestId } from "../../../src/wire/api.ts";
+import { there } from "../../there.ts";
+import { FINISH_WITHIN_MS, hasSettled } from "./time.ts";
 
 export const ROOT = 0 as GroupId;
 export const SHARD = 1 as GroupId;
+export const WAIT = { timeoutMs: 10_000 };
+/** The terms of a range keyspace without data. */
+export const SHORT_LEASES = {
+  kind: "range",
+  hashFunction: undefined,
+  leaseMode: "exclusive",
+  dataKind: "none",
+  leaseDurationMs: 3_000,
+  renewIntervalMs: 1_000,
+} as const;
 /** One synced write of the virtual disks, unless a disk is made slow. */
 const SYNC_MS = 1;
 
@@ -168,8 +186,7 @@ export class VirtualCluster {
       });
       return found !== undefined;
     });
-    if (found === undefined) throw new Error("until() has found a leader");
-    return found;
+    return there(found);
   }
 
   /** Runs a call to its end on virtual time, and expects an answer. */
@@ -180,20 +197,8 @@ export class VirtualCluster {
   }
 
   async result<T>(call: Promise<T>): Promise<T> {
-    let outcome: { readonly value: T } | undefined;
-    let failure: { readonly error: unknown } | undefined;
-    call.then(
-      (value) => {
-        outcome = { value };
-      },
-      (error: unknown) => {
-        failure = { error };
-      },
-    );
-    await this.until(() => outcome !== undefined || failure !== undefined, 120_000);
-    if (failure !== undefined) throw failure.error;
-    if (outcome === undefined) throw new Error("until() has waited for it");
-    return outcome.value;
+    await this.until(hasSettled(call), FINISH_WITHIN_MS);
+    return await call;
   }
 
   /** The process ends at once; writes that were not completed are lost. */
@@ -277,6 +282,80 @@ export class VirtualCluster {
   startFrom(id: ServerId, disk: Disk): void {
     this.#crashed.set(id, disk);
     this.restart(id);
+  }
+
+  /** The newest that any server has. */
+  get root(): RootState {
+    const states = this.runningIds.map((id) => this.core(id).groups.rootState);
+    return there(states.toSorted((a, b) => b.revision - a.revision)[0]);
+  }
+
+  at(id: number = there(this.runningIds[0])): ApiServices {
+    return this.core(id as ServerId).services;
+  }
+
+  /** The running servers that have a replica. */
+  holders(group: number): ServerId[] {
+    return this.runningIds
+      .toSorted((a, b) => a - b)
+      .filter((id) => {
+        const shard = this.core(id).groups.shards.get(group as GroupId);
+        return shard !== undefined && shard.isPlaceholder !== true;
+      });
+  }
+
+  /** With four ranges, which start at "", "g", "m" and "t". */
+  async create(name: string, shard = 1, at?: number): Promise<void> {
+    await this.leader(ROOT);
+    await this.answer(this.at(at).keyspaces.enableShards({}, WAIT));
+    const request = {
+      requestId: requestId(name, this.root.revision),
+      name,
+      shard: shard as GroupId,
+      ...SHORT_LEASES,
+      splitKeys: ["g", "m", "t"].map(utf8ToBytes),
+    } as const;
+    await this.answer(this.at(at).keyspaces.createKeyspace(request, WAIT));
+  }
+
+  async beginSplit(keyspace: string, key: string, at?: number): Promise<GroupId> {
+    const request = { keyspace, key: utf8ToBytes(key), enable: true };
+    return (await this.answer(this.at(at).keyspaces.splitShard(request, WAIT))).group;
+  }
+
+  async split(keyspace: string, key: string, at?: number): Promise<GroupId> {
+    const group = await this.beginSplit(keyspace, key, at);
+    await this.until(() => this.root.split === undefined);
+    return group;
+  }
+
+  move(
+    group: number,
+    serverIds: readonly number[],
+  ): ReturnType<ApiServices["keyspaces"]["moveShard"]> {
+    const request = { group: group as GroupId, serverIds: serverIds as ServerId[] };
+    return this.result(this.at().keyspaces.moveShard(request, WAIT));
+  }
+
+  /** Until no shard has moved for a second. */
+  async settled(): Promise<void> {
+    let busyAtMs = this.clock.nowMs();
+    await this.until(() => {
+      const placements = this.root.shardPlacements.toValues();
+      if (placements.length === 0 || placements.some((one) => one.isMoving))
+        busyAtMs = this.clock.nowMs();
+      return this.clock.nowMs() - busyAtMs > 1_000;
+    }, 60_000);
+  }
+
+  rangeCount(id: ServerId, group: GroupId): number | undefined {
+    return this.core(id).groups.shards.get(group)?.state.rangesById.size;
+  }
+
+  restartAll(): void {
+    const ids = this.runningIds;
+    for (const id of ids) this.crash(id);
+    for (const id of ids) this.restart(id);
   }
 
   #start(id: ServerId, { store, snapshots }: Disk): void {
@@ -369,6 +448,10 @@ export class VirtualCluster {
       close: () => store.close(),
     };
   }
+}
+
+export function requestId(clientId: string, seen = 0): RequestId {
+  return { clientId, sequence: 1, seenRevision: seen as Revision, acknowledgedBelow: 0 };
 }
 
 function replicasOf(

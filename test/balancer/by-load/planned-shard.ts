@@ -18,14 +18,14 @@ import { SETTINGS } from "../../machine/root/harness.ts";
 import { grantItem, GROUP } from "../../machine/shard/harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { there } from "../../there.ts";
-import { nodesOf, sum } from "./world.ts";
+import { nodesOf, sum } from "./load-model.ts";
 
 const REPORT_S = REPORT_EVERY_MS / 1_000;
 const PART_ROWS = 1_000;
 const incarnation = 1 as Incarnation;
 const keyspaceId = 1;
 
-export interface FleetOptions {
+export interface PlannedShardOptions {
   /** The nodes start with equal runs of neighbouring ranges. */
   readonly rangeCount: number;
   readonly nodeCount: number;
@@ -38,13 +38,13 @@ export interface FleetOptions {
   readonly trackedMax?: number;
 }
 
-export class Fleet {
+export class PlannedShard {
   second = 0;
   readonly steps: Step[] = [];
   /** How long each round of the planner has taken. */
   readonly plansMs: number[] = [];
   readonly loads: LoadWindows;
-  readonly #options: FleetOptions;
+  readonly #options: PlannedShardOptions;
   readonly #root = new RootMachine().state;
   readonly #machine = new ShardMachine(GROUP);
   readonly #observations = new Observations();
@@ -53,7 +53,7 @@ export class Fleet {
   readonly #held = new Map<string, number[]>();
   #index = 0;
 
-  constructor(options: FleetOptions) {
+  constructor(options: PlannedShardOptions) {
     const { nodeCount, rangeCount, trackedMax } = (this.#options = options);
     const world = { nowMs: () => 1_000 * this.second, shard: () => this.#machine.state };
     this.loads = new LoadWindows(world, trackedMax);
