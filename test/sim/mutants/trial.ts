@@ -1,6 +1,7 @@
 /** Seeds of one simulation on one mutant, in a process of its own, and what that proves. */
 
 import { fork } from "node:child_process";
+import { ENGINE_FLAGS } from "../../engine.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** Of Raft cores alone, which is fast, and of whole clusters: `npm test` runs both. */
@@ -39,7 +40,8 @@ const SILENCE_MS_MAX = 120_000;
 const EARLY_SEEDS = 200;
 
 export function runTrial(trial: Trial): Promise<Finding> {
-  const execArgv = ["--import", new URL("../../typescript.mjs", import.meta.url).href];
+  const loader = new URL("../../typescript.mjs", import.meta.url).href;
+  const execArgv = ["--import", loader, ...ENGINE_FLAGS];
   const program = new URL("trial-process.ts", import.meta.url);
   const child = fork(program, [JSON.stringify(trial)], { execArgv });
   const kill = (): void => void child.kill("SIGKILL");
