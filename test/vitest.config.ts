@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { ENGINE_FLAGS } from "./engine.ts";
+import { longestFirst, recordFileTimes } from "./file-times.ts";
 
 const TYPESCRIPT = new URL("typescript.mjs", import.meta.url).href;
 
@@ -58,6 +59,29 @@ const LONG_UNIT = tests(
   "storage/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",
 );
+/** These start first, in this order, until a run has recorded the times. */
+const SLOWEST = tests(
+  "integration/tour/tour",
+  "integration/compat/released-library",
+  "integration/backup/drill",
+  "integration/api/install",
+  "integration/cli/bad-circumstances",
+  "integration/security/cluster",
+  "integration/members/grown",
+  "integration/api/examples",
+  "integration/upgrade/rolling-upgrade",
+  "integration/backup/placed",
+  "integration/storage/quarantine",
+  "integration/demo/tour",
+  "sim/gray/gray",
+  "sim/data/moves",
+  "sim/data/splits",
+  "server/placement/sick-nodes",
+  "cli/move/repair",
+  "server/auth/roles",
+  "level/damage",
+  "sim/healing",
+);
 /** Tests over other projects' files. They run only when this variable names the folder of those. */
 const SAMPLES = tests("samples/*");
 const hasSamples = (process.env["CADASTRE_SAMPLE_MAPS"] ?? "") !== "";
@@ -83,6 +107,7 @@ export default defineConfig({
     maxWorkers: 2,
     passWithNoTests: false,
     allowOnly: false,
+    sequence: { sequencer: longestFirst(SLOWEST) },
     projects: [
       { name: "quick-cores", include: CORES, ...UNIT },
       {
@@ -103,7 +128,7 @@ export default defineConfig({
       { name: "long-busy", include: BUSY, exclude: VERIFY_PROCESSES, ...ALONE },
       { name: "verify-unit", include: VERIFY_UNIT, ...UNIT },
       { name: "verify-processes", include: VERIFY_PROCESSES, ...ALONE },
-    ].map((test) => ({ test })),
+    ].map((test) => ({ test, plugins: [recordFileTimes] })),
   },
 });
 
