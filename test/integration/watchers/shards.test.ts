@@ -3,12 +3,12 @@
 import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/base/brands.ts";
 import { connect } from "../../../src/client/grpc/process-client.ts";
-import { SETTINGS } from "../../server/services/harness.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddresses } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
+import { SETTINGS } from "../../kit/virtual/calls.ts";
 import { onCleanup } from "../grpc/harness.ts";
 
 const SHARDS = [1, 2, 3] as GroupId[];
