@@ -1,6 +1,7 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
 import { StorageNode } from "../../src/api/node/storage-node.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
 import type { OwnedRange } from "../../src/index.ts";
 import { Application } from "./application.ts";
 
@@ -84,4 +85,41 @@ test("balancing waits for a long request without stalling the short ones", async
   });
   expect((await long).map(({ runs }) => runs)).toEqual([["a"], ["a"]]);
   expect((await Promise.all(calls)).filter(({ delayMs }) => delayMs > 4_500)).toEqual([]);
+});
+
+/** Keeps requests of four seconds running on "apple", without a gap, until `isDone`. */
+async function whileBusy(app: Application, begin: () => Promise<unknown>, isDone: () => boolean) {
+  const calls: ReturnType<typeof app.call>[] = [];
+  await app.until(async () => {
+    if (calls.push(app.call("apple", 4_000)) === 20) await begin();
+    await app.pass(500);
+    return calls.length > 20 && isDone();
+  });
+  expect((await Promise.all(calls)).filter(({ runs }) => runs.length !== 1)).toEqual([]);
+}
+
+test("a merge gets the whole drain time, because only balancing is cut short", async () => {
+  const app = await Application.start({ splitAt: ["m"], placement: "manual" });
+  const a = await app.add("a");
+  await app.grant(a);
+  await whileBusy(
+    app,
+    () => app.merge(),
+    () => a.ranges().length === 1,
+  );
+});
+
+test("so does the reload of a range whose signal has aborted with its sibling", async () => {
+  const app = await Application.start({ placement: "manual" });
+  const [a] = [await app.add("a", { flushMs: 0 }), await app.add("b")];
+  await app.grant(a);
+  await app.split("m");
+  const [, right] = await app.ranges();
+  const items = [{ ...expectedOf(right), nodeId: "b", incarnation: undefined }];
+  const grant = { group: right.group, items, onlyUnowned: false, handOver: true };
+  await whileBusy(
+    app,
+    () => app.cadastre.client.ownership.grant(grant),
+    () => app.log.filter((line) => line === "a acquired").length === 2,
+  );
 });

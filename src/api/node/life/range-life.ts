@@ -175,6 +175,7 @@ export class RangeLife implements RangeUsers {
     }
     if (right.epoch === epoch) return decision;
     const drain = new Drain(this.#parts, sides);
+    drain.stallMs = Infinity;
     if (await drain.untilIdle(stopped)) {
       void sleep(timers, MERGE_MS, stopped).then(() => drain.end());
       return decision;

@@ -2,8 +2,8 @@
  * Brings ranges to a moment without running requests, and keeps them there. New operations are
  * turned away meanwhile, and their clients repeat them. Hand-overs, splits and merges all use it.
  *
- * An optional drain must not harm anybody (law 40). It turns operations away only briefly, and only
- * while the running ones look as if they will end soon. Otherwise it waits for a gap.
+ * An optional drain must not harm anybody (law 40). It turns operations away only while the running
+ * ones look as if they will end soon. Otherwise it waits for a gap.
  */
 
 import type { Clock, Timers } from "../../../client/ports.ts";
@@ -12,7 +12,7 @@ import type { RunningRequests } from "../life/running-requests.ts";
 
 /** A request of which nothing is known is expected to end within this time. */
 const QUICK_MS = 250;
-/** For so long an optional drain may turn operations away while it waits for slower ones. */
+/** Balancing can be put off at no cost, so it turns operations away for no longer than this. */
 const STALL_MS = 3_000;
 const LOOK_MS = 50;
 /** A frozen service never answers, so its proxied requests get only this much of the drain time. */
@@ -34,6 +34,8 @@ export interface DrainedEntry {
 
 export class Drain {
   untilMs: number;
+  /** For so long an optional drain may turn operations away while it waits for slower ones. */
+  stallMs: number = STALL_MS;
   readonly #parts: DrainParts;
   readonly #entries: readonly DrainedEntry[];
   readonly #waker = new Waker();
@@ -76,7 +78,7 @@ export class Drain {
       const restMs = this.untilMs - nowMs;
       const endsSoon = lists.every((list) => {
         const longestMs = list.longestMs(nowMs);
-        const mayStall = longestMs < drainMs && stalledMs < STALL_MS;
+        const mayStall = longestMs < drainMs && stalledMs < this.stallMs;
         return list.oldestMs(nowMs) < QUICK_MS + (mayStall ? 1.5 * longestMs : 0);
       });
       this.#close(!this.#isOptional || endsSoon);

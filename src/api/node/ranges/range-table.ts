@@ -271,8 +271,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       const entry = this.get(range.rangeId);
       if (entry === undefined || !this.#isCurrent(entry, range)) return;
       const handOver = this.handOver(entry, range, "optional");
-      await handOver?.done;
-      if (handOver?.outcome !== "ready") continue;
+      if (handOver === undefined) return;
+      // The application has stopped its work on the range, so this is worth a longer stall.
+      handOver.drain.stallMs = Infinity;
+      await handOver.done;
+      if (handOver.outcome !== "ready") continue;
       return this.#input(entry, { kind: "calledOff", cause: range, mustReload: true });
     }
   }
