@@ -123,3 +123,24 @@ test("so does the reload of a range whose signal has aborted with its sibling", 
     () => app.log.filter((line) => line === "a acquired").length === 2,
   );
 });
+
+test("a range that cannot be prepared for its flush does not keep its turn", async () => {
+  const app = await Application.start({ splitAt: ["m"], placement: "manual" });
+  const a = await app.add("a");
+  StorageNode.add(a, () => ({
+    flushes: { limitMs: 3_000, atOnce: 1 },
+    acquired: ({ span }) => span.endKey?.[0] === "m".charCodeAt(0) || Promise.reject(new Error()),
+    releasing: () => {},
+  }));
+  await app.ask(a);
+  await app.until(() => a.ranges().length === 1);
+  const [left, right] = await app.ranges();
+  const sides = { left: expectedOf(left), right: expectedOf(right) };
+  await app.cadastre.client.ownership.mergeRanges({ group: left.group, ...sides, atOnce: true });
+  await app.split("t");
+  await app.pass(1_000);
+  const ended = [a.leave().then(() => "left"), app.pass(8_000).then(() => "stuck")];
+  const outcome = await Promise.race(ended);
+  await a.abandon();
+  expect(outcome).toBe("left");
+});

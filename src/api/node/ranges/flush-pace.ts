@@ -55,14 +55,16 @@ export class FlushPace {
     if (start === undefined) return;
     this.#waiting.delete(handOver);
     this.#turns.add(handOver);
-    this.#with.timers.after(TURN_MS, () => this.leave(handOver));
+    this.#with.timers.after(TURN_MS, () => {
+      if (handOver.flush === undefined) this.leave(handOver);
+    });
     start();
   }
 
-  /** Gives up the hand-over's place. A flush keeps its turn until its first attempt has ended. */
-  leave(handOver: HandOver, hasTried = false): void {
+  /** Gives up the hand-over's place in the queue, or its turn. */
+  leave(handOver: HandOver): void {
     this.#waiting.delete(handOver);
-    if (hasTried || handOver.flush === undefined) this.#turns.delete(handOver);
+    this.#turns.delete(handOver);
     this.#advance();
   }
 

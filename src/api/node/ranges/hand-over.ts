@@ -40,6 +40,7 @@ export class HandOver implements HandOverProgress {
   readonly #parts: HandOverParts;
   readonly #entry: Entry;
   readonly #wakes = new Set<() => void>();
+  #isCallingListeners = false;
 
   constructor(parts: HandOverParts, entry: Entry, send: (input: RangeInput) => void) {
     this.send = send;
@@ -98,7 +99,8 @@ export class HandOver implements HandOverProgress {
   }
 
   settle(outcome: "ready" | "putOff"): void {
-    this.#parts.pace.leave(this);
+    // A listener that outlasts its time still occupies the application, so it keeps its turn.
+    if (!this.#isCallingListeners) this.#parts.pace.leave(this);
     if (this.isDone) return;
     this.outcome = outcome;
     for (const wake of this.#wakes) wake();
@@ -131,11 +133,12 @@ export class HandOver implements HandOverProgress {
     const retry = new Retry(DELAYS.patient, this.#parts, this.ending.signal);
     const hasFlushed = await retry.until(async () => {
       if (this.isDone) return false;
+      this.#isCallingListeners = true;
       const error = await participants.call({ name: "releasing", subject, entry }, done);
-      pace.leave(this, true);
+      this.#isCallingListeners = false;
+      pace.leave(this);
       return error === undefined || undefined;
     });
-    pace.leave(this, true);
     return hasFlushed === true;
   }
 }
