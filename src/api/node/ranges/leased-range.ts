@@ -17,7 +17,7 @@ class LeaseSignal {
   /** A listener has read the signal, and may have tied work to it that only `acquired` restarts. */
   isWatched = false;
   /** The signals of the ranges that this one was split or merged from. */
-  #earlier: readonly LeaseSignal[] = [];
+  #earlier: Set<LeaseSignal> | undefined;
   /** The present ranges that were split or merged from this one. */
   #heirs: Set<LeasedRange> | undefined;
   #controller: AbortController | undefined;
@@ -33,7 +33,7 @@ class LeaseSignal {
   }
 
   lose(): void {
-    for (const lease of [this, ...this.#earlier]) {
+    for (const lease of this.#withEarlier()) {
       lease.isLost = true;
       // The application's abort listeners must not run inside a step of the seat.
       if (lease.#controller !== undefined) queueMicrotask(() => lease.#abort());
@@ -42,28 +42,32 @@ class LeaseSignal {
 
   /** Whether a listener may have seen the signal abort. */
   get wasSeenLost(): boolean {
-    return this.isLost && [this, ...this.#earlier].some(({ isWatched }) => isWatched);
+    return this.isLost && this.#withEarlier().some(({ isWatched }) => isWatched);
   }
 
   /** Makes `heir` abort a part's signal too, and those of the part's own parts that are in use. */
   passOn(part: LeasedRange, heir: LeasedRange, isBusy: boolean): void {
     const next = LeasedRange.leaseOf(heir);
-    for (const lease of [this, ...this.#earlier]) {
+    for (const lease of this.#withEarlier()) {
       lease.#heirs?.delete(part);
       const isInUse = lease === this || lease.isWatched || isBusy;
-      if (!isInUse || lease.isLost || next.#earlier.includes(lease)) continue;
+      if (!isInUse || lease.isLost) continue;
       (lease.#heirs ??= new Set()).add(heir);
-      next.#earlier = [...next.#earlier, lease];
+      (next.#earlier ??= new Set()).add(lease);
     }
   }
 
   /** The ranges whose only signal, as far as the listeners know, has aborted with this one. */
   takeOrphans(): LeasedRange[] {
-    return [this, ...this.#earlier].flatMap((lease) => {
+    return this.#withEarlier().flatMap((lease) => {
       const heirs = lease.isWatched ? [...(lease.#heirs ?? [])] : [];
       lease.#heirs = undefined;
       return heirs.filter((heir) => !LeasedRange.leaseOf(heir).isWatched);
     });
+  }
+
+  #withEarlier(): LeaseSignal[] {
+    return [this, ...(this.#earlier ?? [])];
   }
 
   #abort(): void {
