@@ -290,25 +290,17 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       if (hasSuccessor(entry.state)) this.#endLease(entry);
       this.unsettled.delete(entry.range.rangeId);
     }
-    const partsOf = (heir: RangeEntry): RangeEntry[] => overlapping(entries.before, heir);
-    const heirs = after.filter((hold) =>
-      partsOf(entryOf(hold)).every(({ state }) => isInUse(state)),
-    );
     const parts = entries.before.filter(({ state }) => isInUse(state));
     const flushes = parts.flatMap(({ state, status }) =>
       state.handOver?.isFinal === true ? (status.handOver ?? []) : [],
     );
-    const steps = heirs.map((hold) => {
-      const [entry, own] = [entryOf(hold), partsOf(entryOf(hold))];
-      entry.adopt(own);
-      return {
-        entry,
-        ...inherit(
-          own.map(({ state }) => state),
-          hold.accepted,
-          flushes.length > 0,
-        ),
-      };
+    const steps = after.flatMap((hold) => {
+      const entry = entryOf(hold);
+      const ownParts = overlapping(entries.before, entry);
+      const states = ownParts.map(({ state }) => state);
+      if (!states.every(isInUse)) return [];
+      entry.adopt(ownParts);
+      return { entry, ...inherit(states, hold.accepted, flushes.length > 0) };
     });
     const continued = steps.map(({ entry }) => entry);
     for (const part of parts) {
