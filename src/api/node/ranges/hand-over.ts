@@ -90,7 +90,7 @@ export class HandOver implements HandOverProgress {
     if (!this.ending.signal.aborted) this.send({ kind: "flushed" });
   }
 
-  /** Set while the listeners are running. It waits for them for a limited time. */
+  /** Waits a limited time for the `releasing` listeners. undefined: they are not running. */
   runningFlush(): Promise<unknown> | undefined {
     const { pace, stopped, timers } = this.#parts;
     return this.flush && !this.isDone

@@ -31,7 +31,7 @@ export type Phase =
 export type Urgency = "optional" | "required" | "recorded";
 
 export interface HandOverState {
-  /** The planner's ask, a move, a successor and `leave` can all want it. The last one ends it. */
+  /** Who wants it: the planner, a move, a successor or `leave`. It ends when none is left. */
   readonly causes: readonly unknown[];
   readonly urgency: Urgency;
   /** The application has let go of the range, so it must acquire it again if the range stays. */

@@ -17,7 +17,7 @@ export interface PreparationFailure {
 /** How the listeners of a new range have ended. "skipped": they were never called. */
 export type Preparation = "skipped" | "failed" | "prepared";
 
-/** What an idle range has none of. Idle ranges share one object, which keeps them small. */
+/** The fields that are all empty in an idle range. Idle ranges share one object to stay small. */
 export interface RangeStatus {
   /** The running listeners of a new range. Later events for its keys wait for them. */
   readonly preparation: Promise<Preparation> | undefined;
@@ -76,7 +76,7 @@ export class RangeEntry implements ParticipantEntry {
     return this.#requests !== undefined && (!this.#requests.isIdle || this.#requests.hasStreams);
   }
 
-  /** For handlers. Reading it costs no reload, because a client starts their work again. */
+  /** For handlers. Their clients repeat aborted work, so this does not count as watched. */
   get signal(): AbortSignal {
     return LeasedRange.leaseOf(this.range).signal;
   }
