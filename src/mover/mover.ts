@@ -159,7 +159,7 @@ export class Mover implements RangeCopies {
       .catch(warn);
     probeRegularly(this.#context, {
       probes,
-      isInUse: (namespace) => this.owned.all().some(({ range }) => range.namespace === namespace),
+      isInUse: (namespace) => this.owned.hasRangeIn(namespace),
       onVerdict: (error) => this.#onStoreVerdict(error),
       onProbed: () => this.#damage.look(),
       onApplied: (holding) => this.#receiver.end(holding),

@@ -1,6 +1,8 @@
 // What replication costs: frames, syncs and bytes.
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { ReplicationParticipant } from "../../src/mover/owner/participant.ts";
+import { Tail } from "../../src/mover/store/tail.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
 const SAFE = { replicas: 3, minInSync: 2 };
@@ -18,6 +20,18 @@ test("idle ranges share one heartbeat a second, which keeps their copies readabl
   await world.pass(10_000);
   expect(world.sent.map(({ request }) => request.kind)).toEqual(Array(20).fill("heartbeat"));
   expect((await world.read("k15", { maxStalenessMs: 2_100 })).nodeId).not.toBe("a");
+});
+
+test("a probe of the store does not list the node's ranges for each keyspace", async () => {
+  const world = await MoverWorld.start("abc", MANY);
+  await world.append("k15", "1");
+  await world.pass(2_000);
+  const all = vi.spyOn(ReplicationParticipant.prototype, "all");
+  const checkpoint = vi.spyOn(Tail.prototype, "checkpoint");
+  await world.pass(11_000);
+  expect(checkpoint).toHaveBeenCalled();
+  expect(all).not.toHaveBeenCalled();
+  vi.restoreAllMocks();
 });
 
 test("heartbeats stop vouching for a copy that was removed", async () => {

@@ -44,4 +44,9 @@ test.each([
   for (const change of changes) participant.onReshaped(change);
   expect(participant.all().map(({ span }) => span)).toEqual(table.map(({ range }) => range.span));
   expect(started.filter(({ hasEnded }) => !hasEnded)).toEqual(participant.all());
+  for (const entry of table) {
+    expect(participant.hasRangeIn("kv")).toBe(true);
+    participant.onEnded(entry);
+  }
+  expect(participant.hasRangeIn("kv")).toBe(false);
 });

@@ -31,6 +31,8 @@ export interface ParticipantParts extends SplitContext {
 
 export class ReplicationParticipant implements RangeParticipant {
   readonly #with: ParticipantParts;
+  /** How many ranges each namespace has here. Every probe of the store asks for each namespace. */
+  readonly #counts = new Map<string, number>();
 
   constructor(parts: ParticipantParts) {
     this.#with = parts;
@@ -59,11 +61,17 @@ export class ReplicationParticipant implements RangeParticipant {
   }
 
   all(): ReplicatedRange[] {
-    return this.#with.ranges.all().flatMap((entry) => {
+    const found: ReplicatedRange[] = [];
+    for (const entry of this.#with.ranges.all()) {
       const replicated = replicatedIn(entry);
       const isFirstPart = (replicated?.split?.parts[0] ?? entry) === entry;
-      return replicated !== undefined && isFirstPart ? replicated : [];
-    });
+      if (replicated !== undefined && isFirstPart) found.push(replicated);
+    }
+    return found;
+  }
+
+  hasRangeIn(namespace: string): boolean {
+    return this.#counts.has(namespace);
   }
 
   /** Notes what the grant asks for, because the record no longer says so once it is accepted. */
@@ -153,7 +161,9 @@ export class ReplicationParticipant implements RangeParticipant {
     if (record === undefined || (known !== undefined && isOf(known, record.descriptor))) return;
     for (const old of [entry, ...ranges.within(keyspace, span)])
       if (replicatedIn(old) !== undefined) this.#end(old);
-    entry.replication = start(record, needsNoData);
+    const replicated = start(record, needsNoData);
+    entry.replication = replicated;
+    this.#count(replicated, 1);
   }
 
   #end(entry: ParticipantEntry): void {
@@ -163,7 +173,14 @@ export class ReplicationParticipant implements RangeParticipant {
     if (replicated === undefined) return;
     replicated.split = undefined;
     replicated.end();
+    this.#count(replicated, -1);
     this.#with.onEnded(replicated);
+  }
+
+  #count({ range: { namespace } }: ReplicatedRange, change: 1 | -1): void {
+    const count = (this.#counts.get(namespace) ?? 0) + change;
+    if (count === 0) this.#counts.delete(namespace);
+    else this.#counts.set(namespace, count);
   }
 }
 
