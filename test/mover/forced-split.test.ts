@@ -1,8 +1,9 @@
 // A split that does not ask the owner meets a write to both halves. Whatever fails next, the halves
 // show all of the write or none of it.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { expectedOf } from "../../src/client/expected-range.ts";
 import type { Request } from "../../src/mover/messages.ts";
+import { ReplicatedRange } from "../../src/mover/owner/replicated-range.ts";
 import { latch } from "../api/world.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 
@@ -123,6 +124,19 @@ test.each(["merge", "failed replica", "forced grant", "hanging handler"])(
     expect(world.contents("b")).toEqual({ b: "1", n: "1", u: "1" });
   },
 );
+
+test("a node that stops during the wait does not begin to replicate the parts", async () => {
+  const world = await MoverWorld.start("abc", SAFE);
+  void writeBoth(world, "a", SILENCE);
+  await world.pass(20);
+  await world.split("m", true);
+  await world.pass(50);
+  const start = vi.spyOn(ReplicatedRange.prototype, "start");
+  await world.kill("a");
+  await world.pass(200);
+  expect(start).not.toHaveBeenCalled();
+  start.mockRestore();
+});
 
 test("a repeat whose keys a split has parted is not told that nothing was done", async () => {
   const world = await MoverWorld.start("abc", SAFE);

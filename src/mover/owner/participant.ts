@@ -97,7 +97,9 @@ export class ReplicationParticipant implements RangeParticipant {
   }
 
   onEnded(entry: ParticipantEntry): void {
-    this.#completeSplit(replicatedIn(entry));
+    // Only a stop ends a range that is still in the table. The other parts must not begin then.
+    const isStop = this.#with.ranges.get(entry.range.rangeId) === entry;
+    if (!isStop) this.#completeSplit(replicatedIn(entry));
     this.#end(entry);
   }
 
