@@ -233,8 +233,9 @@ export class Mover implements RangeCopies {
 
   /** Whether the range's running writes have reached every copy in time, so that it may split. */
   async prepareSplit(rangeId: string, limitMs: number): Promise<boolean> {
-    const [whole, context] = [this.owned.get(rangeId), { ...this.#parts, handlers: this.handlers }];
-    return whole === undefined || prepareSplit(context, whole, limitMs);
+    const whole = this.owned.get(rangeId);
+    if (whole === undefined) return true;
+    return prepareSplit({ ...this.#parts, handlers: this.handlers }, whole, limitMs);
   }
 
   /** undefined: there is no complete copy here that is known to be so recent. */

@@ -51,7 +51,7 @@ export class HoldTable {
   readonly #changed = new Set<string>();
   readonly #byId = new Map<string, Hold>();
   readonly #keyspaces = new Map<string, KeyspaceHolds>();
-  /** What the view shows where that is not the hold; undefined: it does not show the range. */
+  /** The view's ranges that differ from their holds. undefined marks a hold that the view lacks. */
   readonly #shownOtherwise = new Map<string, ShownRange | undefined>();
   #shownCount = 0;
   readonly #queues = Object.entries(QUEUES).map(([name, isDue]) => {

@@ -167,7 +167,7 @@ export class Hold implements CompactRecord {
     return this.state.isKept;
   }
 
-  /** `run` is given after a break, from which numbers and requests are counted anew. */
+  /** Makes the next version. After a lapse, pass a new `run`, so that requests are counted anew. */
   with(changes: Partial<HoldChanges>, run?: HoldRun): Hold {
     const { entry, lease, number, state, unbrokenSince } = this;
     const next = new Hold(this, run ?? { number, unbrokenSince, work: this.#work }, lease, entry);

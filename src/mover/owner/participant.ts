@@ -19,7 +19,10 @@ import { delaySplit, mustDelaySplit, type SplitContext } from "./splits.ts";
 
 /** In `entry.replication`: the range is being accepted under a grant that asks for no data. */
 const NEEDS_NO_DATA = "needsNoData";
-/** In `entry.replication`: the seat had replaced the range before it could begin. Its heirs do. */
+/**
+ * In `entry.replication`: the seat had split or merged the range before it could begin, so the
+ * ranges that were made from it begin in its place.
+ */
 const REPLACED = "replaced";
 
 export interface ParticipantParts extends SplitContext {
@@ -52,7 +55,7 @@ export class ReplicationParticipant implements RangeParticipant {
     return replicatedIn(this.#with.ranges.at(keyspace, position));
   }
 
-  /** Those that cover a span together. undefined: some of its keys are not replicated from here. */
+  /** The ranges that cover a span, or undefined if this node does not replicate all its keys. */
   covering({ keyspace, span }: KeyRange): ReplicatedRange[] | undefined {
     const first = this.at(keyspace, span.startKey);
     if (first !== undefined && spanCovers(first.span, span)) return [first];

@@ -48,7 +48,7 @@ export async function prepareSplit(
   return ended.kind === "answered" && ended.value;
 }
 
-/** Whether a write is under way that the split would part. None is after `prepareSplit`. */
+/** Whether the split would part a running write. There is none after `prepareSplit`. */
 export function mustDelaySplit(
   context: SplitContext,
   { isReady, members, wroteAt }: ReplicatedRange,
