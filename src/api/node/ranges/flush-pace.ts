@@ -26,7 +26,7 @@ export class FlushPace {
   readonly #waiting = new Map<HandOver, () => void>();
   readonly #turns = new Set<HandOver>();
   /** Recent successes, in the order of both their calls and their times. */
-  #successes: { readonly number: number; readonly atMs: number }[] = [];
+  readonly #successes: { readonly number: number; readonly atMs: number }[] = [];
   #lastNumber = 0;
 
   constructor(world: { readonly clock: Clock; readonly timers: Timers }, limitMs: number) {
@@ -87,7 +87,7 @@ export class FlushPace {
     // Flushes that all run at once wait for none of the others.
     if (this.atOnce === Infinity) return;
     const atMs = this.#with.clock.nowMs();
-    if ((this.#successes.at(-1)?.atMs ?? atMs) < atMs - this.limitMs) this.#successes = [];
+    while ((this.#successes[0]?.atMs ?? atMs) < atMs - this.limitMs) this.#successes.shift();
     while ((this.#successes.at(-1)?.number ?? 0) > number) this.#successes.pop();
     this.#successes.push({ number, atMs });
   }

@@ -114,12 +114,13 @@ export class HandOver implements HandOverProgress {
 
   async #drain(earlier?: Promise<unknown>): Promise<void> {
     const [{ drain, ending }, entry] = [this, this.#entry];
-    const { drainMs, participants } = this.#parts;
+    const { drainMs, participants, stopped } = this.#parts;
     drain.extend(drainMs);
     if (entry.state.handOver?.urgency !== "optional") drain.insist();
     if (earlier !== undefined) await earlier;
     const isIdle = await drain.untilIdle(ending.signal);
-    if (ending.signal.aborted || !isInUse(entry.state)) return this.settle("putOff");
+    if (ending.signal.aborted || stopped.aborted || !isInUse(entry.state))
+      return this.settle("putOff");
     this.send({ kind: "drained", isIdle, canFlush: participants.canFlush });
   }
 

@@ -41,12 +41,17 @@ export class RangeIndex implements RangeLookup<RangeEntry> {
   }
 
   all(): RangeEntry[] {
-    return this.shards.flatMap(({ keeper }) => keeper.holds().map(entryOf));
+    const entries: RangeEntry[] = [];
+    for (const { keeper } of this.shards)
+      for (const hold of keeper.holds()) entries.push(entryOf(hold));
+    return entries;
   }
 
   /** The ranges for which `acquired` has succeeded. */
   list(): OwnedRange[] {
-    return this.all().flatMap(({ range, state }) => (state.isPrepared ? [range] : []));
+    return this.all()
+      .filter(({ state }) => state.isPrepared)
+      .map(({ range }) => range);
   }
 }
 
