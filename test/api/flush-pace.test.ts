@@ -1,6 +1,7 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
 import { StorageNode } from "../../src/api/node/storage-node.ts";
+import { expectedOf } from "../../src/client/expected-range.ts";
 import type { OwnedRange } from "../../src/index.ts";
 import { Application } from "./application.ts";
 
@@ -84,4 +85,62 @@ test("balancing waits for a long request without stalling the short ones", async
   });
   expect((await long).map(({ runs }) => runs)).toEqual([["a"], ["a"]]);
   expect((await Promise.all(calls)).filter(({ delayMs }) => delayMs > 4_500)).toEqual([]);
+});
+
+/** Keeps requests of four seconds running on "apple", without a gap, until `isDone`. */
+async function whileBusy(app: Application, begin: () => Promise<unknown>, isDone: () => boolean) {
+  const calls: ReturnType<typeof app.call>[] = [];
+  await app.until(async () => {
+    if (calls.push(app.call("apple", 4_000)) === 20) await begin();
+    await app.pass(500);
+    return calls.length > 20 && isDone();
+  });
+  expect((await Promise.all(calls)).filter(({ runs }) => runs.length !== 1)).toEqual([]);
+}
+
+test("a merge gets the whole drain time, because only balancing is cut short", async () => {
+  const app = await Application.start({ splitAt: ["m"], placement: "manual" });
+  const a = await app.add("a");
+  await app.grant(a);
+  await whileBusy(
+    app,
+    () => app.merge(),
+    () => a.ranges().length === 1,
+  );
+});
+
+test("so does the reload of a range whose signal has aborted with its sibling", async () => {
+  const app = await Application.start({ placement: "manual" });
+  const [a] = [await app.add("a", { flushMs: 0 }), await app.add("b")];
+  await app.grant(a);
+  await app.split("m");
+  const [, right] = await app.ranges();
+  const items = [{ ...expectedOf(right), nodeId: "b", incarnation: undefined }];
+  const grant = { group: right.group, items, onlyUnowned: false, handOver: true };
+  await whileBusy(
+    app,
+    () => app.cadastre.client.ownership.grant(grant),
+    () => app.log.filter((line) => line === "a acquired").length === 2,
+  );
+});
+
+test("a range that cannot be prepared for its flush does not keep its turn", async () => {
+  const app = await Application.start({ splitAt: ["m"], placement: "manual" });
+  const a = await app.add("a");
+  StorageNode.add(a, () => ({
+    flushes: { limitMs: 3_000, atOnce: 1 },
+    acquired: ({ span }) => span.endKey?.[0] === "m".charCodeAt(0) || Promise.reject(new Error()),
+    releasing: () => {},
+  }));
+  await app.ask(a);
+  await app.until(() => a.ranges().length === 1);
+  const [left, right] = await app.ranges();
+  const sides = { left: expectedOf(left), right: expectedOf(right) };
+  await app.cadastre.client.ownership.mergeRanges({ group: left.group, ...sides, atOnce: true });
+  await app.split("t");
+  await app.pass(1_000);
+  const ended = [a.leave().then(() => "left"), app.pass(8_000).then(() => "stuck")];
+  const outcome = await Promise.race(ended);
+  await a.abandon();
+  expect(outcome).toBe("left");
 });

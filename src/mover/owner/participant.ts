@@ -19,7 +19,10 @@ import { delaySplit, mustDelaySplit, type SplitContext } from "./splits.ts";
 
 /** In `entry.replication`: the range is being accepted under a grant that asks for no data. */
 const NEEDS_NO_DATA = "needsNoData";
-/** In `entry.replication`: the seat had replaced the range before it could begin. Its heirs do. */
+/**
+ * In `entry.replication`: the seat had split or merged the range before it could begin, so the
+ * ranges that were made from it begin in its place.
+ */
 const REPLACED = "replaced";
 
 export interface ParticipantParts extends SplitContext {
@@ -31,6 +34,8 @@ export interface ParticipantParts extends SplitContext {
 
 export class ReplicationParticipant implements RangeParticipant {
   readonly #with: ParticipantParts;
+  /** How many ranges each namespace has here. Every probe of the store asks for each namespace. */
+  readonly #counts = new Map<string, number>();
 
   constructor(parts: ParticipantParts) {
     this.#with = parts;
@@ -50,7 +55,7 @@ export class ReplicationParticipant implements RangeParticipant {
     return replicatedIn(this.#with.ranges.at(keyspace, position));
   }
 
-  /** Those that cover a span together. undefined: some of its keys are not replicated from here. */
+  /** The ranges that cover a span, or undefined if this node does not replicate all its keys. */
   covering({ keyspace, span }: KeyRange): ReplicatedRange[] | undefined {
     const first = this.at(keyspace, span.startKey);
     if (first !== undefined && spanCovers(first.span, span)) return [first];
@@ -59,11 +64,17 @@ export class ReplicationParticipant implements RangeParticipant {
   }
 
   all(): ReplicatedRange[] {
-    return this.#with.ranges.all().flatMap((entry) => {
+    const found: ReplicatedRange[] = [];
+    for (const entry of this.#with.ranges.all()) {
       const replicated = replicatedIn(entry);
       const isFirstPart = (replicated?.split?.parts[0] ?? entry) === entry;
-      return replicated !== undefined && isFirstPart ? replicated : [];
-    });
+      if (replicated !== undefined && isFirstPart) found.push(replicated);
+    }
+    return found;
+  }
+
+  hasRangeIn(namespace: string): boolean {
+    return this.#counts.has(namespace);
   }
 
   /** Notes what the grant asks for, because the record no longer says so once it is accepted. */
@@ -89,7 +100,9 @@ export class ReplicationParticipant implements RangeParticipant {
   }
 
   onEnded(entry: ParticipantEntry): void {
-    this.#completeSplit(replicatedIn(entry));
+    // Only a stop ends a range that is still in the table. The other parts must not begin then.
+    const isStop = this.#with.ranges.get(entry.range.rangeId) === entry;
+    if (!isStop) this.#completeSplit(replicatedIn(entry));
     this.#end(entry);
   }
 
@@ -153,7 +166,9 @@ export class ReplicationParticipant implements RangeParticipant {
     if (record === undefined || (known !== undefined && isOf(known, record.descriptor))) return;
     for (const old of [entry, ...ranges.within(keyspace, span)])
       if (replicatedIn(old) !== undefined) this.#end(old);
-    entry.replication = start(record, needsNoData);
+    const replicated = start(record, needsNoData);
+    entry.replication = replicated;
+    this.#count(replicated, 1);
   }
 
   #end(entry: ParticipantEntry): void {
@@ -163,7 +178,14 @@ export class ReplicationParticipant implements RangeParticipant {
     if (replicated === undefined) return;
     replicated.split = undefined;
     replicated.end();
+    this.#count(replicated, -1);
     this.#with.onEnded(replicated);
+  }
+
+  #count({ range: { namespace } }: ReplicatedRange, change: 1 | -1): void {
+    const count = (this.#counts.get(namespace) ?? 0) + change;
+    if (count === 0) this.#counts.delete(namespace);
+    else this.#counts.set(namespace, count);
   }
 }
 

@@ -40,6 +40,7 @@ export class HandOver implements HandOverProgress {
   readonly #parts: HandOverParts;
   readonly #entry: Entry;
   readonly #wakes = new Set<() => void>();
+  #isCallingListeners = false;
 
   constructor(parts: HandOverParts, entry: Entry, send: (input: RangeInput) => void) {
     this.send = send;
@@ -89,7 +90,7 @@ export class HandOver implements HandOverProgress {
     if (!this.ending.signal.aborted) this.send({ kind: "flushed" });
   }
 
-  /** Set while the listeners are running. It waits for them for a limited time. */
+  /** Waits a limited time for the `releasing` listeners. undefined: they are not running. */
   runningFlush(): Promise<unknown> | undefined {
     const { pace, stopped, timers } = this.#parts;
     return this.flush && !this.isDone
@@ -98,7 +99,8 @@ export class HandOver implements HandOverProgress {
   }
 
   settle(outcome: "ready" | "putOff"): void {
-    this.#parts.pace.leave(this);
+    // A listener that outlasts its time still occupies the application, so it keeps its turn.
+    if (!this.#isCallingListeners) this.#parts.pace.leave(this);
     if (this.isDone) return;
     this.outcome = outcome;
     for (const wake of this.#wakes) wake();
@@ -112,12 +114,13 @@ export class HandOver implements HandOverProgress {
 
   async #drain(earlier?: Promise<unknown>): Promise<void> {
     const [{ drain, ending }, entry] = [this, this.#entry];
-    const { drainMs, participants } = this.#parts;
+    const { drainMs, participants, stopped } = this.#parts;
     drain.extend(drainMs);
     if (entry.state.handOver?.urgency !== "optional") drain.insist();
     if (earlier !== undefined) await earlier;
     const isIdle = await drain.untilIdle(ending.signal);
-    if (ending.signal.aborted || !isInUse(entry.state)) return this.settle("putOff");
+    if (ending.signal.aborted || stopped.aborted || !isInUse(entry.state))
+      return this.settle("putOff");
     this.send({ kind: "drained", isIdle, canFlush: participants.canFlush });
   }
 
@@ -131,11 +134,12 @@ export class HandOver implements HandOverProgress {
     const retry = new Retry(DELAYS.patient, this.#parts, this.ending.signal);
     const hasFlushed = await retry.until(async () => {
       if (this.isDone) return false;
+      this.#isCallingListeners = true;
       const error = await participants.call({ name: "releasing", subject, entry }, done);
-      pace.leave(this, true);
+      this.#isCallingListeners = false;
+      pace.leave(this);
       return error === undefined || undefined;
     });
-    pace.leave(this, true);
     return hasFlushed === true;
   }
 }

@@ -271,8 +271,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       const entry = this.get(range.rangeId);
       if (entry === undefined || !this.#isCurrent(entry, range)) return;
       const handOver = this.handOver(entry, range, "optional");
-      await handOver?.done;
-      if (handOver?.outcome !== "ready") continue;
+      if (handOver === undefined) return;
+      // The application has stopped its work on the range, so this is worth a longer stall.
+      handOver.drain.stallMs = Infinity;
+      await handOver.done;
+      if (handOver.outcome !== "ready") continue;
       return this.#input(entry, { kind: "calledOff", cause: range, mustReload: true });
     }
   }
@@ -287,25 +290,17 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       if (hasSuccessor(entry.state)) this.#endLease(entry);
       this.unsettled.delete(entry.range.rangeId);
     }
-    const partsOf = (heir: RangeEntry): RangeEntry[] => overlapping(entries.before, heir);
-    const heirs = after.filter((hold) =>
-      partsOf(entryOf(hold)).every(({ state }) => isInUse(state)),
-    );
     const parts = entries.before.filter(({ state }) => isInUse(state));
     const flushes = parts.flatMap(({ state, status }) =>
       state.handOver?.isFinal === true ? (status.handOver ?? []) : [],
     );
-    const steps = heirs.map((hold) => {
-      const [entry, own] = [entryOf(hold), partsOf(entryOf(hold))];
-      entry.adopt(own);
-      return {
-        entry,
-        ...inherit(
-          own.map(({ state }) => state),
-          hold.accepted,
-          flushes.length > 0,
-        ),
-      };
+    const steps = after.flatMap((hold) => {
+      const entry = entryOf(hold);
+      const ownParts = overlapping(entries.before, entry);
+      const states = ownParts.map(({ state }) => state);
+      if (!states.every(isInUse)) return [];
+      entry.adopt(ownParts);
+      return { entry, ...inherit(states, hold.accepted, flushes.length > 0) };
     });
     const continued = steps.map(({ entry }) => entry);
     for (const part of parts) {
