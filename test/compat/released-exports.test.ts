@@ -12,16 +12,17 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { type Build, moduleOf, releasedBuild, RELEASES, TODAY } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
+import { modulePath } from "../kit/processes/module-path.ts";
 
 /** Types that callers write, so today's must accept every released value. Callers read the rest. */
 const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources)$/;
 /** Options whose values callers get from the library itself, so they grow with it. */
 const LIBRARY_MADE = '"client" | "channels"';
 /** Unions that callers only read, and that may gain members. */
-const OPEN_UNIONS: Readonly<Record<string, string>> = {
-  "storage/errors": "StorageErrorCode",
-  "mover/messages": "Request",
-};
+const OPEN_UNIONS = [
+  { name: "StorageErrorCode", released: "storage/errors.d.ts", source: "src/storage/errors.ts" },
+  { name: "Request", released: "mover/messages.d.ts", source: "src/mover/messages.ts" },
+];
 const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
 const SERVICES = {
   "0.1.0": FIRST_SERVICES,
@@ -45,7 +46,8 @@ test.each(RELEASES)(
   "%s: every released entry point exports every value that it did",
   async (release) => {
     const released = await releasedBuild(release);
-    expect(exportsOf(TODAY)).toMatchObject(exportsOf(released));
+    const moved = JSON.stringify(exportsOf(TODAY)).replaceAll(/dist\/(common|library)/g, "dist");
+    expect(JSON.parse(moved)).toMatchObject(exportsOf(released));
     const kindsIn = (build: Build, file: string): object => {
       const values = Object.entries(moduleOf<object>(build, file));
       return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
@@ -64,7 +66,7 @@ test.each(RELEASES)(
     const folder = freshFolder();
     copyDeclarations(released, path.join(folder, "old"));
     copyDeclarations(TODAY, path.join(folder, "today"));
-    for (const [file, name] of Object.entries(OPEN_UNIONS)) widen(folder, file, name);
+    for (const union of OPEN_UNIONS) widen(folder, union);
     useTodaysClient(folder);
     addEvents(folder);
     const lines = entryPoints(released).map((file) => checksOf(released, file));
@@ -89,11 +91,17 @@ function copyDeclarations({ root }: Build, target: string): void {
   }
 }
 
+/** Where the copy of today's declarations has a module that a release has at this path. */
+function todaysPath(file: string): string {
+  const dist = path.join(TODAY.root, "dist");
+  return path.join("today", path.relative(dist, modulePath(dist, file)));
+}
+
 /** Adds today's members to a union, if the release has it. */
-function widen(folder: string, file: string, name: string): void {
-  const old = path.join(folder, "old", `${file}.d.ts`);
+function widen(folder: string, { name, released, source }: (typeof OPEN_UNIONS)[number]): void {
+  const old = path.join(folder, "old", released);
   if (!existsSync(old)) return;
-  const today = JSON.stringify(path.join(folder, "today", `${file}.js`));
+  const today = JSON.stringify(path.join(folder, source.replace(/^src(.*)ts$/, "today$1js")));
   const text = readFileSync(old, "utf8");
   writeFileSync(old, text.replace(`type ${name} =`, `$& import(${today}).${name} |`));
 }
@@ -109,7 +117,7 @@ function addEvents(folder: string): void {
 /** Only the library can make a Client, so the one that a program passes on has today's services. */
 function useTodaysClient(folder: string): void {
   const old = path.join(folder, "old/fence/seat-options.d.ts");
-  const today = JSON.stringify(path.join(folder, "today/client/client.js"));
+  const today = JSON.stringify(path.join(folder, todaysPath("client/client.js")));
   writeFileSync(old, readFileSync(old, "utf8").replace(/"\.\.\/client\/client\.[jt]s"/, today));
 }
 
@@ -120,7 +128,7 @@ function checksOf(released: Build, file: string): string[] {
   const values = Object.keys(moduleOf<object>(released, file));
   const lines = [
     `import * as ${old} from "./old/${file}";`,
-    `import * as ${today} from "./today/${file}";`,
+    `import * as ${today} from "./${todaysPath(file)}";`,
     ...values.map((name) => `${today}.${name} satisfies typeof ${old}.${name};`),
   ];
   for (const name of exportedNames(released, file).filter((one) => !values.includes(one))) {

@@ -1,11 +1,15 @@
 /** The side of builds.ts that runs in the measuring program. */
 
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { modulePath } from "../../kit/processes/module-path.ts";
+
 /** Named steps, whose arguments and answers are plain data. */
 export type Steps<S> = Record<keyof S, (...args: never[]) => Promise<unknown>>;
 
 /** Loads a module, such as "client/index.js", of the build that is being measured. */
 export function fromBuild<Module>(file: string): Promise<Module> {
-  return import(new URL(file, process.argv[2]).href) as Promise<Module>;
+  const dist = fileURLToPath(process.argv[2] ?? "");
+  return import(pathToFileURL(modulePath(dist, file)).href) as Promise<Module>;
 }
 
 /** A step that fails ends the process, which fails the scenario. */

@@ -13,6 +13,7 @@ import type { Finding, Setting } from "../bench.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { atMost, type Measured, type RowHead } from "../report/results.ts";
 import { median, percentile, spreadOf } from "../statistics.ts";
+import { modulePath } from "../../kit/processes/module-path.ts";
 
 export const PAUSE_ROW: Omit<RowHead, "name" | "what"> = {
   unit: "ms",
@@ -74,8 +75,9 @@ export function pauseFinding([ours = [], peer]: readonly number[][], method: str
 
 async function libraryOf(root: string): Promise<Library> {
   const library = {};
-  for (const file of ["index.js", "cli/demo/tour/fleet.js", "cli/demo/tour/local-fleet.js"]) {
-    Object.assign(library, await import(pathToFileURL(path.join(root, "dist", file)).href));
+  for (const file of ["index.js", "demo/tour/fleet.js", "demo/tour/local-fleet.js"]) {
+    const found = modulePath(path.join(root, "dist"), file);
+    Object.assign(library, await import(pathToFileURL(found).href));
   }
   return library as Library;
 }

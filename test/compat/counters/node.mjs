@@ -3,13 +3,15 @@
 // in cadastre/level, or with a URL in PostgreSQL.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 
 const [root, endpoints, id, port, dataDir, databaseUrl] = process.argv.slice(2);
-const load = (file) => import(pathToFileURL(`${root}/dist/${file}`).href);
+const require = createRequire(`${root}/package.json`);
+const load = (name) => import(pathToFileURL(require.resolve(name)).href);
 
 async function onLevel() {
-  const store = await (await load("level/index.js")).openLevelStore(`${dataDir}/values`);
+  const store = await (await load("cadastre/level")).openLevelStore(`${dataDir}/values`);
   const handler = async (context, { method }) => {
     if (method === "GET") return { body: await store.get(context) };
     if (method === "PUT") return store.put(context, context.body);
@@ -23,7 +25,7 @@ async function onLevel() {
 
 async function onPostgres() {
   const { Pool } = await import("pg");
-  const { postgresFence } = await load("postgres/index.js");
+  const { postgresFence } = await load("cadastre/postgres");
   const fence = postgresFence(new Pool({ connectionString: databaseUrl }));
   const upsert = "ON CONFLICT (key) DO UPDATE SET value";
   const statements = {
@@ -40,7 +42,7 @@ async function onPostgres() {
 }
 
 const { handler, mover } = await (databaseUrl === undefined ? onLevel() : onPostgres());
-const cadastre = (await load("index.js")).connect(endpoints);
+const cadastre = (await load("cadastre")).connect(endpoints);
 const node = await cadastre.join({ id, address: `127.0.0.1:${port}`, dataDir, mover });
 node.on("warning", ({ message }) => process.stderr.write(`${message}\n`));
 const listener = node.http(handler);

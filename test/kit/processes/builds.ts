@@ -15,6 +15,7 @@ import type * as demoClient from "../../../src/demo/client.ts";
 import type * as demoNode from "../../../src/demo/node.ts";
 import type * as fence from "../../../src/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
+import { modulePath } from "./module-path.ts";
 
 export const RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 export type Release = (typeof RELEASES)[number];
@@ -83,7 +84,7 @@ async function extractRelease(commit: string, folder: string): Promise<void> {
  * an `import` would have vitest transform the whole build first.
  */
 export function moduleOf<Module>(build: Build, file: string): Module {
-  return createRequire(import.meta.url)(path.join(build.root, "dist", file)) as Module;
+  return createRequire(import.meta.url)(modulePath(path.join(build.root, "dist"), file)) as Module;
 }
 
 export type Library = typeof clientGrpc & typeof fence & typeof demoClient & typeof demoNode;
