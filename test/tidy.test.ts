@@ -32,18 +32,18 @@ const ENTRY_POINTS: Record<string, string> = {
   "src/cli/main.ts": "loaded by cadastre.cjs, the binary",
   "src/cli/command-table.ts": "the whole command tree, for tests and generated documentation",
   "src/index.ts": "the public entry point cadastre",
-  "src/client/index.ts": "the public entry point cadastre/client",
-  "src/client/grpc/index.ts": "the public entry point cadastre/client/grpc",
-  "src/fence/index.ts": "the public entry point cadastre/fence",
-  "src/fence/grpc/index.ts": "the public entry point cadastre/fence/grpc",
-  "src/fence/grpc/renewal-worker.ts": "the thread that renewal-thread.ts starts",
-  "src/keys/index.ts": "the public entry point cadastre/keys",
-  "src/postgres/index.ts": "the public entry point cadastre/postgres",
-  "src/level/index.ts": "the public entry point cadastre/level",
+  "src/library/client/index.ts": "the public entry point cadastre/client",
+  "src/library/client/grpc/index.ts": "the public entry point cadastre/client/grpc",
+  "src/library/fence/index.ts": "the public entry point cadastre/fence",
+  "src/library/fence/grpc/index.ts": "the public entry point cadastre/fence/grpc",
+  "src/library/fence/grpc/renewal-worker.ts": "the thread that renewal-thread.ts starts",
+  "src/common/keys/index.ts": "the public entry point cadastre/keys",
+  "src/library/postgres/index.ts": "the public entry point cadastre/postgres",
+  "src/library/level/index.ts": "the public entry point cadastre/level",
   "src/testing/index.ts": "the public entry point cadastre/testing",
-  "src/raft/inspect/invariants.ts": "run after every step by tests and the simulator",
-  "src/machine/root/invariants.ts": "run after every entry by tests and the simulator",
-  "src/machine/shard/invariants.ts": "run after every entry by tests and the simulator",
+  "src/directory/raft/inspect/invariants.ts": "run after every step by tests and the simulator",
+  "src/directory/machine/root/invariants.ts": "run after every entry by tests and the simulator",
+  "src/directory/machine/shard/invariants.ts": "run after every entry by tests and the simulator",
 };
 
 /** Prose and configuration that people read, beside src and test. */
@@ -109,22 +109,24 @@ test("no file of src is dead", () => {
 });
 
 test("raft's invariants and its SPEC number the same things", () => {
-  const file = "src/raft/SPEC.md";
-  if (!existsSync(path.join(root, "src/raft"))) return;
+  const file = "src/directory/raft/SPEC.md";
+  if (!existsSync(path.join(root, "src/directory/raft"))) return;
   expect(
     checkSpecNumbers({
       name: file,
       prefixes: ["R"],
       spec: read(file),
-      invariants: read("src/raft/inspect/invariants.ts"),
+      invariants: read("src/directory/raft/inspect/invariants.ts"),
     }),
   ).toEqual([]);
 });
 
 test("the machines' invariants and their SPEC number the same things", () => {
-  const file = "src/machine/SPEC.md";
-  if (!existsSync(path.join(root, "src/machine"))) return;
-  const invariants = typed.filter((one) => /^src\/machine\/.*invariants\.ts$/.test(one.path));
+  const file = "src/directory/machine/SPEC.md";
+  if (!existsSync(path.join(root, "src/directory/machine"))) return;
+  const invariants = typed.filter((one) =>
+    /^src\/directory\/machine\/.*invariants\.ts$/.test(one.path),
+  );
   expect(
     checkSpecNumbers({
       name: file,
@@ -153,9 +155,9 @@ test("no file names the place where it was written", () => {
 
 test("no folder of the server or the balancer holds more than 20 files", () => {
   const folders = source.flatMap(
-    (one) => /^src\/(?:server|balancer).*\//.exec(one.path)?.[0] ?? [],
+    (one) => /^src\/directory\/(?:server|balancer).*\//.exec(one.path)?.[0] ?? [],
   );
   const sizeOf = (folder: string): number => folders.filter((one) => one === folder).length;
-  expect(sizeOf("src/server/peers/")).toBeGreaterThan(0);
+  expect(sizeOf("src/directory/server/peers/")).toBeGreaterThan(0);
   expect([...new Set(folders)].filter((folder) => sizeOf(folder) > 20)).toEqual([]);
 });

@@ -157,7 +157,7 @@ async function typecheck() {
 
 /** The console runs in a browser, so it has its own compiler options. */
 async function typecheckConsole() {
-  return hasConsole() ? runTool("tsc", ["-p", "src/console"]) : 0;
+  return hasConsole() ? runTool("tsc", ["-p", "src/directory/console"]) : 0;
 }
 
 async function checkFormat() {

@@ -73,8 +73,8 @@ export async function compile() {
     try {
       const exitCode = await runTool("tsc", ["-p", "tsconfig.json", "--outDir", fresh]);
       if (exitCode !== 0) throw new StepFailed("cadastre: the build failed; the errors are above");
-      await inlineExports(path.join(fresh, "wire/package-files.js"));
-      if (hasConsole()) await bundleConsole(path.join(fresh, "console"));
+      await inlineExports(path.join(fresh, "common/wire/package-files.js"));
+      if (hasConsole()) await bundleConsole(path.join(fresh, "directory/console"));
       fs.writeFileSync(path.join(fresh, ".stamp"), stamp);
       replaceFolder(dist, fresh);
     } finally {
@@ -95,7 +95,7 @@ async function inlineExports(file) {
 }
 
 export function hasConsole() {
-  return fs.existsSync(path.join(ROOT, "src/console"));
+  return fs.existsSync(path.join(ROOT, "src/directory/console"));
 }
 
 /** The file names are fixed, because the server has one route for each (admin/console.ts). */
@@ -103,7 +103,7 @@ async function bundleConsole(outDir) {
   const { build } = await import("vite");
   const output = { entryFileNames: "console.js", assetFileNames: "console[extname]" };
   await build({
-    root: path.join(ROOT, "src/console"),
+    root: path.join(ROOT, "src/directory/console"),
     base: "./",
     configFile: false,
     logLevel: "warn",

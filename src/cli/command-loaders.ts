@@ -1,40 +1,40 @@
 // The command table: every top-level command of the CLI, in the order of `cadastre --help`. A new
-// file in commands/ is added here and nowhere else. Each command is imported on demand, because
+// command in verbs/ is added here and nowhere else. Each command is imported on demand, because
 // loading modules is most of what a short command costs.
 import { PROCESS_WORLD } from "./connect.ts";
 import type { CommandModule } from "./context.ts";
-import { commandWords } from "./help.ts";
+import { commandWords } from "./messages/help.ts";
 import type { VerbWorld } from "./verb-world.ts";
 
 const LOADERS: Readonly<Record<string, (world: VerbWorld) => Promise<CommandModule>>> = {
-  dev: async () => (await import("./commands/dev.ts")).devCommand(),
-  serve: async () => (await import("./commands/serve.ts")).serveCommand,
-  router: async (world) => (await import("./commands/router.ts")).routerCommand(world),
-  sidecar: async (world) => (await import("./commands/sidecar.ts")).sidecarCommand(world),
-  gateway: async (world) => (await import("./commands/gateway.ts")).gatewayCommand(world),
-  status: async (world) => (await import("./commands/status.ts")).statusCommand(world),
-  cluster: async (world) => (await import("./commands/cluster.ts")).clusterCommand(world),
-  backup: async (world) => (await import("./commands/backup.ts")).backupCommand(world),
-  data: async (world) => (await import("./commands/data.ts")).dataCommand(world),
-  keyspace: async (world) => (await import("./commands/keyspace.ts")).keyspaceCommand(world),
-  shard: async (world) => (await import("./commands/shard.ts")).shardCommand(world),
-  node: async (world) => (await import("./commands/node.ts")).nodeCommand(world),
-  range: async (world) => (await import("./commands/range.ts")).rangeCommand(world),
-  route: async (world) => (await import("./commands/route.ts")).routeCommand(world),
-  grant: async (world) => (await import("./commands/grant.ts")).grantCommand(world),
-  release: async (world) => (await import("./commands/release.ts")).releaseCommand(world),
-  split: async (world) => (await import("./commands/split.ts")).splitCommand(world),
-  merge: async (world) => (await import("./commands/merge.ts")).mergeCommand(world),
-  move: async (world) => (await import("./commands/move.ts")).moveCommand(world),
-  balancer: async (world) => (await import("./commands/balancer.ts")).balancerCommand(world),
-  watch: async (world) => (await import("./commands/watch.ts")).watchCommand(world),
-  top: async (world) => (await import("./commands/top.ts")).topCommand(world),
-  demo: async (world) => (await import("./commands/demo.ts")).demoCommand(world),
-  explain: async (world) => (await import("./commands/explain.ts")).explainCommand(world),
-  import: async (world) => (await import("./commands/import.ts")).importCommand(world),
-  certs: async () => (await import("./commands/certs.ts")).certsCommand,
-  completion: async () => (await import("./commands/completion.ts")).completionCommand,
-  version: async (world) => (await import("./commands/version.ts")).versionCommand(world),
+  dev: async () => (await import("./verbs/dev/dev.ts")).devCommand(),
+  serve: async () => (await import("./verbs/serve.ts")).serveCommand,
+  router: async (world) => (await import("./verbs/router.ts")).routerCommand(world),
+  sidecar: async (world) => (await import("./verbs/sidecar/sidecar.ts")).sidecarCommand(world),
+  gateway: async (world) => (await import("./verbs/gateway.ts")).gatewayCommand(world),
+  status: async (world) => (await import("./verbs/status/status.ts")).statusCommand(world),
+  cluster: async (world) => (await import("./verbs/cluster/cluster.ts")).clusterCommand(world),
+  backup: async (world) => (await import("./verbs/backup/backup.ts")).backupCommand(world),
+  data: async (world) => (await import("./verbs/data.ts")).dataCommand(world),
+  keyspace: async (world) => (await import("./verbs/keyspace/keyspace.ts")).keyspaceCommand(world),
+  shard: async (world) => (await import("./verbs/shard/shard.ts")).shardCommand(world),
+  node: async (world) => (await import("./verbs/node/node.ts")).nodeCommand(world),
+  range: async (world) => (await import("./verbs/range.ts")).rangeCommand(world),
+  route: async (world) => (await import("./verbs/route.ts")).routeCommand(world),
+  grant: async (world) => (await import("./verbs/grant/grant.ts")).grantCommand(world),
+  release: async (world) => (await import("./verbs/release.ts")).releaseCommand(world),
+  split: async (world) => (await import("./verbs/bounds/split.ts")).splitCommand(world),
+  merge: async (world) => (await import("./verbs/bounds/merge.ts")).mergeCommand(world),
+  move: async (world) => (await import("./verbs/move/move.ts")).moveCommand(world),
+  balancer: async (world) => (await import("./verbs/balancer.ts")).balancerCommand(world),
+  watch: async (world) => (await import("./verbs/watch/watch.ts")).watchCommand(world),
+  top: async (world) => (await import("./verbs/top/top.ts")).topCommand(world),
+  demo: async (world) => (await import("./verbs/demo/demo.ts")).demoCommand(world),
+  explain: async (world) => (await import("./verbs/explain/explain.ts")).explainCommand(world),
+  import: async (world) => (await import("./verbs/import/import.ts")).importCommand(world),
+  certs: async () => (await import("./verbs/certs/certs.ts")).certsCommand,
+  completion: async () => (await import("./verbs/completion/completion.ts")).completionCommand,
+  version: async (world) => (await import("./verbs/version.ts")).versionCommand(world),
 };
 
 /**

@@ -2,12 +2,12 @@
 // finds, Ctrl-C, files and the standard input. gRPC is loaded when a verb connects, not before:
 // every command line reads this file.
 import { randomUUID } from "node:crypto";
-import { startTimer } from "../base/long-timer.ts";
+import { startTimer } from "../common/base/time/long-timer.ts";
 import type { CliContext } from "./context.ts";
-import { checkCredentials, tlsOptionsOf } from "./credentials.ts";
-import { readInput } from "./import/read-input.ts";
+import { checkCredentials, tlsOptionsOf } from "./flags/credentials.ts";
+import { readInput } from "./verbs/import/read-input.ts";
 import { findEndpoints } from "./local-cluster.ts";
-import { StopSignals, signalExitCode } from "./stop-signals.ts";
+import { StopSignals, signalExitCode } from "./process/stop-signals.ts";
 import type { Connection, Interrupt, VerbWorld } from "./verb-world.ts";
 
 export const PROCESS_WORLD: VerbWorld = {
@@ -29,7 +29,7 @@ async function connect(context: CliContext): Promise<Connection> {
     connect: connectTo,
     grpcChannel,
     resolveEndpoints,
-  } = await import("../client/grpc/index.ts");
+  } = await import("../library/client/grpc/index.ts");
   const endpoints = await resolveEndpoints(given);
   const client = connectTo(endpoints, {
     clientId: `cli-${randomUUID()}`,

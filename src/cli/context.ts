@@ -3,7 +3,7 @@
 // the options are there once the command line has been parsed.
 import type { Command } from "commander";
 
-/** One file of src/cli/commands: `export const statusCommand: CommandModule = {...}`. */
+/** One file of src/cli/verbs: `export const statusCommand: CommandModule = {...}`. */
 export interface CommandModule {
   /** Adds its verbs. Must do no work and load nothing heavy: it runs for every command line. */
   register(program: Command, context: CliContext): void;

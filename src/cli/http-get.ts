@@ -1,7 +1,7 @@
 // One small HTTP request to a server of this machine or cluster, with a deadline. No pool, no
 // redirects: for health, status and the launcher's control endpoint.
 import { readFile } from "node:fs/promises";
-import { TIMER_MS_MAX } from "../base/long-timer.ts";
+import { TIMER_MS_MAX } from "../common/base/time/long-timer.ts";
 
 export interface HttpAnswer {
   readonly status: number;

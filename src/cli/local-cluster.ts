@@ -3,12 +3,12 @@
 // the folder of this package. A file whose processes are all gone does not count.
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { EXIT } from "../wire/errors.ts";
-import { parseEndpoints } from "./arguments.ts";
+import { EXIT } from "../common/wire/errors.ts";
+import { parseEndpoints } from "./flags/arguments.ts";
 import type { CliContext } from "./context.ts";
-import { readClusterFile, runningServers, type ClusterFile } from "./dev/cluster-file.ts";
-import { isRunning } from "./dev/processes.ts";
-import { CliError, usageError } from "./failure.ts";
+import { readClusterFile, runningServers, type ClusterFile } from "./verbs/dev/cluster-file.ts";
+import { isRunning } from "./verbs/dev/processes.ts";
+import { CliError, usageError } from "./messages/failure.ts";
 
 const FOLDER = ".cadastre";
 

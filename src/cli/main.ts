@@ -2,9 +2,9 @@
 // answers the exit code. It also decides what a failed write means. A service drops the text and
 // keeps running. Any other verb ends when its standard output fails: quietly if the reader went
 // away (`cadastre ... | head`), otherwise with an error. A failed standard error ends nothing.
-import { standardOutput } from "../server/process/background-output.ts";
-import { within } from "../server/transport/system.ts";
-import { EXIT } from "../wire/errors.ts";
+import { standardOutput } from "../directory/server/process/background-output.ts";
+import { within } from "../directory/server/transport/system.ts";
+import { EXIT } from "../common/wire/errors.ts";
 import { loadCommands } from "./command-loaders.ts";
 import type { TextSink } from "./context.ts";
 import { runCli } from "./program.ts";

@@ -2,9 +2,9 @@
 // everything that goes wrong. It knows no process, so that tests run it whole.
 import { styleText } from "node:util";
 import { Command, CommanderError, Option } from "commander";
-import { printableLine } from "../base/printable.ts";
-import { EXIT } from "../wire/errors.ts";
-import { parseDurationMs, parseEndpoints } from "./arguments.ts";
+import { printableLine } from "../common/base/text/printable.ts";
+import { EXIT } from "../common/wire/errors.ts";
+import { parseDurationMs, parseEndpoints } from "./flags/arguments.ts";
 import {
   toJsonText,
   type Answer,
@@ -14,11 +14,17 @@ import {
   type GlobalOptions,
   type TextSink,
 } from "./context.ts";
-import { etcdHint } from "./etcd-hints.ts";
-import { failureJson, failureLine, failureOf, usageError, type Failure } from "./failure.ts";
-import { addExamples, commandPath, commandWords, HELP_STYLE } from "./help.ts";
+import { etcdHint } from "./messages/etcd-hints.ts";
+import {
+  failureJson,
+  failureLine,
+  failureOf,
+  usageError,
+  type Failure,
+} from "./messages/failure.ts";
+import { addExamples, commandPath, commandWords, HELP_STYLE } from "./messages/help.ts";
 import { printableSink } from "./render/printable-sink.ts";
-import { warnOfRepeatedFlags } from "./repeated-flags.ts";
+import { warnOfRepeatedFlags } from "./flags/repeated-flags.ts";
 
 /** What a run of the program is given of the world. */
 export interface CliWorld {

@@ -1,10 +1,10 @@
 // What the verbs that talk to the directory take from the world beside the context: the
 // connection, Ctrl-C, input, and the wall clock. Tests hand in their own; the process's is in
 // connect.ts.
-import type { ChannelFactory } from "../client/channel.ts";
-import type { CallOptions } from "../client/call.ts";
-import type { Client } from "../client/client.ts";
-import type { TlsOptions } from "../tls/tls-files.ts";
+import type { ChannelFactory } from "../library/client/channel.ts";
+import type { CallOptions } from "../library/client/calls/call.ts";
+import type { Client } from "../library/client/client.ts";
+import type { TlsOptions } from "../common/tls/tls-files.ts";
 import type { CliContext } from "./context.ts";
 
 /** The directory, as one run of the CLI reaches it. */

@@ -7,19 +7,25 @@
  * All chance comes from the generator that they are made with.
  */
 
-import type { Prng } from "../base/prng.ts";
-import { failed, type Result } from "../base/result.ts";
-import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
-import type { ChannelFactory, ServerChannel } from "../client/channel.ts";
-import { localRefusal } from "../client/errors.ts";
-import type { Header, Refusal, ShardMapFrame, WatchFrame, WatchRequest } from "../wire/api.ts";
-import type { ApiServices, CallContext } from "../wire/api-services.ts";
+import type { Prng } from "../common/base/prng.ts";
+import { failed, type Result } from "../common/base/result.ts";
+import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import type { ChannelFactory, ServerChannel } from "../library/client/channel.ts";
+import { localRefusal } from "../library/client/errors.ts";
+import type {
+  Header,
+  Refusal,
+  ShardMapFrame,
+  WatchFrame,
+  WatchRequest,
+} from "../common/wire/api.ts";
+import type { ApiServices, CallContext } from "../common/wire/api-services.ts";
 import { calledServices } from "./called-services.ts";
 import { type ChannelWay, ChannelWays, type SlowChannels } from "./channel-ways.ts";
 import type { CutKind } from "./faulty-network.ts";
 import { FrameInbox } from "./frame-inbox.ts";
-import type { ProcessClock } from "./process-clock.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+import type { ProcessClock } from "./virtual/process-clock.ts";
+import type { VirtualClock } from "./virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyChannels>[0]>(
   "FaultyChannels",

@@ -7,19 +7,19 @@
  * memory-transport.ts.
  */
 
-import type { ServerId } from "../base/brands.ts";
-import type { Prng } from "../base/prng.ts";
-import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
-import type { Envelope } from "../raft/messages.ts";
+import type { ServerId } from "../common/base/brands.ts";
+import type { Prng } from "../common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import type { Envelope } from "../directory/raft/messages.ts";
 import type {
   ForwardAnswer,
   ForwardCall,
   Forwarder,
   Transport,
   TransportEvents,
-} from "../replica/ports.ts";
+} from "../directory/replica/ports.ts";
 import { type Meeter, PeerMeetings } from "./peer-meetings.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+import type { VirtualClock } from "./virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultyNetwork>[0]>(
   "FaultyNetwork",

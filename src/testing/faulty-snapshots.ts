@@ -3,18 +3,18 @@
  * in small chunks, late, or break off in the middle; a sender that dies or is cut off is silent.
  */
 
-import type { ServerId } from "../base/brands.ts";
-import type { Prng } from "../base/prng.ts";
-import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
+import type { ServerId } from "../common/base/brands.ts";
+import type { Prng } from "../common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
 import type {
   SnapshotChunk,
   SnapshotFile,
   SnapshotRequest,
   SnapshotSource,
   SnapshotStore,
-} from "../replica/ports.ts";
-import type { ProcessClock } from "./process-clock.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+} from "../directory/replica/ports.ts";
+import type { ProcessClock } from "./virtual/process-clock.ts";
+import type { VirtualClock } from "./virtual/virtual-clock.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<ConstructorParameters<typeof FaultySnapshots>[0]>(
   "FaultySnapshots",

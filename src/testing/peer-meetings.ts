@@ -6,19 +6,25 @@
  * other tells them nothing new.
  */
 
-import type { ServerId } from "../base/brands.ts";
-import { dials, localIds, type Refusal, refusalOf, removed } from "../net/connect/handshake.ts";
+import type { ServerId } from "../common/base/brands.ts";
+import {
+  dials,
+  localIds,
+  type Refusal,
+  refusalOf,
+  removed,
+} from "../directory/net/connect/handshake.ts";
 import {
   heedRefusal,
   refusalByStores,
   SeenByGroup,
   type Standing,
-} from "../net/connect/standing.ts";
-import { DEFAULT_TUNING } from "../net/tuning.ts";
-import type { Envelope } from "../raft/messages.ts";
-import type { SeenAcknowledged } from "../wire/peer/peer-forward.ts";
-import type { ProcessClock } from "./process-clock.ts";
-import type { VirtualClock } from "./virtual-clock.ts";
+} from "../directory/net/connect/standing.ts";
+import { DEFAULT_TUNING } from "../directory/net/tuning.ts";
+import type { Envelope } from "../directory/raft/messages.ts";
+import type { SeenAcknowledged } from "../directory/net/wire/peer-forward.ts";
+import type { ProcessClock } from "./virtual/process-clock.ts";
+import type { VirtualClock } from "./virtual/virtual-clock.ts";
 
 /** One process of a server. */
 export interface Meeter {

@@ -4,20 +4,20 @@
  */
 
 import { randomInt } from "node:crypto";
-import { Cadastre } from "../api/cadastre.ts";
-import type { ConnectOptions } from "../api/connect.ts";
-import type { StorageNode } from "../api/node/storage-node.ts";
-import type { JoinOptions } from "../api/node/join-options.ts";
-import { openLog } from "../api/observe/log.ts";
-import { Prng } from "../base/prng.ts";
-import { type OptionCheck, optionCheck } from "../base/unknown-options.ts";
-import { Client } from "../client/client.ts";
-import type { Clock, Timers } from "../client/ports.ts";
-import { systemClock, systemTimers } from "../server/transport/system.ts";
-import { MemoryHttp } from "./memory-http.ts";
-import { MemoryNodeData } from "./memory-node-data.ts";
-import { MEMORY_ENDPOINT, MemoryServer } from "./memory-server.ts";
-import { MemoryTransfers } from "./mover/memory-transfers.ts";
+import { Cadastre } from "../library/cadastre.ts";
+import type { ConnectOptions } from "../library/connect.ts";
+import type { StorageNode } from "../library/node/storage-node.ts";
+import type { JoinOptions } from "../library/node/join-options.ts";
+import { openLog } from "../library/observe/log.ts";
+import { Prng } from "../common/base/prng.ts";
+import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import { Client } from "../library/client/client.ts";
+import type { Clock, Timers } from "../library/client/ports.ts";
+import { systemClock, systemTimers } from "../directory/server/transport/system.ts";
+import { MemoryHttp } from "./memory/memory-http.ts";
+import { MemoryNodeData } from "./memory/memory-node-data.ts";
+import { MEMORY_ENDPOINT, MemoryServer } from "./memory/memory-server.ts";
+import { MemoryTransfers } from "./replication/memory-transfers.ts";
 
 const warnOfConnectOptions = optionCheck<NonNullable<Parameters<TestCluster["connect"]>[0]>>(
   "a test cluster's connect",

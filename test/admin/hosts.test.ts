@@ -1,7 +1,7 @@
 // Which Host headers pass, for a list as the configuration gives it.
 import { expect, test } from "vitest";
-import { isHostAllowed } from "../../src/admin/hosts.ts";
-import { loadConfig, loadHttp } from "../../src/server/config/load.ts";
+import { isHostAllowed } from "../../src/directory/admin/hosts.ts";
+import { loadConfig, loadHttp } from "../../src/directory/server/config/load.ts";
 import { there } from "../there.ts";
 
 const text = `

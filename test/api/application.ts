@@ -8,7 +8,7 @@ import type {
   Result,
   Routes,
 } from "../../src/index.ts";
-import { refusal } from "../../src/client/index.ts";
+import { refusal } from "../../src/library/client/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { World } from "../kit/virtual/world.ts";
 

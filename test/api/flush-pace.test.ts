@@ -1,7 +1,7 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
-import { StorageNode } from "../../src/api/node/storage-node.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
+import { StorageNode } from "../../src/library/node/storage-node.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
 import type { OwnedRange } from "../../src/index.ts";
 import { Application } from "./application.ts";
 

@@ -1,7 +1,7 @@
 // What `node.run`, and so every wrapper, does around a handler.
 import { expect, test } from "vitest";
 import { type Claim, Rejection, type RequestContext } from "../../src/index.ts";
-import { positionOf } from "../../src/keys/position.ts";
+import { positionOf } from "../../src/common/keys/position.ts";
 import { latch } from "../kit/virtual/time.ts";
 import { LEASE_MS, World } from "../kit/virtual/world.ts";
 

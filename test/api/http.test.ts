@@ -2,8 +2,8 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
-import { httpForwarder } from "../../src/api/http/forward.ts";
-import { receiptToResponse, toStorable } from "../../src/api/http/response.ts";
+import { httpForwarder } from "../../src/library/http/forward.ts";
+import { receiptToResponse, toStorable } from "../../src/library/http/response.ts";
 import {
   type HttpHandler,
   type HttpOptions,
@@ -11,7 +11,7 @@ import {
   Rejection,
   type StorageNode,
 } from "../../src/index.ts";
-import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
 import { latch } from "../kit/virtual/time.ts";
 import { LEASE_MS, World } from "../kit/virtual/world.ts";
 import { processWarnings } from "../warnings.ts";

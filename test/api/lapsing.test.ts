@@ -1,10 +1,10 @@
 // A node whose answers come too late keeps its leases in the cluster, and can hardly use them.
 import { expect, onTestFinished, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import { FaultyChannels, PERFECT_CHANNELS } from "../../src/testing/faulty-channels.ts";
-import { MEMORY_ENDPOINT, MemoryServer } from "../../src/testing/memory-server.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { MEMORY_ENDPOINT, MemoryServer } from "../../src/testing/memory/memory-server.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { clientOf, cadastreOf } from "../kit/virtual/clients.ts";
 
 const RANGES = 6;

@@ -1,9 +1,9 @@
 // Partition numbers through splits, merges, shard splits and restores.
 import { expect, test } from "vitest";
-import { partitionOf } from "../../src/api/partition.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
-import type { KeyspaceRecord } from "../../src/wire/api.ts";
+import { partitionOf } from "../../src/library/partition.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
+import type { KeyspaceRecord } from "../../src/common/wire/api.ts";
 import { splitShard, STOPPED } from "../backup/operator.ts";
 import { backupOf, restore } from "../backup/support.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";

@@ -1,9 +1,9 @@
 // Signals, `owns`, `serial`, slow reads and readiness on a storage node.
 import { expect, test } from "vitest";
-import { FIRST_SHARD } from "../../src/base/brands.ts";
+import { FIRST_SHARD } from "../../src/common/base/brands.ts";
 import type { OwnedRange } from "../../src/index.ts";
-import { localError } from "../../src/api/errors.ts";
-import { defined } from "../../src/base/assert.ts";
+import { localError } from "../../src/library/errors.ts";
+import { defined } from "../../src/common/base/assert.ts";
 import { World } from "../kit/virtual/world.ts";
 import { Application } from "./application.ts";
 

@@ -3,8 +3,8 @@ import { expect, onTestFinished, test } from "vitest";
 import {
   certificateProblem,
   transferAddressesOf,
-} from "../../src/api/node/moving/transfer-port.ts";
-import { TlsFiles } from "../../src/tls/tls-files.ts";
+} from "../../src/library/node/moving/transfer-port.ts";
+import { TlsFiles } from "../../src/common/tls/tls-files.ts";
 import { Pki } from "../tls/pki.ts";
 
 const addressesOf = (transferAddress?: string, advertisedTransferAddress?: string) =>

@@ -1,13 +1,13 @@
 // What the HTTP and gRPC transports owe to the route cache during one attempt.
 import type { RequestListener } from "node:http";
 import { expect, test, vi } from "vitest";
-import { sendRequest } from "../../src/api/http/fetch.ts";
-import { prepareRequest } from "../../src/api/http/prepare.ts";
-import { toRoutedResponse as present } from "../../src/api/http/received.ts";
-import { callTarget } from "../../src/api/routes.ts";
-import { Attempt } from "../../src/client/routing/attempts/attempt.ts";
+import { sendRequest } from "../../src/library/http/fetch.ts";
+import { prepareRequest } from "../../src/library/http/prepare.ts";
+import { toRoutedResponse as present } from "../../src/library/http/received.ts";
+import { callTarget } from "../../src/library/routes.ts";
+import { Attempt } from "../../src/library/client/routing/attempts/attempt.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
-import { MemoryHttp } from "../../src/testing/memory-http.ts";
+import { MemoryHttp } from "../../src/testing/memory/memory-http.ts";
 import { latch } from "../kit/virtual/time.ts";
 
 const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1 };

@@ -1,7 +1,7 @@
 // Each entry point warns once of an unknown option and still runs. The layers below it stay quiet.
 import { expect, test } from "vitest";
-import { connect as connectClient, grpcChannel } from "../../src/client/grpc/index.ts";
-import { RequestQueue } from "../../src/fence/index.ts";
+import { connect as connectClient, grpcChannel } from "../../src/library/client/grpc/index.ts";
+import { RequestQueue } from "../../src/library/fence/index.ts";
 import {
   type Cadastre,
   connect,
@@ -10,7 +10,7 @@ import {
   type Routes,
   type StorageNode,
 } from "../../src/index.ts";
-import { spansOf } from "../../src/keys/index.ts";
+import { spansOf } from "../../src/common/keys/index.ts";
 import { createTestCluster, MemoryStore, VirtualClock } from "../../src/testing/index.ts";
 import { World } from "../kit/virtual/world.ts";
 import { processWarnings } from "../warnings.ts";

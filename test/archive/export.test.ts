@@ -1,13 +1,13 @@
 // Exports of a keyspace's data, while it is written, reshaped and failing.
 import { expect, test } from "vitest";
-import { exportData } from "../../src/archive/export.ts";
-import { Overlay } from "../../src/archive/overlay.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
+import { exportData } from "../../src/cli/archive/export.ts";
+import { Overlay } from "../../src/cli/archive/overlay.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { KeyspaceOptions } from "../../src/index.ts";
-import { exchange } from "../../src/mover/exchange.ts";
-import { REPLY, toFrame, UNKNOWN_REQUEST } from "../../src/mover/messages.ts";
+import { exchange } from "../../src/library/replication/exchange.ts";
+import { REPLY, toFrame, UNKNOWN_REQUEST } from "../../src/library/replication/messages.ts";
 import { MoverWorld, SILENCE, textOf } from "../mover/world.ts";
 import {
   beforeEachRequest,

@@ -5,17 +5,25 @@ import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { installStagedStore, readLineage, stageStore } from "../../src/backup/data-dir.ts";
-import { saveBackup } from "../../src/backup/file.ts";
-import { beginGeneration } from "../../src/backup/generation.ts";
-import { restoreBackup, type RestoreOptions, verifyBackup } from "../../src/backup/restore.ts";
-import type { Bytes } from "../../src/base/bytes.ts";
-import { failed, ok } from "../../src/base/result.ts";
-import { BackupSchedule } from "../../src/server/features/backups/schedule.ts";
-import { systemTimers } from "../../src/server/transport/system.ts";
-import { openLogStore } from "../../src/storage/log/log-store.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { refusal } from "../../src/wire/refusal.ts";
+import {
+  installStagedStore,
+  readLineage,
+  stageStore,
+} from "../../src/directory/backup/data-dir.ts";
+import { saveBackup } from "../../src/directory/backup/file.ts";
+import { beginGeneration } from "../../src/directory/backup/generation.ts";
+import {
+  restoreBackup,
+  type RestoreOptions,
+  verifyBackup,
+} from "../../src/directory/backup/restore.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
+import { failed, ok } from "../../src/common/base/result.ts";
+import { BackupSchedule } from "../../src/directory/server/features/backups/schedule.ts";
+import { systemTimers } from "../../src/directory/server/transport/system.ts";
+import { openLogStore } from "../../src/directory/storage/log/log-store.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { refusal } from "../../src/common/wire/refusal.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { backupOf, imageIn, nextOf, ONE } from "./support.ts";
 

@@ -1,11 +1,15 @@
 // Ways around the waits and checks of a restore or a recovery (law 31), on virtual time.
 import { afterEach, expect, test, vi } from "vitest";
-import { beginGeneration } from "../../src/backup/generation.ts";
-import { type Epoch, type Incarnation, REVISION_INDEX_LIMIT } from "../../src/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { gateOf } from "../../src/machine/shard/restore/gate.ts";
-import { requestDenial, scopeOf } from "../../src/server/transport/auth/policy.ts";
-import { reportEpochs } from "../../src/wire/rpcs/backups.ts";
+import { beginGeneration } from "../../src/directory/backup/generation.ts";
+import {
+  type Epoch,
+  type Incarnation,
+  REVISION_INDEX_LIMIT,
+} from "../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { gateOf } from "../../src/directory/machine/shard/restore/gate.ts";
+import { requestDenial, scopeOf } from "../../src/directory/server/transport/auth/policy.ts";
+import { reportEpochs } from "../../src/common/wire/rpcs/cluster/backups.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { latch } from "../kit/virtual/time.ts";

@@ -1,15 +1,15 @@
 // Recovery from survivors whose groups are at different steps of shard splits, on virtual time.
 import { expect, test, vi } from "vitest";
-import { BackupError } from "../../src/backup/errors.ts";
-import { beginGeneration } from "../../src/backup/generation.ts";
-import { survivingImageOf } from "../../src/backup/load.ts";
-import { generationOf, type GroupId, type Revision } from "../../src/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../src/base/bytes.ts";
-import { checkRoot } from "../../src/machine/root/invariants.ts";
-import { RootMachine } from "../../src/machine/root/machine.ts";
-import { checkShard } from "../../src/machine/shard/invariants.ts";
-import { ShardMachine } from "../../src/machine/shard/machine.ts";
-import { hasWholeSpan } from "../../src/machine/shard/split/child.ts";
+import { BackupError } from "../../src/directory/backup/errors.ts";
+import { beginGeneration } from "../../src/directory/backup/generation.ts";
+import { survivingImageOf } from "../../src/directory/backup/load.ts";
+import { generationOf, type GroupId, type Revision } from "../../src/common/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { checkRoot } from "../../src/directory/machine/root/invariants.ts";
+import { RootMachine } from "../../src/directory/machine/root/machine.ts";
+import { checkShard } from "../../src/directory/machine/shard/invariants.ts";
+import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
+import { hasWholeSpan } from "../../src/directory/machine/shard/split/child.ts";
 import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { Disaster } from "./disaster.ts";

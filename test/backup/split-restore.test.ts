@@ -5,8 +5,8 @@ import {
   generationOf,
   type GroupId,
   REVISION_INDEX_LIMIT,
-} from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+} from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";

@@ -1,15 +1,15 @@
 // The limits that all policies share.
 import { expect, test } from "vitest";
-import { Parking } from "../../src/balancer/by-load/parking.ts";
-import type { CopiedKeyspace } from "../../src/balancer/copies/types.ts";
-import { Draft } from "../../src/balancer/draft.ts";
-import { plan } from "../../src/balancer/planner.ts";
-import type { Fitness } from "../../src/balancer/readiness/types.ts";
-import type { Grant, Move, Step } from "../../src/balancer/step.ts";
-import { type KeyspaceView, TUNING } from "../../src/balancer/types.ts";
-import type { ViewSource } from "../../src/balancer/view.ts";
-import { MOVE_LIMITS } from "../../src/machine/shard/moves/records.ts";
-import { gateOf } from "../../src/machine/shard/restore/gate.ts";
+import { Parking } from "../../src/directory/balancer/by-load/parking.ts";
+import type { CopiedKeyspace } from "../../src/directory/balancer/copies/types.ts";
+import { Draft } from "../../src/directory/balancer/draft.ts";
+import { plan } from "../../src/directory/balancer/planner.ts";
+import type { Fitness } from "../../src/directory/balancer/readiness/types.ts";
+import type { Grant, Move, Step } from "../../src/directory/balancer/step.ts";
+import { type KeyspaceView, TUNING } from "../../src/directory/balancer/types.ts";
+import type { ViewSource } from "../../src/directory/balancer/view.ts";
+import { MOVE_LIMITS } from "../../src/directory/machine/shard/moves/records.ts";
+import { gateOf } from "../../src/directory/machine/shard/restore/gate.ts";
 import { ShardHarness } from "../machine/shard/harness.ts";
 import { there } from "../there.ts";
 import { Model } from "./model.ts";

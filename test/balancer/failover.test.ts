@@ -1,8 +1,8 @@
 // Which in-sync copy may take over an unowned range when stores fail or have lost their data.
 import { expect, test } from "vitest";
-import { judgeUnowned } from "../../src/balancer/rules.ts";
-import type { NodeView, RangeView } from "../../src/balancer/types.ts";
-import type { Epoch, Incarnation, Revision } from "../../src/base/brands.ts";
+import { judgeUnowned } from "../../src/directory/balancer/rules.ts";
+import type { NodeView, RangeView } from "../../src/directory/balancer/types.ts";
+import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
 
 const policy = { placement: "auto", reassignAfterMs: 60_000, requiredLabels: [] } as const;
 const KEYSPACE = { name: "kv", policy, hasLocalData: true, minInSync: 2 };

@@ -1,8 +1,13 @@
 // A cluster as plain data, for the planner: moves take effect at once, and time is set by the test.
-import { plan } from "../../src/balancer/planner.ts";
-import { type Grant, isGrant } from "../../src/balancer/step.ts";
-import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../../src/balancer/types.ts";
-import type { Epoch, Incarnation, Revision } from "../../src/base/brands.ts";
+import { plan } from "../../src/directory/balancer/planner.ts";
+import { type Grant, isGrant } from "../../src/directory/balancer/step.ts";
+import type {
+  ClusterView,
+  KeyspaceView,
+  NodeView,
+  RangeView,
+} from "../../src/directory/balancer/types.ts";
+import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
 import { there } from "../there.ts";
 
 const LONG_AGO_MS = 1e6;

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { explain } from "../../src/balancer/explain.ts";
-import { Observations } from "../../src/balancer/observations.ts";
-import { TUNING } from "../../src/balancer/types.ts";
-import type { Revision } from "../../src/base/brands.ts";
+import { explain } from "../../src/directory/balancer/explain.ts";
+import { Observations } from "../../src/directory/balancer/observations.ts";
+import { TUNING } from "../../src/directory/balancer/types.ts";
+import type { Revision } from "../../src/common/base/brands.ts";
 import { grantsOf, Model } from "./model.ts";
 import { there } from "../there.ts";
 

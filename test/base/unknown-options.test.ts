@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { type OptionCheck, optionCheck } from "../../src/base/unknown-options.ts";
+import { type OptionCheck, optionCheck } from "../../src/common/base/text/unknown-options.ts";
 import { processWarnings } from "../warnings.ts";
 
 function newCheck(): OptionCheck {

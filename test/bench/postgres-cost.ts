@@ -3,9 +3,9 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import pg from "pg";
-import { digestOf } from "../../src/api/operation.ts";
-import type { Epoch } from "../../src/base/brands.ts";
-import { type FencedContext, postgresFence } from "../../src/postgres/index.ts";
+import { digestOf } from "../../src/library/operation.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import { type FencedContext, postgresFence } from "../../src/library/postgres/index.ts";
 import { releasedBuild } from "../kit/processes/builds.ts";
 import { startPostgres } from "../postgres/server.ts";
 import { median } from "./statistics.ts";

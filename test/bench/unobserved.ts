@@ -3,10 +3,10 @@
  * the cheapest HTTP request that there is: in one process, without sockets, to an empty handler.
  */
 
-import { NodeObserver } from "../../src/api/observe/node-observer.ts";
-import { RouteObserver } from "../../src/api/observe/route-observer.ts";
-import { traceHeaders } from "../../src/api/observe/tracing.ts";
-import { systemClock as clock } from "../../src/server/transport/system.ts";
+import { NodeObserver } from "../../src/library/observe/node-observer.ts";
+import { RouteObserver } from "../../src/library/observe/route-observer.ts";
+import { traceHeaders } from "../../src/library/observe/tracing.ts";
+import { systemClock as clock } from "../../src/directory/server/transport/system.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 
 async function report(what: string, count: number, run: () => Promise<unknown>): Promise<void> {

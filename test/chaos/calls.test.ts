@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CoordinationError, localRefusal } from "../../src/client/errors.ts";
+import { CoordinationError, localRefusal } from "../../src/library/client/errors.ts";
 import { ANSWER_SLACK_MS, Calls } from "./calls.ts";
 
 const NAME = { client: "c", what: "lookup", deadlineMs: 100 };

@@ -4,7 +4,7 @@
  * with all the servers.
  */
 
-import { CoordinationError } from "../../src/client/errors.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
 import type { Violation } from "./violation.ts";
 
 export const ANSWER_SLACK_MS = 5_000;

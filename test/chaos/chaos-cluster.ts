@@ -8,8 +8,8 @@
 import { execFile } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { defined } from "../../src/base/assert.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import { defined } from "../../src/common/base/assert.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import { BINARY } from "../kit/processes/builds.ts";
 import { CLUSTER_ID, RealCluster, type ServerAddresses } from "../kit/processes/cluster.ts";
 import { until } from "../kit/processes/waiting.ts";

@@ -3,12 +3,12 @@
  * can be asked at the same instant of one clock.
  */
 
-import type { Epoch } from "../../src/base/brands.ts";
-import type { ChannelFactory } from "../../src/client/channel.ts";
-import type { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
-import type { ProcessStart } from "../../src/fence/process/process-start.ts";
-import type { SeatEvent } from "../../src/fence/seat-events.ts";
-import type { Owner, WatchFrame } from "../../src/wire/api.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import type { ChannelFactory } from "../../src/library/client/channel.ts";
+import type { EpochMap } from "../../src/library/fence/epochs/epoch-map.ts";
+import type { ProcessStart } from "../../src/library/fence/process/process-start.ts";
+import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
+import type { Owner, WatchFrame } from "../../src/common/wire/api.ts";
 import {
   killOwner,
   type SoakOwner,

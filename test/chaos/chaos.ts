@@ -1,6 +1,6 @@
 /** A run of chaos: one cluster, rounds until the time is over or one fails, and their report. */
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import type { Outcome, OutcomeCounts } from "./calls.ts";
 import { ChaosCluster } from "./chaos-cluster.ts";
 import type { Disturbance } from "./disturbance.ts";

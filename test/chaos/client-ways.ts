@@ -3,9 +3,9 @@
  * has learnt of the server: so that a client can be cut off while the cluster works on.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
-import type { ChannelFactory } from "../../src/client/channel.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import type { ChannelFactory } from "../../src/library/client/channel.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { type Direction, OPEN, type Passage, TcpProxy } from "./tcp-proxy.ts";
 
 export class ClientWays {

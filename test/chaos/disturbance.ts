@@ -4,7 +4,7 @@
  * the schedule and know nothing of each other.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import type { ChaosServer } from "./chaos-server.ts";

@@ -4,9 +4,9 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Cause, Header, RangeRecord, WatchFrame } from "../../src/wire/api.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { Cause, Header, RangeRecord, WatchFrame } from "../../src/common/wire/api.ts";
 import type { Operation } from "../history/judge.ts";
 import { judgeRound, type ReadSeen, type RoundSeen } from "./judge.ts";
 import { WitnessedMap } from "./witnessed-map.ts";

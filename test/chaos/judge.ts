@@ -4,8 +4,8 @@
  * of histories; here is only what brings them together.
  */
 
-import type { WatchInput } from "../../src/client/requests.ts";
-import type { Header, LookupAnswer, ReadOptions, WatchFrame } from "../../src/wire/api.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
+import type { Header, LookupAnswer, ReadOptions, WatchFrame } from "../../src/common/wire/api.ts";
 import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { Floors } from "../history/floors.ts";
 import { judge, type Operation } from "../history/judge.ts";

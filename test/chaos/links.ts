@@ -4,7 +4,7 @@
  * that go there, whoever has dialled.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import { OPEN, type Passage, TcpProxy } from "./tcp-proxy.ts";
 
 export interface LinkedServer {

@@ -3,11 +3,11 @@
  * range id, through its library and at single servers, and asks for grants in every way there is.
  */
 
-import type { Bytes } from "../../src/base/bytes.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import type { ChannelFactory, ServerChannel } from "../../src/client/channel.ts";
-import type { Client } from "../../src/client/client.ts";
-import type { Result } from "../../src/base/result.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import type { ChannelFactory, ServerChannel } from "../../src/library/client/channel.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import type { Result } from "../../src/common/base/result.ts";
 import type {
   Descriptor,
   GrantItem,
@@ -15,7 +15,7 @@ import type {
   ListRangesAnswer,
   ReadOptions,
   Refusal,
-} from "../../src/wire/api.ts";
+} from "../../src/common/wire/api.ts";
 import { askGrant } from "../history/ask-grant.ts";
 import type { Operation } from "../history/judge.ts";
 import { realClient } from "../kit/processes/clients.ts";

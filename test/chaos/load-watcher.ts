@@ -3,11 +3,11 @@
  * it leaves, and goes on from its last token with a new client; now and then it begins anew.
  */
 
-import type { Bytes } from "../../src/base/bytes.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
-import type { WatchInput } from "../../src/client/requests.ts";
-import type { WatchFrame } from "../../src/wire/api.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
+import type { WatchFrame } from "../../src/common/wire/api.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import type { RoundHistory } from "./round-history.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import { CHANGE_MS, type ChangingCluster, MemberChanges } from "./member-changes.ts";
 
 const HEALED_AT_MS = 60_000;

@@ -5,7 +5,7 @@
  * change at a time. What was begun must be through soon after all is healed.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import type { Violation } from "./violation.ts";
 

@@ -3,7 +3,7 @@
  * every server all the time.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import { type Disturbance, drawServer, type Field, type Injected } from "./disturbance.ts";
 import { between, type Way } from "./links.ts";
 import type { Passage } from "./tcp-proxy.ts";

@@ -1,8 +1,8 @@
 /** What operators do to a cluster while it works; it ends by itself, and nothing is undone. */
 
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
 import { type Disturbance, drawServer, operated } from "./disturbance.ts";

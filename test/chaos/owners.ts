@@ -3,10 +3,10 @@
  * looked at all the time: no two of them admit a key at once, and none what the log has taken.
  */
 
-import type { Prng } from "../../src/base/prng.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
-import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
-import type { RevisionChanges } from "../../src/wire/api.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
+import { EpochMap } from "../../src/library/fence/epochs/epoch-map.ts";
+import type { RevisionChanges } from "../../src/common/wire/api.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import { OneOwnerChecker } from "../sim/checkers/p16-one-owner.ts";
 import { ChaosOwner } from "./chaos-owner.ts";

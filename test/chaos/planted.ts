@@ -3,11 +3,11 @@
  * that is otherwise as any other, and must be accused of exactly that.
  */
 
-import { assert } from "../../src/base/assert.ts";
-import { ok } from "../../src/base/result.ts";
-import { spanContains } from "../../src/base/span.ts";
-import type { ChannelFactory, ServerChannel } from "../../src/client/channel.ts";
-import type { Header } from "../../src/wire/api.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import { ok } from "../../src/common/base/result.ts";
+import { spanContains } from "../../src/common/base/span.ts";
+import type { ChannelFactory, ServerChannel } from "../../src/library/client/channel.ts";
+import type { Header } from "../../src/common/wire/api.ts";
 import type { Admitted } from "../sim/checkers/p16-one-owner.ts";
 import type { CheckName } from "./violation.ts";
 

@@ -4,10 +4,10 @@
  * many rounds on the same cluster, so that what must be remembered of it is bounded.
  */
 
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { asCoordinationError, CoordinationError } from "../../src/client/errors.ts";
-import { grpcChannel } from "../../src/client/grpc/grpc-channel.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { asCoordinationError, CoordinationError } from "../../src/library/client/errors.ts";
+import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import { watchScopes } from "../sim/actors/watcher.ts";

@@ -4,7 +4,7 @@
  * whatever it draws, so that one of them that draws more or less leaves the others as they were.
  */
 
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 
 export interface Step {
   readonly name: string;

@@ -5,12 +5,12 @@ import {
   type LogTimeMs,
   revisionOf,
   type Term,
-} from "../../src/base/brands.ts";
-import { ShardMachine } from "../../src/machine/shard/machine.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
-import { Applier } from "../../src/replica/apply/applier.ts";
-import { systemClock, systemTimers } from "../../src/server/transport/system.ts";
+} from "../../src/common/base/brands.ts";
+import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
+import { ApplySlices } from "../../src/directory/replica/apply/apply-slices.ts";
+import { Applier } from "../../src/directory/replica/apply/applier.ts";
+import { systemClock, systemTimers } from "../../src/directory/server/transport/system.ts";
 import { applyEntry } from "../kit/processes/stored-state.ts";
 import { judgeCatchingUp, judgeReplicas, type StoredReplica } from "./stored.ts";
 

@@ -3,8 +3,8 @@
  * its log, are in the same state at the same index, and no log ends before what was applied.
  */
 
-import type { ServerId } from "../../src/base/brands.ts";
-import { StorageError } from "../../src/storage/errors.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { StorageError } from "../../src/common/disk/errors.ts";
 import { CLUSTER_ID } from "../kit/processes/cluster.ts";
 import { type StoredGroup, storedGroups } from "../kit/processes/stored-state.ts";
 import { delay } from "../kit/processes/waiting.ts";

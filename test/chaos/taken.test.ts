@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../src/base/brands.ts";
-import type { Cause, Owner, RangeRecord, RevisionChanges } from "../../src/wire/api.ts";
+import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import type { Cause, Owner, RangeRecord, RevisionChanges } from "../../src/common/wire/api.ts";
 import { servedThoughTaken } from "./taken.ts";
 
 const A: Owner = { nodeId: "a", incarnation: 5 as Incarnation };

@@ -3,8 +3,8 @@
  * world hears of it (laws 10 and 12): it has given up first, or has asked for the change itself.
  */
 
-import type { Epoch } from "../../src/base/brands.ts";
-import type { Owner, RevisionChanges } from "../../src/wire/api.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import type { Owner, RevisionChanges } from "../../src/common/wire/api.ts";
 import type { Violation } from "./violation.ts";
 
 /** A storage node's process, as far as this is concerned. */

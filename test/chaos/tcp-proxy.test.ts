@@ -1,7 +1,7 @@
 // What goes through the ways between servers, over real connections on the loopback.
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import { until } from "../kit/processes/waiting.ts";
 import { between, Links } from "./links.ts";
 import { TcpProxy } from "./tcp-proxy.ts";

@@ -4,8 +4,8 @@
  * as they come.
  */
 
-import type { Revision } from "../../src/base/brands.ts";
-import type { RangeRecord, RevisionChanges, WatchFrame } from "../../src/wire/api.ts";
+import type { Revision } from "../../src/common/base/brands.ts";
+import type { RangeRecord, RevisionChanges, WatchFrame } from "../../src/common/wire/api.ts";
 import type { Witness } from "../history/judge.ts";
 import { checkTiling } from "../sim/checkers/p15-tiling.ts";
 import { EpochsChecker } from "../sim/checkers/p17-epochs.ts";

@@ -5,7 +5,7 @@ import {
   parseEndpoints,
   parsePort,
   parseServerId,
-} from "../../src/cli/arguments.ts";
+} from "../../src/cli/flags/arguments.ts";
 
 test.each([
   ["500ms", 500],

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { loadCommands } from "../../src/cli/command-loaders.ts";
 import { COMMANDS } from "../../src/cli/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
-import { GLOBAL_VALUE_FLAGS } from "../../src/cli/help.ts";
+import { GLOBAL_VALUE_FLAGS } from "../../src/cli/messages/help.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { run } from "./run-cli.ts";
 

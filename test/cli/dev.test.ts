@@ -13,20 +13,20 @@ import os from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
-import { writeClusterFile } from "../../src/cli/dev/cluster-file.ts";
+import { writeClusterFile } from "../../src/cli/verbs/dev/cluster-file.ts";
 import {
   claimFolder,
   emptyFolder,
   settleMarker,
   writeServerConfigs,
-} from "../../src/cli/dev/folder.ts";
-import { LineSplitter } from "../../src/cli/dev/line-splitter.ts";
-import { lockFolder } from "../../src/cli/dev/lock.ts";
-import { checkPortsFree, serverAddresses } from "../../src/cli/dev/ports.ts";
-import { isPaused, isRunning, processRef } from "../../src/cli/dev/processes.ts";
-import { commandWords, readyWords } from "../../src/cli/dev/ready-words.ts";
-import { createVoice } from "../../src/cli/dev/voice.ts";
-import { loadConfig } from "../../src/server/config/load.ts";
+} from "../../src/cli/verbs/dev/folder.ts";
+import { LineSplitter } from "../../src/cli/verbs/dev/line-splitter.ts";
+import { lockFolder } from "../../src/cli/verbs/dev/lock.ts";
+import { checkPortsFree, serverAddresses } from "../../src/cli/verbs/dev/ports.ts";
+import { isPaused, isRunning, processRef } from "../../src/cli/verbs/dev/processes.ts";
+import { commandWords, readyWords } from "../../src/cli/verbs/dev/ready-words.ts";
+import { createVoice } from "../../src/cli/verbs/dev/voice.ts";
+import { loadConfig } from "../../src/directory/server/config/load.ts";
 
 let folder: string;
 

@@ -8,8 +8,8 @@ import {
   readClusterFile,
   writeClusterFile,
   type ClusterFile,
-} from "../../src/cli/dev/cluster-file.ts";
-import { processRef } from "../../src/cli/dev/processes.ts";
+} from "../../src/cli/verbs/dev/cluster-file.ts";
+import { processRef } from "../../src/cli/verbs/dev/processes.ts";
 import {
   findEndpoints,
   findLocalCluster,

@@ -1,6 +1,6 @@
 // The times that `route --at` accepts.
 import { expect, test } from "vitest";
-import { parsePastTime } from "../../src/cli/history/options.ts";
+import { parsePastTime } from "../../src/cli/verbs/history/options.ts";
 
 const NOW_MS = Date.UTC(2026, 5, 1, 12);
 

@@ -1,12 +1,12 @@
 // The program around the verbs: options, output, mistakes and failures.
 import { expect, test } from "vitest";
-import { InvariantError } from "../../src/base/assert.ts";
+import { InvariantError } from "../../src/common/base/assert.ts";
 import { COMMANDS } from "../../src/cli/command-table.ts";
 import type { CliContext, CommandModule } from "../../src/cli/context.ts";
-import { CliError } from "../../src/cli/failure.ts";
-import { addExamples } from "../../src/cli/help.ts";
+import { CliError } from "../../src/cli/messages/failure.ts";
+import { addExamples } from "../../src/cli/messages/help.ts";
 import { createProgram } from "../../src/cli/program.ts";
-import { EXIT } from "../../src/wire/errors.ts";
+import { EXIT } from "../../src/common/wire/errors.ts";
 import { run } from "./run-cli.ts";
 
 /** `cadastre probe [thing]`, whose action is the test's. */

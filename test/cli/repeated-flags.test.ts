@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { COMMANDS } from "../../src/cli/command-table.ts";
 import type { CliContext, CommandModule } from "../../src/cli/context.ts";
 import { createProgram } from "../../src/cli/program.ts";
-import { commandsUnder } from "../../src/cli/repeated-flags.ts";
+import { commandsUnder } from "../../src/cli/flags/repeated-flags.ts";
 import { run } from "./run-cli.ts";
 
 const VERB: CommandModule = {

@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { commandLine } from "../../src/base/command-line.ts";
-import { problemsOf } from "../../src/verdict/problems.ts";
+import { commandLine } from "../../src/common/base/text/command-line.ts";
+import { problemsOf } from "../../src/directory/verdict/problems.ts";
 import { there } from "../there.ts";
 import { readSources } from "../tidy/source.ts";
 import { FakeDirectory } from "./commands/fake-directory.ts";

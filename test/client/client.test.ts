@@ -1,10 +1,10 @@
 // Request ids, floors and what the client fills in.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
-import { ok } from "../../src/base/result.ts";
-import type { Client } from "../../src/client/client.ts";
-import type { RequestId } from "../../src/wire/api.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import { ok } from "../../src/common/base/result.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import type { RequestId } from "../../src/common/wire/api.ts";
 import type { Answer } from "./support.ts";
 import { answer, errorOf, FakeNetwork, header, refuse, status } from "./support.ts";
 

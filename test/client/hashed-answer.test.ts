@@ -1,6 +1,6 @@
 // Lookups that ask the server to hash, in a cluster where only some servers can.
 import { expect, test } from "vitest";
-import { ok } from "../../src/base/result.ts";
+import { ok } from "../../src/common/base/result.ts";
 import { errorOf, FakeNetwork, header, status } from "./support.ts";
 
 const KEY = Uint8Array.of(1);

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { httpToSignal, refusalToHttp } from "../../src/client/http-signals.ts";
-import type { Refusal } from "../../src/wire/api.ts";
-import { REASON_NAMES, reasonRow } from "../../src/wire/errors.ts";
+import { httpToSignal, refusalToHttp } from "../../src/library/client/http-signals.ts";
+import type { Refusal } from "../../src/common/wire/api.ts";
+import { REASON_NAMES, reasonRow } from "../../src/common/wire/errors.ts";
 import { descriptor } from "../wire/arbitraries.ts";
 import { record, refusal } from "./support.ts";
 

@@ -1,13 +1,13 @@
 // Which silent connections the client replaces, and which it keeps, in virtual time (law 43).
 import { expect, onTestFinished, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { ok } from "../../src/base/result.ts";
-import type { ServerChannel } from "../../src/client/channel.ts";
-import { Client } from "../../src/client/client.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { ok } from "../../src/common/base/result.ts";
+import type { ServerChannel } from "../../src/library/client/channel.ts";
+import { Client } from "../../src/library/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import type { CallContext } from "../../src/wire/api-services.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import type { CallContext } from "../../src/common/wire/api-services.ts";
 import { pass } from "../kit/virtual/time.ts";
 import { type Answer, answer, progressFrame, refuse, snapshotFrame, status } from "./support.ts";
 

@@ -1,11 +1,11 @@
 /** The client's choice of a server. */
 
 import { expect, test, vi } from "vitest";
-import type { GroupId, MonotonicMs } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { Servers } from "../../src/client/servers.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { refusal } from "../../src/wire/refusal.ts";
+import type { GroupId, MonotonicMs } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { Servers } from "../../src/library/client/servers.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { refusal } from "../../src/common/wire/refusal.ts";
 
 test("a server that failed only for a dead shard is preferred to a silent one (law 41)", () => {
   const servers = new Servers({

@@ -1,11 +1,11 @@
 // A watch over many streams: no gap, no repeat, nothing half, and a dead stream is noticed.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToUtf8 } from "../../src/base/bytes.ts";
-import { failed, ok, type Result } from "../../src/base/result.ts";
-import type { WatchInput } from "../../src/client/requests.ts";
-import type { WatchOptions } from "../../src/client/watch.ts";
-import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../src/wire/api.ts";
+import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
+import { failed, ok, type Result } from "../../src/common/base/result.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
+import type { WatchOptions } from "../../src/library/client/watch/watch.ts";
+import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../src/common/wire/api.ts";
 import {
   answer,
   change,

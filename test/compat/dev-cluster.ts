@@ -5,7 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { readClusterFile } from "../../src/cli/dev/cluster-file.ts";
+import { readClusterFile } from "../../src/cli/verbs/dev/cluster-file.ts";
 import type { Build } from "../kit/processes/builds.ts";
 import { type Running, start } from "../kit/processes/child.ts";
 import type { ServerAddresses } from "../kit/processes/cluster.ts";

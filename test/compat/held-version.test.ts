@@ -4,15 +4,15 @@
  */
 
 import { expect, test } from "vitest";
-import type { LogIndex, LogTimeMs, Term } from "../../src/base/brands.ts";
-import { type Bytes, bytesToHex, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import * as generation from "../../src/backup/generation.ts";
-import * as load from "../../src/backup/load.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
-import type { EntryMeta, GroupMachine } from "../../src/machine/group.ts";
-import * as root from "../../src/machine/root/machine.ts";
-import * as shard from "../../src/machine/shard/machine.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import * as generation from "../../src/directory/backup/generation.ts";
+import * as load from "../../src/directory/backup/load.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
+import type { EntryMeta, GroupMachine } from "../../src/directory/machine/group.ts";
+import * as root from "../../src/directory/machine/root/machine.ts";
+import * as shard from "../../src/directory/machine/shard/machine.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { backupOf, nextOf } from "../backup/support.ts";
 import { ROOT, SHARD, VirtualCluster } from "../kit/virtual/cluster.ts";

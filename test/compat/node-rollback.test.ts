@@ -6,11 +6,11 @@
 import { cpSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/base/brands.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import * as nodeData from "../../src/fence/stores/node-data.ts";
-import * as level from "../../src/level/index.ts";
-import * as holdings from "../../src/mover/holdings.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import * as nodeData from "../../src/library/fence/stores/node-data.ts";
+import * as level from "../../src/library/level/index.ts";
+import * as holdings from "../../src/library/replication/holdings/holdings.ts";
 import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
 import { COUNTERS_DATA } from "./counters/counters.ts";

@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import * as today from "../../src/server/process/server-core.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import * as today from "../../src/directory/server/process/server-core.ts";
 import { backupOf, imageIn } from "../backup/support.ts";
 import { LAST_RELEASE, moduleOf, type Release, releasedBuild } from "../kit/processes/builds.ts";
 import { LINEARIZABLE } from "../kit/virtual/calls.ts";

@@ -2,7 +2,7 @@
 import { pathToFileURL } from "node:url";
 import pg from "pg";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { FENCE_SQL, postgresFence } from "../../src/postgres/index.ts";
+import { FENCE_SQL, postgresFence } from "../../src/library/postgres/index.ts";
 import { releasedBuild } from "../kit/processes/builds.ts";
 import { until } from "../kit/processes/waiting.ts";
 import {

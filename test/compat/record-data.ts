@@ -9,9 +9,9 @@
 import assert from "node:assert/strict";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { Client } from "../../src/client/index.ts";
-import type * as fencedTable from "../../src/demo/fenced-table.ts";
-import type { Epoch } from "../../src/fence/index.ts";
+import type { Client } from "../../src/library/client/index.ts";
+import type * as fencedTable from "../../src/cli/demo/fenced-table.ts";
+import type { Epoch } from "../../src/library/fence/index.ts";
 import { type Library, libraryOf, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 import { isAlive, type Running, start } from "../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../kit/processes/cleanups.ts";

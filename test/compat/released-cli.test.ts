@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import * as commandTable from "../../src/cli/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
-import type * as settings from "../../src/server/config/settings.ts";
-import type * as errors from "../../src/wire/errors.ts";
+import type * as settings from "../../src/directory/server/config/settings.ts";
+import type * as errors from "../../src/common/wire/errors.ts";
 import { type Build, moduleOf, releasedBuild, RELEASES, TODAY } from "../kit/processes/builds.ts";
 
 interface Syntax {

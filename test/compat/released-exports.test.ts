@@ -20,8 +20,16 @@ const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|Clo
 const LIBRARY_MADE = '"client" | "channels"';
 /** Unions that callers only read, and that may gain members. */
 const OPEN_UNIONS = [
-  { name: "StorageErrorCode", released: "storage/errors.d.ts", source: "src/storage/errors.ts" },
-  { name: "Request", released: "mover/messages.d.ts", source: "src/mover/messages.ts" },
+  {
+    name: "StorageErrorCode",
+    released: "storage/errors.d.ts",
+    source: "src/common/disk/errors.ts",
+  },
+  {
+    name: "Request",
+    released: "mover/messages.d.ts",
+    source: "src/library/replication/messages.ts",
+  },
 ];
 const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
 const SERVICES = {

@@ -1,9 +1,9 @@
 // The released library against a cluster whose shard splits while a released storage node runs.
 // The tests are the steps of one story.
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { Client } from "../../src/client/index.ts";
-import type { NodeData, Seat } from "../../src/fence/index.ts";
-import { systemTimers } from "../../src/server/transport/system.ts";
+import type { Client } from "../../src/library/client/index.ts";
+import type { NodeData, Seat } from "../../src/library/fence/index.ts";
+import { systemTimers } from "../../src/directory/server/transport/system.ts";
 import { type Library, libraryOf, releasedBuild } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
 import { RealCluster } from "../kit/processes/cluster.ts";

@@ -2,9 +2,9 @@
 
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Client } from "../../src/client/index.ts";
-import type { EpochMemory, Span } from "../../src/fence/index.ts";
-import type { GrantRequest } from "../../src/wire/api.ts";
+import type { Client } from "../../src/library/client/index.ts";
+import type { EpochMemory, Span } from "../../src/library/fence/index.ts";
+import type { GrantRequest } from "../../src/common/wire/api.ts";
 
 export const DATA: string = fileURLToPath(new URL("data", import.meta.url));
 

@@ -2,10 +2,10 @@
 import { cpSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect, mapFile } from "../../src/client/grpc/index.ts";
-import type { Client, RouteCache, RouteEvent } from "../../src/client/index.ts";
-import { FencedTable } from "../../src/demo/fenced-table.ts";
-import { type Epoch, openEpochFile, openNodeData } from "../../src/fence/index.ts";
+import { connect, mapFile } from "../../src/library/client/grpc/index.ts";
+import type { Client, RouteCache, RouteEvent } from "../../src/library/client/index.ts";
+import { FencedTable } from "../../src/cli/demo/fenced-table.ts";
+import { type Epoch, openEpochFile, openNodeData } from "../../src/library/fence/index.ts";
 import { TODAY } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
 import { until, WAIT_MS } from "../kit/processes/waiting.ts";

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import path from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/index.ts";
-import { TlsFiles } from "../../src/tls/tls-files.ts";
+import { TlsFiles } from "../../src/common/tls/tls-files.ts";
 import { moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 import { cleanUp } from "../kit/processes/cleanups.ts";
 import { WAIT_MS } from "../kit/processes/waiting.ts";

@@ -8,8 +8,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, test } from "vitest";
-import type { Epoch } from "../../src/base/brands.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs/epochs.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import type { EpochMemory, RememberedEpoch } from "../../src/library/fence/epochs/epochs.ts";
 import { errorOf, span } from "../client/support.ts";
 
 /** As one process has it open. */

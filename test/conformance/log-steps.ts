@@ -3,10 +3,16 @@
  * and for each moment since the last check the state that a crash may leave.
  */
 
-import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../../src/base/brands.ts";
-import { bytesToHex, utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import { type Configuration, configurationOf } from "../../src/raft/configuration.ts";
+import type {
+  GroupId,
+  LogIndex,
+  LogTimeMs,
+  ReplicaId,
+  Term,
+} from "../../src/common/base/brands.ts";
+import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { type Configuration, configurationOf } from "../../src/directory/raft/configuration.ts";
 import {
   type Entry,
   type HardState,
@@ -14,8 +20,8 @@ import {
   LOG_START,
   type LogPosition,
   type SnapshotPoint,
-} from "../../src/raft/types.ts";
-import type { DurableStep, LoadedReplica } from "../../src/replica/ports.ts";
+} from "../../src/directory/raft/types.ts";
+import type { DurableStep, LoadedReplica } from "../../src/directory/replica/ports.ts";
 
 export interface TestReplica {
   readonly group: GroupId;

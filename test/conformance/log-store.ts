@@ -6,9 +6,9 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { InvariantError } from "../../src/base/assert.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { DurableStep, LoadedReplica, LogStore } from "../../src/replica/ports.ts";
+import { InvariantError } from "../../src/common/base/assert.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { DurableStep, LoadedReplica, LogStore } from "../../src/directory/replica/ports.ts";
 import {
   describeReplicas,
   entryOf,

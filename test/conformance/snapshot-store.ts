@@ -3,12 +3,12 @@
  * go on where they stood, removals that spare what is open and what was named.
  *
  * Run on storage/ with real files (test/storage/snapshot-conformance.test.ts) and on
- * testing/memory-snapshots.ts.
+ * testing/memory/memory-snapshots.ts.
  */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/base/brands.ts";
-import type { SnapshotName, SnapshotStore } from "../../src/replica/ports.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
+import type { SnapshotName, SnapshotStore } from "../../src/directory/replica/ports.ts";
 import { expectSameBytes, nameAt } from "./snapshot-source.ts";
 
 export interface StoreContext {

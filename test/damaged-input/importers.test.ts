@@ -2,16 +2,16 @@
 // findings of one line each, and a map that is importable only if it tiles the key space.
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { Prng } from "../../src/base/prng.ts";
-import { detectFormat } from "../../src/importers/detect-format.ts";
-import { importMap } from "../../src/importers/import-map.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { detectFormat } from "../../src/cli/importers/detect-format.ts";
+import { importMap } from "../../src/cli/importers/import-map.ts";
 import {
   type ImportedMap,
   isImportable,
   MAP_FORMATS,
   tiles,
-} from "../../src/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../src/importers/text/decode.ts";
+} from "../../src/cli/importers/imported-map.ts";
+import { decodeText, NotTextError } from "../../src/cli/importers/text/decode.ts";
 import { generateMap } from "../fixtures/generate-map.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed, inPieces } from "./damage.ts";
 

@@ -7,8 +7,8 @@ import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
 import { COMMANDS } from "../../src/cli/command-table.ts";
-import { loadConfig, type LoadedConfig } from "../../src/server/config/load.ts";
-import { SETTINGS } from "../../src/server/config/settings.ts";
+import { loadConfig, type LoadedConfig } from "../../src/directory/server/config/load.ts";
+import { SETTINGS } from "../../src/directory/server/config/settings.ts";
 import { run } from "../cli/run-cli.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -19,7 +19,7 @@ const REFUSED = /^a sound disk is refused/;
 export const PLANTED: readonly Planted[] = [
   {
     name: "batches are not synced",
-    file: "src/storage/level/level-db.ts",
+    file: "src/directory/storage/level-db.ts",
     from: "{ sync: true }",
     to: "{ sync: false }",
     fault: "all unsynced lost",
@@ -27,7 +27,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "steps are told before they are written",
-    file: "src/storage/log/group-commit.ts",
+    file: "src/directory/storage/log/group-commit.ts",
     from: "batch.callbacks.push(step.onDurable)",
     to: "step.onDurable()",
     fault: "process killed",
@@ -35,7 +35,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "a file is published without a sync",
-    file: "src/storage/node-files.ts",
+    file: "src/common/disk/node-files.ts",
     from: "this.#handle.datasync()",
     to: "undefined",
     fault: "names kept, data lost",
@@ -43,7 +43,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "a folder is not synced after a rename",
-    file: "src/storage/node-files.ts",
+    file: "src/common/disk/node-files.ts",
     from: "await syncPath(dirname(path));",
     to: "",
     fault: "all unsynced lost",
@@ -51,7 +51,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "a vote does not wait for the second record",
-    file: "src/storage/log/acknowledged.ts",
+    file: "src/directory/storage/log/acknowledged.ts",
     from: "return isUrgent;",
     to: "return false;",
     fault: "LevelDB rolled back",
@@ -59,7 +59,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "indexes are not compared with the second record",
-    file: "src/storage/log/acknowledged.ts",
+    file: "src/directory/storage/log/acknowledged.ts",
     from: "now.index < told.index",
     to: "false",
     fault: "LevelDB rolled back",
@@ -67,7 +67,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "write-ahead files are not checked",
-    file: "src/storage/level/level-files.ts",
+    file: "src/common/disk/level/level-files.ts",
     from: "findWalDamage(file)",
     to: "undefined",
     fault: "bit of a last header flipped",
@@ -75,7 +75,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "a lost write-ahead file is not missed",
-    file: "src/storage/level/level-files.ts",
+    file: "src/common/disk/level/level-files.ts",
     from: "!hasWal",
     to: "false",
     fault: "file lost",
@@ -83,7 +83,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "tables are not checked",
-    file: "src/storage/level/level-files.ts",
+    file: "src/common/disk/level/level-files.ts",
     from: "findTableDamage(table)",
     to: "undefined",
     fault: "32 KiB block zeroed",
@@ -91,7 +91,7 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "writes go on behind a failed append",
-    file: "src/storage/level/level-db.ts",
+    file: "src/directory/storage/level-db.ts",
     from: "this.#lastWrite.then(write)",
     to: "write()",
     fault: FAILED_APPEND,

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from "node:crypto";
-import type { ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import type { DurableStep, LoadedReplica } from "../../src/replica/ports.ts";
-import type { StoreIdentity } from "../../src/storage/log/records.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
+import type { DurableStep, LoadedReplica } from "../../src/directory/replica/ports.ts";
+import type { StoreIdentity } from "../../src/directory/storage/log/records.ts";
 import {
   describeReplicas,
   entryOf,

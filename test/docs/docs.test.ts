@@ -6,7 +6,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseSync } from "vite";
 import { expect, test } from "vitest";
-import { loadConfig } from "../../src/server/config/load.ts";
+import { loadConfig } from "../../src/directory/server/config/load.ts";
 import { filesUnder } from "../tidy/source.ts";
 import { citedFiles, citedNumbers, unknownWords } from "./checks.ts";
 import { anchors, codeBlocks, linkTargets } from "./markdown.ts";
@@ -75,7 +75,7 @@ test("every file that a page or a comment cites exists, under the folders that i
   expect(missing).toEqual([]);
 });
 
-const specs = read("src/raft/SPEC.md") + read("src/machine/SPEC.md");
+const specs = read("src/directory/raft/SPEC.md") + read("src/directory/machine/SPEC.md");
 const invariants = (prefix: string) => specs.match(new RegExp(`(?<=^- \\*\\*${prefix})\\d+`, "gm"));
 
 test.each([
@@ -106,7 +106,7 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
   const metrics = new Set(read("docs/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm));
   // The claims of a bearer token have the same prefix as metrics.
-  const tokens = read("src/server/transport/auth/claims.ts");
+  const tokens = read("src/directory/server/transport/auth/claims.ts");
   const unknown = findings(pages, (text) => [
     ...unknownWords(text, program),
     ...(text.match(/(?<=npm run )[\w:]+/g) ?? []).filter((name) => !Object.hasOwn(scripts, name)),
@@ -127,7 +127,7 @@ test("the configuration of a joining server loads", () => {
 
 test("the example of buckets prints what its comments say", () => {
   const body = codeBlocks(read("docs/choosing-keys.md"))[0]?.body ?? "";
-  const program = body.replace("cadastre/keys", "./src/keys/index.ts");
+  const program = body.replace("cadastre/keys", "./src/common/keys/index.ts");
   const args = ["--import", "./test/typescript.mjs", "--input-type=module", "--eval", program];
   const env = { ...process.env, FORCE_COLOR: "0" };
   const printed = execFileSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });

@@ -3,8 +3,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { SUPPORTED_VERSION } from "../../src/base/cluster-version.ts";
-import { isDistrust, STORAGE_ERROR_CODES, type StorageError } from "../../src/storage/errors.ts";
+import { SUPPORTED_VERSION } from "../../src/common/base/cluster-version.ts";
+import {
+  isDistrust,
+  STORAGE_ERROR_CODES,
+  type StorageError,
+} from "../../src/common/disk/errors.ts";
 import { filesUnder } from "../tidy/source.ts";
 import { publicDeclarations } from "./reference/api.ts";
 
@@ -27,7 +31,7 @@ test("the upgrade table has every cluster version", () => {
 
 test("every reason for which a server is inactive has a remedy", () => {
   const quarantines = STORAGE_ERROR_CODES.filter((code) => isDistrust({ code } as StorageError));
-  const others = filesUnder(fileURLToPath(ROOT), "src/server")
+  const others = filesUnder(fileURLToPath(ROOT), "src/directory/server")
     .map(read)
     .filter((text) => /\bAbstention\b/.test(text))
     .flatMap((text) => text.match(/(?<=reason: ")\w+(?=",\s+details)/g) ?? []);

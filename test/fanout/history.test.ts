@@ -1,9 +1,9 @@
 /** The history of a shard: what is kept, where it ends, and that whole revisions are dropped. */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../src/base/brands.ts";
-import { EventHistory } from "../../src/fanout/history.ts";
-import type { ShardEvent } from "../../src/machine/shard/events.ts";
+import type { Revision } from "../../src/common/base/brands.ts";
+import { EventHistory } from "../../src/directory/fanout/history.ts";
+import type { ShardEvent } from "../../src/directory/machine/shard/events.ts";
 import { collectGarbage } from "../collect-garbage.ts";
 import { nextTurn } from "../kit/virtual/time.ts";
 

@@ -3,10 +3,10 @@
  */
 
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { matchesRecord, type WatchFilter } from "../../src/fanout/filter.ts";
-import { WatchCursor } from "../../src/fanout/watch-cursor.ts";
-import type { Owner, RangeRecord } from "../../src/machine/shard/types.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { matchesRecord, type WatchFilter } from "../../src/directory/fanout/filter.ts";
+import { WatchCursor } from "../../src/directory/fanout/watch-cursor.ts";
+import type { Owner, RangeRecord } from "../../src/directory/machine/shard/types.ts";
 import { there } from "../there.ts";
 import { ShardRun } from "./shard-run.ts";
 

@@ -5,15 +5,23 @@
  */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { GroupId, Revision } from "../../src/base/brands.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { filterFingerprint, matchesRecord, type WatchFilter } from "../../src/fanout/filter.ts";
-import { decodeToken, encodeToken } from "../../src/fanout/tokens.ts";
-import { type CursorFrame, type Snapshot, WatchCursor } from "../../src/fanout/watch-cursor.ts";
-import type { RangeRecord } from "../../src/machine/shard/types.ts";
-import { sameRecord } from "../../src/machine/shard/ranges/store/statuses.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { GroupId, Revision } from "../../src/common/base/brands.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import {
+  filterFingerprint,
+  matchesRecord,
+  type WatchFilter,
+} from "../../src/directory/fanout/filter.ts";
+import { decodeToken, encodeToken } from "../../src/directory/fanout/tokens.ts";
+import {
+  type CursorFrame,
+  type Snapshot,
+  WatchCursor,
+} from "../../src/directory/fanout/watch-cursor.ts";
+import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
+import { sameRecord } from "../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { inShort, ShardRun } from "./shard-run.ts";
 
 const ENTRIES = 170;

@@ -1,11 +1,11 @@
 // A lease keeper whose watch says nothing more renews through a follower of whole servers: it never
 // extends what the service did not (laws 8 and 10).
 import { expect, test } from "vitest";
-import { defined } from "../../src/base/assert.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
-import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
-import type { TimelessLeaseInput } from "../../src/fence/leases/lease-steps.ts";
+import { defined } from "../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
+import { LeaseKeeper } from "../../src/library/fence/leases/lease.ts";
+import type { TimelessLeaseInput } from "../../src/library/fence/leases/lease-steps.ts";
 import { snapshotFrame } from "../client/support.ts";
 import {
   clusterWith,

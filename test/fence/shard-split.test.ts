@@ -1,7 +1,7 @@
 // A storage node's leases, requests and releases across a shard split, on a whole test cluster.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
 import { latch } from "../kit/virtual/time.ts";
 import { LEASE_MS, World } from "../kit/virtual/world.ts";
 import { MoverWorld } from "../mover/world.ts";

@@ -1,9 +1,9 @@
 // A bare seat hashes a key that is a string, and takes bytes as a position.
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Epoch } from "../../src/base/brands.ts";
-import { freshNonce, type Seat, takeSeat } from "../../src/fence/index.ts";
-import { MemoryNodeData } from "../../src/testing/memory-node-data.ts";
-import type { LeaseDuration } from "../../src/wire/api.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import { freshNonce, type Seat, takeSeat } from "../../src/library/fence/index.ts";
+import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
+import type { LeaseDuration } from "../../src/common/wire/api.ts";
 import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 

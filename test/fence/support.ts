@@ -1,13 +1,19 @@
 // What the fence's tests share: answers by hand, an epoch memory without a disk, and a keeper that
 // is driven step by step.
-import type { Epoch, GroupId, Incarnation, MonotonicMs, Revision } from "../../src/base/brands.ts";
-import { compareStrings } from "../../src/base/ordered-map.ts";
-import type { Span } from "../../src/base/span.ts";
-import { EpochMap } from "../../src/fence/epochs/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../src/fence/epochs/epochs.ts";
-import { LeaseKeeper } from "../../src/fence/leases/lease.ts";
-import type { LeaseEvent, TimelessLeaseInput } from "../../src/fence/leases/lease-steps.ts";
-import type * as api from "../../src/wire/api.ts";
+import type {
+  Epoch,
+  GroupId,
+  Incarnation,
+  MonotonicMs,
+  Revision,
+} from "../../src/common/base/brands.ts";
+import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
+import type { Span } from "../../src/common/base/span.ts";
+import { EpochMap } from "../../src/library/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../src/library/fence/epochs/epochs.ts";
+import { LeaseKeeper } from "../../src/library/fence/leases/lease.ts";
+import type { LeaseEvent, TimelessLeaseInput } from "../../src/library/fence/leases/lease-steps.ts";
+import type * as api from "../../src/common/wire/api.ts";
 import { header, record, type RecordFields } from "../client/support.ts";
 
 export const OWNER: api.Owner = { nodeId: "n1", incarnation: 1 as Incarnation };

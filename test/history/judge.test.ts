@@ -4,8 +4,8 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brands.ts";
-import type { Cause, RangeRecord, RevisionChanges } from "../../src/wire/api.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import type { Cause, RangeRecord, RevisionChanges } from "../../src/common/wire/api.ts";
 import { judge, type Operation, type Witness } from "./judge.ts";
 
 interface Shape {

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
-import { importMap } from "../../src/importers/import-map.ts";
-import { type ImportedRange, isImportable } from "../../src/importers/imported-map.ts";
-import { mapToJsonl } from "../../src/importers/jsonl.ts";
+import { compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { importMap } from "../../src/cli/importers/import-map.ts";
+import { type ImportedRange, isImportable } from "../../src/cli/importers/imported-map.ts";
+import { mapToJsonl } from "../../src/cli/importers/jsonl.ts";
 import { generateMap, generateMapLines } from "../fixtures/generate-map.ts";
 import { findingsOf, kindsOf, rangeTexts } from "./maps.ts";
 

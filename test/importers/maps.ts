@@ -1,15 +1,15 @@
 // What the importers' tests share: the fixtures, and maps in a form that is easy to compare.
 import { readFileSync } from "node:fs";
-import { detectFormat } from "../../src/importers/detect-format.ts";
-import { importMap } from "../../src/importers/import-map.ts";
-import { decodeText } from "../../src/importers/text/decode.ts";
-import type { Finding, Severity } from "../../src/importers/findings.ts";
-import type { ImportedMap } from "../../src/importers/imported-map.ts";
-import { spanName } from "../../src/importers/span-name.ts";
-import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../../src/keys/token.ts";
-import { defined } from "../../src/base/assert.ts";
-import { spanContains } from "../../src/base/span.ts";
-import type { Bytes } from "../../src/base/bytes.ts";
+import { detectFormat } from "../../src/cli/importers/detect-format.ts";
+import { importMap } from "../../src/cli/importers/import-map.ts";
+import { decodeText } from "../../src/cli/importers/text/decode.ts";
+import type { Finding, Severity } from "../../src/cli/importers/findings.ts";
+import type { ImportedMap } from "../../src/cli/importers/imported-map.ts";
+import { spanName } from "../../src/cli/importers/span-name.ts";
+import { keyToToken, TOKEN_MAX, TOKEN_MIN } from "../../src/common/keys/token.ts";
+import { defined } from "../../src/common/base/assert.ts";
+import { spanContains } from "../../src/common/base/span.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
 
 export function fixture(name: string): string {
   return readFileSync(new URL(`../fixtures/maps/${name}`, import.meta.url), "utf8");

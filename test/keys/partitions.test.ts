@@ -1,9 +1,9 @@
 // The ranges that a hash keyspace begins with share its keys evenly.
 import { expect, test } from "vitest";
-import { floorOfBytes, utf8ToBytes } from "../../src/base/bytes.ts";
-import { partitionBounds } from "../../src/keys/partitions.ts";
-import { positionOf } from "../../src/keys/position.ts";
-import { tokenToKey } from "../../src/keys/token.ts";
+import { floorOfBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { partitionBounds } from "../../src/common/keys/partitions.ts";
+import { positionOf } from "../../src/common/keys/position.ts";
+import { tokenToKey } from "../../src/common/keys/token.ts";
 
 test("partitions are equal parts of the tokens that the function gives", () => {
   expect(partitionBounds("xxh64", 1)).toEqual([]);

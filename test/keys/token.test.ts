@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes } from "../../src/base/bytes.ts";
-import { keyToToken, textToToken, TOKEN_MAX, TOKEN_MIN, tokenToKey } from "../../src/keys/token.ts";
+import { bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
+import {
+  keyToToken,
+  textToToken,
+  TOKEN_MAX,
+  TOKEN_MIN,
+  tokenToKey,
+} from "../../src/common/keys/token.ts";
 
 const tokens = fc.bigInt({ min: TOKEN_MIN, max: TOKEN_MAX });
 

@@ -4,12 +4,12 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import path from "node:path";
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareStrings } from "../../src/base/ordered-map.ts";
-import { Database } from "../../src/level/database.ts";
-import { inspectFiles } from "../../src/level/files.ts";
-import { acceptLoss, type LevelStore, openLevelStore } from "../../src/level/index.ts";
-import { valueName } from "../../src/level/layout.ts";
-import { scrub } from "../../src/level/scrubber.ts";
+import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
+import { Database } from "../../src/library/level/database.ts";
+import { inspectFiles } from "../../src/library/level/integrity/files.ts";
+import { acceptLoss, type LevelStore, openLevelStore } from "../../src/library/level/index.ts";
+import { valueName } from "../../src/library/level/layout.ts";
+import { scrub } from "../../src/library/level/integrity/scrubber.ts";
 import { there } from "../there.ts";
 import { ALL, at, freshFolder, open } from "./stores.ts";
 

@@ -6,8 +6,8 @@ import {
   type RequestContext,
   type StorageNode,
 } from "../../src/index.ts";
-import { GroupCommit } from "../../src/level/group-commit.ts";
-import type { LevelStore } from "../../src/level/index.ts";
+import { GroupCommit } from "../../src/library/level/group-commit.ts";
+import type { LevelStore } from "../../src/library/level/index.ts";
 import { there } from "../there.ts";
 import { LevelWorld } from "./world.ts";
 import { ALL, open } from "./stores.ts";

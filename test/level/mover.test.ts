@@ -3,7 +3,7 @@ import { cpSync, existsSync, rmSync } from "node:fs";
 import path from "node:path";
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareStrings } from "../../src/base/ordered-map.ts";
+import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
 import { type Change, ChangeLog } from "../../src/index.ts";
 import { checkRangeMover, type MoverUnderTest } from "../../src/testing/index.ts";
 import { DATA, KEYS } from "../compat/stored-contents.ts";

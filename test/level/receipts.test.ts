@@ -1,9 +1,9 @@
 // The receipt table: receipts last by time, whatever else is written.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Database } from "../../src/level/database.ts";
-import { Batch } from "../../src/level/group-commit.ts";
-import type { LevelStore } from "../../src/level/index.ts";
-import { findReceipt } from "../../src/mover/store/reading.ts";
+import { Database } from "../../src/library/level/database.ts";
+import { Batch } from "../../src/library/level/group-commit.ts";
+import type { LevelStore } from "../../src/library/level/index.ts";
+import { findReceipt } from "../../src/library/replication/store/reading.ts";
 import { ALL, at, freshFolder, open } from "./stores.ts";
 
 const OPTIONS = { logBytes: 64 * 1024 };

@@ -6,8 +6,8 @@ import {
   type RoutedScanOptions,
   scanHeaders,
 } from "../../src/index.ts";
-import { positionOf } from "../../src/keys/index.ts";
-import type { ScanPage } from "../../src/level/index.ts";
+import { positionOf } from "../../src/common/keys/index.ts";
+import type { ScanPage } from "../../src/library/level/index.ts";
 import { there } from "../there.ts";
 import { LevelWorld } from "./world.ts";
 

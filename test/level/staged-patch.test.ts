@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { openLevelStore } from "../../src/level/index.ts";
-import { Holdings } from "../../src/mover/holdings.ts";
-import { entryOf, isEmpty, PAGE_BYTES } from "../../src/mover/store/reading.ts";
-import { StagedPatch } from "../../src/mover/store/staged-patch.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { openLevelStore } from "../../src/library/level/index.ts";
+import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
+import { entryOf, isEmpty, PAGE_BYTES } from "../../src/library/replication/store/reading.ts";
+import { StagedPatch } from "../../src/library/replication/store/staged-patch.ts";
 
 test("a patch of 8 MiB values that broke off is finished when the store reopens", async () => {
   const dir = mkdtempSync(join(tmpdir(), "cadastre-patch-"));

@@ -1,7 +1,7 @@
 // The store as handlers use it.
 import { expect, onTestFinished, test } from "vitest";
-import { positionOf } from "../../src/keys/index.ts";
-import { openLevelStore, type ScanOptions } from "../../src/level/index.ts";
+import { positionOf } from "../../src/common/keys/index.ts";
+import { openLevelStore, type ScanOptions } from "../../src/library/level/index.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 import { there } from "../there.ts";
 import { ALL, at, freshFolder, open } from "./stores.ts";

@@ -3,11 +3,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import type { Epoch } from "../../src/base/brands.ts";
-import { type Key, keyToBytes } from "../../src/base/key.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import { type Key, keyToBytes } from "../../src/common/base/key.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { DataRange, RequestContext } from "../../src/index.ts";
-import { type LevelStore, type LevelStoreOptions, openLevelStore } from "../../src/level/index.ts";
+import {
+  type LevelStore,
+  type LevelStoreOptions,
+  openLevelStore,
+} from "../../src/library/level/index.ts";
 
 export const ALL: DataRange = { namespace: "kv", span: WHOLE_SPAN };
 

@@ -2,8 +2,8 @@
 // so a slow machine causes no timeouts.
 import { onTestFinished, vi } from "vitest";
 import type { KeyspaceOptions, Routes } from "../../src/index.ts";
-import { Database } from "../../src/level/database.ts";
-import type { LevelStore } from "../../src/level/index.ts";
+import { Database } from "../../src/library/level/database.ts";
+import type { LevelStore } from "../../src/library/level/index.ts";
 import { type Key, World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 import { ALL, freshFolder, open } from "./stores.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { RangeMover } from "../../src/index.ts";
 import { checkRangeMover, MemoryStore, type MoverUnderTest } from "../../src/testing/index.ts";
 

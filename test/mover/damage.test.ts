@@ -1,7 +1,7 @@
 // Stores that report damage, and stores that have been emptied. test/level damages real files.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { expectedOf } from "../../src/client/expected-range.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { expectedOf } from "../../src/library/client/expected-range.ts";
 import type { DataRange, StoreDamage } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { there } from "../there.ts";

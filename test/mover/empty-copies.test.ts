@@ -1,7 +1,7 @@
 // The copies of empty ranges cost a few log entries, and no range with data passes for empty.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { MOVE_LIMITS } from "../../src/machine/shard/moves/records.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { MOVE_LIMITS } from "../../src/directory/machine/shard/moves/records.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { MoverWorld, SILENCE } from "./world.ts";
 

@@ -1,9 +1,9 @@
 // Copies that have missed more than one batch or the owner's log holds.
 import { expect, onTestFinished, test, vi } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { Change } from "../../src/index.ts";
-import { MOVER_LIMITS } from "../../src/mover/limits.ts";
-import { Session } from "../../src/mover/owner/session.ts";
+import { MOVER_LIMITS } from "../../src/library/replication/limits.ts";
+import { Session } from "../../src/library/replication/owner/session.ts";
 import type { Delivery } from "../../src/testing/index.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 

@@ -1,7 +1,7 @@
 import { Metadata, type sendUnaryData } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { claimToHeaders } from "../../src/api/claim.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { claimToHeaders } from "../../src/library/claim.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { type Claim, namespaceOf, receiptOf, type SelfReplicatingStore } from "../../src/index.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { latch } from "../kit/virtual/time.ts";

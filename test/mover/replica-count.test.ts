@@ -1,6 +1,6 @@
 // A keyspace's number of replicas changes while its nodes run and take writes.
 import { expect, test, vi } from "vitest";
-import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../src/wire/api.ts";
+import type { KeyspaceRecord, UpdateKeyspaceRequest } from "../../src/common/wire/api.ts";
 import { there } from "../there.ts";
 import { MoverWorld } from "./world.ts";
 

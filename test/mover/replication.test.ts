@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { fromFrame, REPLY } from "../../src/mover/messages.ts";
+import { fromFrame, REPLY } from "../../src/library/replication/messages.ts";
 import { there } from "../there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";
 

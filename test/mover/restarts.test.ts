@@ -1,6 +1,6 @@
 // Law 38: a restarted copy may have lost writes, so it is compared before it counts.
 import { expect, test } from "vitest";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { there } from "../there.ts";
 import { MoverWorld, SILENCE, textOf } from "./world.ts";

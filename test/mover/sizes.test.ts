@@ -1,11 +1,11 @@
 // The sizes and bytes that a node measures by itself, and the splits that follow from them.
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { compareBytes, utf8ToBytes } from "../../src/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/base/span.ts";
-import { middleKey } from "../../src/mover/store/middle.ts";
+import { compareBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { middleKey } from "../../src/library/replication/store/middle.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
-import type { BusyRange } from "../../src/wire/api.ts";
+import type { BusyRange } from "../../src/common/wire/api.ts";
 import { there } from "../there.ts";
 import { MoverWorld, textOf } from "./world.ts";
 

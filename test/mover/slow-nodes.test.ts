@@ -1,8 +1,13 @@
 // A node that is much slower than its peers (law 43), and the cases in which it is still needed.
 // The simulation's profile `--slow-nodes` judges the latency under each kind of fault.
 import { expect, test, vi } from "vitest";
-import { REPLY, REQUEST, toFrame, UNKNOWN_REQUEST } from "../../src/mover/messages.ts";
-import type { Change } from "../../src/mover/range-mover.ts";
+import {
+  REPLY,
+  REQUEST,
+  toFrame,
+  UNKNOWN_REQUEST,
+} from "../../src/library/replication/messages.ts";
+import type { Change } from "../../src/library/replication/range-mover.ts";
 import { MemoryStore } from "../../src/testing/index.ts";
 import { MoverWorld } from "./world.ts";
 

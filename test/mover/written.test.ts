@@ -1,7 +1,7 @@
 // The lists of written keys, under their common bound.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { type Written, WrittenKeys } from "../../src/mover/store/written.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { type Written, WrittenKeys } from "../../src/library/replication/store/written.ts";
 import { textOf } from "./world.ts";
 
 function write(all: WrittenKeys, list: Written | undefined, position: number): Written {

@@ -2,11 +2,11 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { GroupId } from "../../src/base/brands.ts";
-import type { Envelope } from "../../src/raft/messages.ts";
-import { BulkQueue } from "../../src/net/stream/bulk-queue.ts";
-import { SendQueue } from "../../src/net/stream/send-queue.ts";
-import { DEFAULT_TUNING } from "../../src/net/tuning.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
+import type { Envelope } from "../../src/directory/raft/messages.ts";
+import { BulkQueue } from "../../src/directory/net/stream/bulk-queue.ts";
+import { SendQueue } from "../../src/directory/net/stream/send-queue.ts";
+import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
 import { append, heartbeat } from "../integration/net/support.ts";
 
 const KIB = 1024;

@@ -4,11 +4,11 @@
  */
 
 import { expect, test } from "vitest";
-import { SendQueue } from "../../src/net/stream/send-queue.ts";
-import { DEFAULT_TUNING } from "../../src/net/tuning.ts";
-import type { Output } from "../../src/raft/output.ts";
-import { ENTRY_OVERHEAD_BYTES } from "../../src/raft/types.ts";
-import { envelopeBytes } from "../../src/wire/peer/peer.ts";
+import { SendQueue } from "../../src/directory/net/stream/send-queue.ts";
+import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import { ENTRY_OVERHEAD_BYTES } from "../../src/directory/raft/types.ts";
+import { envelopeBytes } from "../../src/directory/net/wire/peer.ts";
 import { append } from "../integration/net/support.ts";
 import { CheckedCore, heartbeatReply, leaderWith, replica } from "../raft/checked-core.ts";
 

@@ -1,6 +1,6 @@
-import { createPeerNetwork, type PeerNetwork } from "../../src/net/peer-network.ts";
-import { volatileStanding } from "../../src/net/connect/standing.ts";
-import type { ServerId } from "../../src/base/brands.ts";
+import { createPeerNetwork, type PeerNetwork } from "../../src/directory/net/peer-network.ts";
+import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
 import {
   type ConformanceCluster,
   type ConformanceServer,

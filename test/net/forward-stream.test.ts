@@ -5,16 +5,16 @@
 
 import { Server, ServerCredentials, type ServiceError, status } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
-import type { LogIndex } from "../../src/base/brands.ts";
-import { openPeerChannel, PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
-import type { ForwardAnswer, ForwardCall } from "../../src/replica/ports.ts";
+import type { LogIndex } from "../../src/common/base/brands.ts";
+import { openPeerChannel, PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
+import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
 import type {
   ForwardedCommands,
   PeerFrame__Output,
   PeerHandlers,
-} from "../../src/wire/generated/peer.ts";
-import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer/peer.ts";
+} from "../../src/common/wire/generated/peer.ts";
+import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
 import {
   closeAll,
   CLUSTER,

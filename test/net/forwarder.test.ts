@@ -2,13 +2,13 @@ import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { PEER_PROTOCOL_VERSION } from "../../src/wire/peer/peer.ts";
-import type { LogIndex } from "../../src/base/brands.ts";
-import { openPeerChannel, PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import { channelOptions, DEFAULT_TUNING } from "../../src/net/tuning.ts";
-import type { ForwardAnswer, ForwardCall } from "../../src/replica/ports.ts";
-import type { ForwardRequest } from "../../src/wire/generated/peer.ts";
-import { forwardToProto } from "../../src/wire/peer/peer-forward.ts";
+import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
+import type { LogIndex } from "../../src/common/base/brands.ts";
+import { openPeerChannel, PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
+import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
+import type { ForwardRequest } from "../../src/common/wire/generated/peer.ts";
+import { forwardToProto } from "../../src/directory/net/wire/peer-forward.ts";
 import {
   closeAll,
   CLUSTER,

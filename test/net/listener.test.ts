@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { BindError, type Listener, listen } from "../../src/net/connect/listener.ts";
+import { BindError, type Listener, listen } from "../../src/directory/net/connect/listener.ts";
 import { closeAll, startServer } from "../integration/net/support.ts";
 
 const listeners: Listener[] = [];

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { MonotonicMs } from "../../src/base/brands.ts";
-import { LogLimit } from "../../src/net/log-limit.ts";
+import type { MonotonicMs } from "../../src/common/base/brands.ts";
+import { LogLimit } from "../../src/directory/net/log-limit.ts";
 import { recordingLogger } from "../integration/net/support.ts";
 
 function limited(): { limit: LogLimit; clock: { nowMs: number }; lines: () => unknown[] } {

@@ -5,9 +5,9 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { GroupId, LogIndex, ServerId, Term } from "../../src/base/brands.ts";
-import type { Standing } from "../../src/net/connect/standing.ts";
-import type { Envelope } from "../../src/raft/messages.ts";
+import type { GroupId, LogIndex, ServerId, Term } from "../../src/common/base/brands.ts";
+import type { Standing } from "../../src/directory/net/connect/standing.ts";
+import type { Envelope } from "../../src/directory/raft/messages.ts";
 import {
   closeAll,
   connected,

@@ -1,15 +1,15 @@
 // The peer port with TLS: only the certificate of server N can act as server N, as the caller of
 // each peer RPC and as the one that is called.
 import { afterAll, afterEach, expect, test } from "vitest";
-import { GrpcForwarder } from "../../src/net/forward/forwarder.ts";
-import { LogLimit } from "../../src/net/log-limit.ts";
-import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import type { NetworkContext } from "../../src/net/stream/peer-link.ts";
-import { DEFAULT_TUNING } from "../../src/net/tuning.ts";
-import type { SnapshotRequest } from "../../src/replica/ports.ts";
-import { Revocations } from "../../src/tls/revocations.ts";
-import { TlsFiles, type TlsOptions } from "../../src/tls/tls-files.ts";
-import { Trust } from "../../src/tls/trust.ts";
+import { GrpcForwarder } from "../../src/directory/net/forward/forwarder.ts";
+import { LogLimit } from "../../src/directory/net/log-limit.ts";
+import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import type { NetworkContext } from "../../src/directory/net/stream/peer-link.ts";
+import { DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
+import type { SnapshotRequest } from "../../src/directory/replica/ports.ts";
+import { Revocations } from "../../src/common/tls/revocations.ts";
+import { TlsFiles, type TlsOptions } from "../../src/common/tls/tls-files.ts";
+import { Trust } from "../../src/common/tls/trust.ts";
 import {
   closeAll,
   CLUSTER,

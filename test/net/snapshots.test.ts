@@ -1,10 +1,14 @@
 /** Snapshot files between servers over gRPC: rate, number, refusals, and ends of all kinds. */
 
 import { afterEach, expect, test } from "vitest";
-import type { SnapshotFile, SnapshotName, SnapshotSource } from "../../src/replica/ports.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "../../src/wire/peer/peer-snapshot.ts";
+import type {
+  SnapshotFile,
+  SnapshotName,
+  SnapshotSource,
+} from "../../src/directory/replica/ports.ts";
+import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "../../src/directory/net/wire/peer-snapshot.ts";
 import {
   collect,
   nameAt,

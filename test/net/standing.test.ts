@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, ServerId, Term } from "../../src/base/brands.ts";
-import { lostSince, type OpenedLog, SeenByGroup } from "../../src/net/connect/standing.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { SeenAcknowledged } from "../../src/wire/peer/peer-forward.ts";
+import type { GroupId, LogIndex, ServerId, Term } from "../../src/common/base/brands.ts";
+import {
+  lostSince,
+  type OpenedLog,
+  SeenByGroup,
+} from "../../src/directory/net/connect/standing.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
+import type { SeenAcknowledged } from "../../src/directory/net/wire/peer-forward.ts";
 import { envelope } from "../integration/net/support.ts";
 
 function accepted(term: number, matchIndex: number): Message {

@@ -3,16 +3,22 @@
  * persist steps when it wants to. Also: cores in each role, and short forms of messages.
  */
 
-import { assert, defined } from "../../src/base/assert.ts";
-import type { LogIndex, LogTimeMs, MonotonicMs, ReplicaId, Term } from "../../src/base/brands.ts";
-import { EMPTY_BYTES, utf8ToBytes } from "../../src/base/bytes.ts";
-import { RaftCore } from "../../src/raft/core.ts";
-import type { Input } from "../../src/raft/input.ts";
-import { checkBasic, checkStep } from "../../src/raft/inspect/invariants.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { Output, Persist } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
-import { type Entry, LOG_START, type RaftConfig } from "../../src/raft/types.ts";
+import { assert, defined } from "../../src/common/base/assert.ts";
+import type {
+  LogIndex,
+  LogTimeMs,
+  MonotonicMs,
+  ReplicaId,
+  Term,
+} from "../../src/common/base/brands.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import { checkBasic, checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
+import type { Output, Persist } from "../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
+import { type Entry, LOG_START, type RaftConfig } from "../../src/directory/raft/types.ts";
 import { type ConfigChanges, firstConfiguration, raftConfig } from "./raft-config.ts";
 
 export interface Start {

@@ -6,25 +6,31 @@
  * invariants, of replicas and of the group, are checked after every step.
  */
 
-import { assert, defined } from "../../src/base/assert.ts";
-import type { LogIndex, LogTimeMs, MonotonicMs, ReplicaId, Term } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { assert, defined } from "../../src/common/base/assert.ts";
+import type {
+  LogIndex,
+  LogTimeMs,
+  MonotonicMs,
+  ReplicaId,
+  Term,
+} from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import {
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../src/raft/configuration.ts";
-import { RaftCore } from "../../src/raft/core.ts";
-import type { Input } from "../../src/raft/input.ts";
-import { checkStep } from "../../src/raft/inspect/invariants.ts";
-import type { Output } from "../../src/raft/output.ts";
-import type { Message } from "../../src/raft/messages.ts";
+} from "../../src/directory/raft/configuration.ts";
+import { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import { checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
 import {
   type Entry,
   LOG_START,
   type RaftConfig,
   type SnapshotPoint,
-} from "../../src/raft/types.ts";
+} from "../../src/directory/raft/types.ts";
 import { RaftCheckers } from "../sim/raft-checkers.ts";
 import { SimDisk } from "../sim/raft-disk.ts";
 import type { Given } from "./checked-core.ts";

@@ -1,6 +1,9 @@
 /** Operations of a snapshot store that wait for the test. */
 
-import type { MemorySnapshotStore, SnapshotOperation } from "../../src/testing/memory-snapshots.ts";
+import type {
+  MemorySnapshotStore,
+  SnapshotOperation,
+} from "../../src/testing/memory/memory-snapshots.ts";
 
 /** Holds operations of one kind until they are let go, and counts them. */
 export class Gate {

@@ -1,14 +1,14 @@
 /** What one replica does with its snapshots, told by the outputs of its core. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../src/base/brands.ts";
-import type { SnapshotTakenInput } from "../../src/raft/input.ts";
-import { LOG_START } from "../../src/raft/types.ts";
-import { GroupSnapshots } from "../../src/replica/snapshots/group-snapshots.ts";
-import { serverOf } from "../../src/replica/host.ts";
-import { Turns } from "../../src/replica/snapshots/turns.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import type { LogIndex, Term } from "../../src/common/base/brands.ts";
+import type { SnapshotTakenInput } from "../../src/directory/raft/input.ts";
+import { LOG_START } from "../../src/directory/raft/types.ts";
+import { GroupSnapshots } from "../../src/directory/replica/snapshots/group-snapshots.ts";
+import { serverOf } from "../../src/directory/replica/host.ts";
+import { Turns } from "../../src/directory/replica/snapshots/turns.ts";
+import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { add, CountingMachine } from "./counting-machine.ts";
 import { GROUP, QUIET } from "./lone-replica.ts";
 import { NOTHING, persistOf } from "../raft/outputs.ts";

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import type { LogIndex, MonotonicMs, ReplicaId } from "../../src/base/brands.ts";
-import { changed, configurationOf } from "../../src/raft/configuration.ts";
-import { Memberships, type MembershipOutcome } from "../../src/replica/requests/memberships.ts";
+import type { LogIndex, MonotonicMs, ReplicaId } from "../../src/common/base/brands.ts";
+import { changed, configurationOf } from "../../src/directory/raft/configuration.ts";
+import {
+  Memberships,
+  type MembershipOutcome,
+} from "../../src/directory/replica/requests/memberships.ts";
 
 const ids = (...list: number[]): ReplicaId[] => list.map((id) => id as ReplicaId);
 

@@ -1,8 +1,8 @@
 /** One replica with snapshots: what it takes, what it starts from, and what it installs. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../src/base/brands.ts";
-import { entryBytes, type Entry } from "../../src/raft/types.ts";
+import type { LogIndex, Term } from "../../src/common/base/brands.ts";
+import { entryBytes, type Entry } from "../../src/directory/raft/types.ts";
 import type { CountingMachine } from "./counting-machine.ts";
 import { Gate } from "./gate.ts";
 import { collectGarbage } from "../collect-garbage.ts";

@@ -1,8 +1,8 @@
 /** The host of a replica: durability before words, one answer for each who waits, and the end. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, Term } from "../../src/base/brands.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import type { LogIndex, Term } from "../../src/common/base/brands.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
 import { add } from "./counting-machine.ts";
 import { addBytes, entry, LoneReplica, OTHER, PEER, watchOutcome } from "./lone-replica.ts";
 

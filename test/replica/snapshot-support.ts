@@ -1,14 +1,20 @@
 /** What the tests of checkpoints and fetches share: positions, machines, files, failures. */
 
-import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../../src/base/brands.ts";
-import { configurationOf } from "../../src/raft/configuration.ts";
-import type { SnapshotPoint } from "../../src/raft/types.ts";
-import type { Logger } from "../../src/replica/ports.ts";
+import type {
+  GroupId,
+  LogIndex,
+  LogTimeMs,
+  ReplicaId,
+  Term,
+} from "../../src/common/base/brands.ts";
+import { configurationOf } from "../../src/directory/raft/configuration.ts";
+import type { SnapshotPoint } from "../../src/directory/raft/types.ts";
+import type { Logger } from "../../src/directory/replica/ports.ts";
 import type {
   BeforeOperation,
   MemorySnapshotStore,
   SnapshotOperation,
-} from "../../src/testing/memory-snapshots.ts";
+} from "../../src/testing/memory/memory-snapshots.ts";
 import { add, CountingMachine } from "./counting-machine.ts";
 
 export function at(index: number, term = 1): SnapshotPoint {

@@ -1,10 +1,10 @@
 /** Who waits for an index is answered exactly once, and only with what is certain. */
 
 import { expect, test } from "vitest";
-import type { LogIndex, MonotonicMs } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { ReadBatches } from "../../src/replica/requests/reads.ts";
-import { AppliedWaiters } from "../../src/replica/apply/waiters.ts";
+import type { LogIndex, MonotonicMs } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { ReadBatches } from "../../src/directory/replica/requests/reads.ts";
+import { AppliedWaiters } from "../../src/directory/replica/apply/waiters.ts";
 
 function index(value: number): LogIndex {
   return value as LogIndex;

@@ -1,12 +1,12 @@
 /** What a write costs and waits for between a replica's ports. */
 
 import { expect, test } from "vitest";
-import type { LogIndex } from "../../src/base/brands.ts";
-import type { ForwardAnswer } from "../../src/replica/ports.ts";
-import { OLD_LEADER_GRACE_MS } from "../../src/replica/requests/forwards.ts";
+import type { LogIndex } from "../../src/common/base/brands.ts";
+import type { ForwardAnswer } from "../../src/directory/replica/ports.ts";
+import { OLD_LEADER_GRACE_MS } from "../../src/directory/replica/requests/forwards.ts";
 import { accessOf } from "./cluster.ts";
 import { add } from "./counting-machine.ts";
-import { serverOf } from "../../src/replica/host.ts";
+import { serverOf } from "../../src/directory/replica/host.ts";
 import { addBytes, entry, LoneReplica, OTHER, PEER, SELF, watchOutcome } from "./lone-replica.ts";
 
 test("while a write is under way, the calls that come until the sockets were read share an append", async () => {

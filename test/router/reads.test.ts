@@ -1,12 +1,12 @@
 /** Reads through routers before whole servers, by real clients, which hold them to law 19. */
 
 import { expect, test } from "vitest";
-import type { Client } from "../../src/client/client.ts";
-import type { Attempt } from "../../src/client/errors.ts";
-import { takeSeat } from "../../src/fence/index.ts";
-import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../src/router/relay.ts";
-import { routerSurface } from "../../src/router/surface.ts";
-import type { ReadOptions } from "../../src/wire/api.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import type { Attempt } from "../../src/library/client/errors.ts";
+import { takeSeat } from "../../src/library/fence/index.ts";
+import { CONFIRM_MS, CUT_OFF_MS, MOMENT_MS } from "../../src/directory/router/relay.ts";
+import { routerSurface } from "../../src/directory/router/surface.ts";
+import type { ReadOptions } from "../../src/common/wire/api.ts";
 import { MemoryEpochs } from "../fence/support.ts";
 import {
   addHashKeyspace,

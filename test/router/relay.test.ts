@@ -2,14 +2,14 @@
 
 import { PassThrough } from "node:stream";
 import { expect, test, vi } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import type { Client } from "../../src/client/client.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
-import type { Timers } from "../../src/client/ports.ts";
-import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/router/relay.ts";
-import { PROGRESS_MS } from "../../src/server/features/watch/stream.ts";
-import type { WatchRequest } from "../../src/wire/api.ts";
-import { refusal } from "../../src/wire/refusal.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
+import type { Timers } from "../../src/library/client/ports.ts";
+import { CONFIRM_MS, CUT_OFF_MS, Relay } from "../../src/directory/router/relay.ts";
+import { PROGRESS_MS } from "../../src/directory/server/features/watch/stream.ts";
+import type { WatchRequest } from "../../src/common/wire/api.ts";
+import { refusal } from "../../src/common/wire/refusal.ts";
 import { addKeyspace, clusterWith, grant, join } from "../kit/virtual/calls.ts";
 import { VirtualClients } from "../kit/virtual/clients.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";

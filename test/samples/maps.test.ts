@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { defined } from "../../src/base/assert.ts";
-import { type ImportedMap, isImportable } from "../../src/importers/imported-map.ts";
-import { tidbKey, tokenToKey } from "../../src/keys/index.ts";
+import { defined } from "../../src/common/base/assert.ts";
+import { type ImportedMap, isImportable } from "../../src/cli/importers/imported-map.ts";
+import { tidbKey, tokenToKey } from "../../src/common/keys/index.ts";
 import { importDetected, kindsOf, ownerOfKey, tokenShares } from "../importers/maps.ts";
 import { CASSANDRA_KEYS } from "../importers/oracles.ts";
 

@@ -4,7 +4,7 @@ import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "n
 import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { BackgroundOutput } from "../../src/server/process/background-output.ts";
+import { BackgroundOutput } from "../../src/directory/server/process/background-output.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,11 +1,14 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { CONFIG_DEFAULTS, type ServerConfig } from "../../src/server/config/schema.ts";
-import { openDataStore, type OpenedDataStore } from "../../src/server/process/data-store.ts";
-import { writeDisowned } from "../../src/storage/data-dir.ts";
-import { isDistrust } from "../../src/storage/errors.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
+import { CONFIG_DEFAULTS, type ServerConfig } from "../../src/directory/server/config/schema.ts";
+import {
+  openDataStore,
+  type OpenedDataStore,
+} from "../../src/directory/server/process/data-store.ts";
+import { writeDisowned } from "../../src/directory/storage/data-dir.ts";
+import { isDistrust } from "../../src/common/disk/errors.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
 import { hardStateOf, pointOf, positionOf, stepOf } from "../conformance/log-steps.ts";
 import { recordingLogger } from "../integration/net/support.ts";
 import { storageErrorOf, submitAndWait, withTempDir } from "../storage/level-harness.ts";

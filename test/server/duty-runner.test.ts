@@ -1,8 +1,12 @@
 /** When the duty runner starts work, in virtual time. */
 
 import { expect, test } from "vitest";
-import { type Duty, DutyRunner, type Schedule } from "../../src/server/groups/duty-runner.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import {
+  type Duty,
+  DutyRunner,
+  type Schedule,
+} from "../../src/directory/server/groups/duty-runner.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 
 /** Work on the subject "slow" takes 250 ms, and a tick comes every 50 ms. */
 function start(subjects: string[], settings: Partial<Duty<string>>) {

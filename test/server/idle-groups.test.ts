@@ -4,17 +4,20 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { volatileStanding } from "../../src/net/connect/standing.ts";
-import { createPeerNetwork, type PeerNetwork } from "../../src/net/peer-network.ts";
-import type { PeerStats } from "../../src/net/stream/peer-link.ts";
-import { configurationOf } from "../../src/raft/configuration.ts";
-import { replicaOf } from "../../src/replica/host.ts";
-import type { Logger, LogStore } from "../../src/replica/ports.ts";
-import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
-import { systemClock, systemTimers } from "../../src/server/transport/system.ts";
-import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
+import { createPeerNetwork, type PeerNetwork } from "../../src/directory/net/peer-network.ts";
+import type { PeerStats } from "../../src/directory/net/stream/peer-link.ts";
+import { configurationOf } from "../../src/directory/raft/configuration.ts";
+import { replicaOf } from "../../src/directory/replica/host.ts";
+import type { Logger, LogStore } from "../../src/directory/replica/ports.ts";
+import {
+  createServerCore,
+  type ServerCore,
+} from "../../src/directory/server/process/server-core.ts";
+import { systemClock, systemTimers } from "../../src/directory/server/transport/system.ts";
+import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
+import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
 import { configOf } from "../kit/virtual/cluster.ts";
 import { peerList, until } from "../integration/net/support.ts";
 

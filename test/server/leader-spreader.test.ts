@@ -4,16 +4,16 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, ReplicaId, ServerId } from "../../src/base/brands.ts";
-import { HANDED_OVER_HOLD_MS } from "../../src/replica/leader-spread.ts";
-import { configurationOf } from "../../src/raft/configuration.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
+import type { GroupId, ReplicaId, ServerId } from "../../src/common/base/brands.ts";
+import { HANDED_OVER_HOLD_MS } from "../../src/directory/replica/leader-spread.ts";
+import { configurationOf } from "../../src/directory/raft/configuration.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
 import {
   LeaderSpreader,
   type SpreadGroup,
-} from "../../src/server/features/cluster/leader-spreader.ts";
-import { DutyRunner } from "../../src/server/groups/duty-runner.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+} from "../../src/directory/server/features/cluster/leader-spreader.ts";
+import { DutyRunner } from "../../src/directory/server/groups/duty-runner.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { clusterWith, others } from "../kit/virtual/calls.ts";
 import { ROOT, SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 

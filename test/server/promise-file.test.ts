@@ -4,8 +4,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { takeOverPromises } from "../../src/server/process/promise-file.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
+import { takeOverPromises } from "../../src/directory/server/process/promise-file.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
 
 function newDir(): string {
   const dir = mkdtempSync(path.join(tmpdir(), "cadastre-promise-"));

@@ -1,8 +1,8 @@
 /** The list of servers is kept for the next process, and no start fails for want of it. */
 
 import { expect, test } from "vitest";
-import { ServerListFile } from "../../src/server/process/server-list-file.ts";
-import type { FileStore } from "../../src/storage/files.ts";
+import { ServerListFile } from "../../src/directory/server/process/server-list-file.ts";
+import type { FileStore } from "../../src/common/disk/files.ts";
 import { QUIET } from "../replica/lone-replica.ts";
 
 function reading(readWhole: FileStore["readWhole"]): Promise<unknown> {

@@ -1,7 +1,7 @@
 /** Automatic and abandoned shard splits, on whole servers in virtual time. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { MoverWorld } from "../mover/world.ts";
 import { DataWorld } from "../sim/data/world.ts";
 

@@ -1,9 +1,13 @@
 // What a service hears from its sidecar, through failures of the service and changes of ranges.
 
 import { expect, onTestFinished, test } from "vitest";
-import type { OwnedRange, ParticipantEntry, Reshaped } from "../../src/fence/participant.ts";
-import { Hooks } from "../../src/sidecar/hooks.ts";
-import { SpanQueue } from "../../src/sidecar/span-queue.ts";
+import type {
+  OwnedRange,
+  ParticipantEntry,
+  Reshaped,
+} from "../../src/library/fence/participant.ts";
+import { Hooks } from "../../src/cli/sidecar/hooks.ts";
+import { SpanQueue } from "../../src/cli/sidecar/span-queue.ts";
 import { eventually, Service } from "./support.ts";
 
 function range(rangeId: string, start: number, end: number): OwnedRange {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
-import { splitAddress } from "../../src/server/config/schema.ts";
+import { splitAddress } from "../../src/directory/server/config/schema.ts";
 import { freeAddress } from "../kit/processes/ports.ts";
 
 export interface HookBody {

@@ -4,8 +4,8 @@
  * hearing, committing and fetching snapshots while its machine falls behind.
  */
 
-import { ApplySlices } from "../../src/replica/apply/apply-slices.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import { ApplySlices } from "../../src/directory/replica/apply/apply-slices.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
 
 export class ApplyLine {
   readonly slices: ApplySlices;

@@ -1,10 +1,15 @@
 /** The checkers of all groups of a world, and what they tell each other of who takes part. */
 
-import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/base/brands.ts";
-import type { ServerEntry } from "../../src/machine/root/types.ts";
-import { type Configuration, isJoint, isMember, membersOf } from "../../src/raft/configuration.ts";
-import { replicaOf, serverOf } from "../../src/replica/host.ts";
-import type { RaftBounds } from "../../src/server/groups/groups.ts";
+import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/common/base/brands.ts";
+import type { ServerEntry } from "../../src/directory/machine/root/types.ts";
+import {
+  type Configuration,
+  isJoint,
+  isMember,
+  membersOf,
+} from "../../src/directory/raft/configuration.ts";
+import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
+import type { RaftBounds } from "../../src/directory/server/groups/groups.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { RemovedChecker } from "./checkers/p09-removed.ts";
 import type { Covered } from "./coverage.ts";

@@ -1,10 +1,10 @@
 /** What every group comes to when nothing disturbs it any more (properties 25, 26, 28, 29). */
 
-import { type GroupId, type LogIndex, ROOT_GROUP } from "../../src/base/brands.ts";
-import { isJoint, isMember, membersOf } from "../../src/raft/configuration.ts";
-import { replicaOf, serverOf } from "../../src/replica/host.ts";
-import { type Entry, entryBytes } from "../../src/raft/types.ts";
-import { parseKey } from "../../src/storage/log/keys.ts";
+import { type GroupId, type LogIndex, ROOT_GROUP } from "../../src/common/base/brands.ts";
+import { isJoint, isMember, membersOf } from "../../src/directory/raft/configuration.ts";
+import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
+import { type Entry, entryBytes } from "../../src/directory/raft/types.ts";
+import { parseKey } from "../../src/directory/storage/log/keys.ts";
 import { excessOf } from "./checkers/p29-kept.ts";
 import { replicaIn, type SimServer } from "./sim-server.ts";
 import type { SimWorld } from "./world.ts";

@@ -2,8 +2,8 @@
  * Log entries by content: a restarted server reads new objects from its disk.
  */
 
-import { bytesEqual } from "../../src/base/bytes.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import { bytesEqual } from "../../src/common/base/bytes.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
 
 export function sameEntry(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === b) return true;

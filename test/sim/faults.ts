@@ -3,11 +3,11 @@
  * mended. Nothing is mended twice: a run that heals mends everything itself.
  */
 
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { replicaOf } from "../../src/replica/host.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { replicaOf } from "../../src/directory/replica/host.ts";
 import type { CutKind } from "../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import type { Covered } from "./coverage.ts";

@@ -1,8 +1,8 @@
 // A leader that has just won may not know yet what is committed: whole servers on virtual time, in
 // the moments after a leader died that alone had told of a grant (etcd #7331, TiKV #9239).
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { clusterWith, grant, join, LINEARIZABLE, others } from "../kit/virtual/calls.ts";
 import { SHARD, type VirtualCluster } from "../kit/virtual/cluster.ts";
 

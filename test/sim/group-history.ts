@@ -4,13 +4,16 @@
  * share it.
  */
 
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { bytesToConfiguration, type Configuration } from "../../src/raft/configuration.ts";
-import type { RaftCore } from "../../src/raft/core.ts";
-import type { Input } from "../../src/raft/input.ts";
-import type { Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import {
+  bytesToConfiguration,
+  type Configuration,
+} from "../../src/directory/raft/configuration.ts";
+import type { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
 import { positionKey } from "./entries.ts";
 
 /** One step of one core, observed from outside. */

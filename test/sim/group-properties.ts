@@ -3,13 +3,13 @@
  * leaves, every entry that a machine applies, and what each disk holds.
  */
 
-import type { LogIndex, ReplicaId, ServerId } from "../../src/base/brands.ts";
-import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/machine/group.ts";
-import type { Configuration } from "../../src/raft/configuration.ts";
-import type { RaftCore } from "../../src/raft/core.ts";
-import type { Outbound } from "../../src/raft/output.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import type { RaftBounds } from "../../src/server/groups/groups.ts";
+import type { LogIndex, ReplicaId, ServerId } from "../../src/common/base/brands.ts";
+import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/directory/machine/group.ts";
+import type { Configuration } from "../../src/directory/raft/configuration.ts";
+import type { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Outbound } from "../../src/directory/raft/output.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
+import type { RaftBounds } from "../../src/directory/server/groups/groups.ts";
 import { LeadersChecker } from "./checkers/p01-leaders.ts";
 import { checkDurable } from "./checkers/p02-durable.ts";
 import { checkLogMatching } from "./checkers/p03-log-matching.ts";

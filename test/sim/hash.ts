@@ -2,7 +2,7 @@
  * Numbers for values of any shape, to compare what replicas answer and hold. Not for secrets.
  */
 
-import type { Bytes } from "../../src/base/bytes.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
 
 /** Equal values give equal numbers, whatever objects they are made of. */
 export function hashOf(value: unknown): number {

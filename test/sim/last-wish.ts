@@ -4,10 +4,10 @@
  * away by halves, is removed altogether. It is asked for with the CLI's commands, until it is so.
  */
 
-import type { ServerId } from "../../src/base/brands.ts";
-import { addServer, removeServer } from "../../src/cli/cluster/change-cluster.ts";
-import { isJoint, isPast, isVoter, membersOf } from "../../src/raft/configuration.ts";
-import { replicaOf, serverOf } from "../../src/replica/host.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { addServer, removeServer } from "../../src/cli/verbs/cluster/change-cluster.ts";
+import { isJoint, isPast, isVoter, membersOf } from "../../src/directory/raft/configuration.ts";
+import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
 import { UNSAFE } from "./actors/operating.ts";
 import type { Healed } from "./healing.ts";
 import type { SimServer } from "./sim-server.ts";

@@ -1,9 +1,9 @@
 // Leases across a change of leaders. A renewal that was acknowledged just before the leader
 // died counts at the next one. Whole servers and real clients on virtual time.
 import { expect, test } from "vitest";
-import type { Client } from "../../src/client/client.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
-import type { Descriptor, Owner } from "../../src/wire/api.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
+import type { Descriptor, Owner } from "../../src/common/wire/api.ts";
 import { VirtualClients } from "../kit/virtual/clients.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../sent-again.ts";

@@ -3,12 +3,12 @@
 // without an id is not to be had: the library makes one, and the wire refuses its absence by name
 // (test/wire/bounds.test.ts).
 import { describe, expect, test } from "vitest";
-import type { GroupId } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { failed } from "../../src/base/result.ts";
-import type { Client } from "../../src/client/client.ts";
-import { CoordinationError, localRefusal } from "../../src/client/errors.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { failed } from "../../src/common/base/result.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import { CoordinationError, localRefusal } from "../../src/library/client/errors.ts";
+import type * as api from "../../src/common/wire/api.ts";
 import { type Answer, VirtualClients } from "../kit/virtual/clients.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../kit/virtual/cluster.ts";
 

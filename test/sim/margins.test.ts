@@ -1,13 +1,13 @@
 // What may be lost, or changed, in a simulated cluster: the operator's own margin.
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/base/brands.ts";
+import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/common/base/brands.ts";
 import {
   type Configuration,
   configurationOf,
   configurationToBytes,
-} from "../../src/raft/configuration.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import { replicaOf } from "../../src/replica/host.ts";
+} from "../../src/directory/raft/configuration.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
+import { replicaOf } from "../../src/directory/replica/host.ts";
 import { GroupHistory } from "./group-history.ts";
 import { Margins } from "./margins.ts";
 

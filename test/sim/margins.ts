@@ -5,11 +5,11 @@
  * cannot judge whom a shard may take in.
  */
 
-import type { GroupId, ReplicaId, ServerId } from "../../src/base/brands.ts";
-import { changed, type Configuration, isJoint } from "../../src/raft/configuration.ts";
-import { isQuorum } from "../../src/raft/quorum.ts";
-import { replicaOf, serverOf } from "../../src/replica/host.ts";
-import type { ChangeMembersRequest } from "../../src/wire/api.ts";
+import type { GroupId, ReplicaId, ServerId } from "../../src/common/base/brands.ts";
+import { changed, type Configuration, isJoint } from "../../src/directory/raft/configuration.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
+import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
+import type { ChangeMembersRequest } from "../../src/common/wire/api.ts";
 import type { GroupHistory } from "./group-history.ts";
 
 interface Asked {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import { minimise, shrink } from "./minimise.ts";
 import { BrokenProperty } from "./must.ts";
 import { parseOptions } from "./options.ts";

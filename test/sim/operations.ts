@@ -3,9 +3,9 @@
  * release and look-up, with when it began and ended in true time.
  */
 
-import type { Client } from "../../src/client/client.ts";
-import { CoordinationError } from "../../src/client/errors.ts";
-import type { RangeEpoch, AcceptRequest } from "../../src/wire/api.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import { CoordinationError } from "../../src/library/client/errors.ts";
+import type { RangeEpoch, AcceptRequest } from "../../src/common/wire/api.ts";
 import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";

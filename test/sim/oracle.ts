@@ -7,16 +7,20 @@
  * every entry (properties 13, 15, 17, 18, and the machine's own invariants).
  */
 
-import type { Epoch } from "../../src/base/brands.ts";
-import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/machine/group.ts";
-import type { GrantItem, GrantOutcome } from "../../src/machine/shard/grants/grants.ts";
-import type { ShardAnswer } from "../../src/machine/shard/answers.ts";
-import type { ShardRequest } from "../../src/machine/shard/commands.ts";
-import type { ShardEvent } from "../../src/machine/shard/events.ts";
-import { checkShard, checkShardDelta, pictureOfShard } from "../../src/machine/shard/invariants.ts";
-import { ShardMachine } from "../../src/machine/shard/machine.ts";
-import type { Owner } from "../../src/machine/shard/types.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+import type { AppliedEntry, EntryMeta, GroupMachine } from "../../src/directory/machine/group.ts";
+import type { GrantItem, GrantOutcome } from "../../src/directory/machine/shard/grants/grants.ts";
+import type { ShardAnswer } from "../../src/directory/machine/shard/answers.ts";
+import type { ShardRequest } from "../../src/directory/machine/shard/commands.ts";
+import type { ShardEvent } from "../../src/directory/machine/shard/events.ts";
+import {
+  checkShard,
+  checkShardDelta,
+  pictureOfShard,
+} from "../../src/directory/machine/shard/invariants.ts";
+import { ShardMachine } from "../../src/directory/machine/shard/machine.ts";
+import type { Owner } from "../../src/directory/machine/shard/types.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { factsOf } from "../machine/shard/harness.ts";
 import { checkReleased } from "./checkers/p16-one-owner.ts";

@@ -1,12 +1,12 @@
 /** The servers that a simulated process knows of, and those of them that its network talks to. */
 
-import type { ServerId } from "../../src/base/brands.ts";
-import type { ServerRecord } from "../../src/machine/root/types.ts";
-import type { Timers } from "../../src/replica/ports.ts";
-import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import { followServers } from "../../src/server/process/followed-servers.ts";
-import type { ServerListFile } from "../../src/server/process/server-list-file.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import type { ServerRecord } from "../../src/directory/machine/root/types.ts";
+import type { Timers } from "../../src/directory/replica/ports.ts";
+import { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import { followServers } from "../../src/directory/server/process/followed-servers.ts";
+import type { ServerListFile } from "../../src/directory/server/process/server-list-file.ts";
 
 export interface PeerListOptions {
   readonly config: ServerConfig;

@@ -3,8 +3,8 @@
  * last, and then required to come to rest (property 30).
  */
 
-import { READINESS_TUNING } from "../../src/balancer/readiness/types.ts";
-import { TUNING } from "../../src/balancer/types.ts";
+import { READINESS_TUNING } from "../../src/directory/balancer/readiness/types.ts";
+import { TUNING } from "../../src/directory/balancer/types.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./healing.ts";
 import { must } from "./must.ts";

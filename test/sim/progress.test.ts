@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import { unsettledGroups } from "./convergence.ts";
 import { type Moment, runSeed } from "./run-seed.ts";

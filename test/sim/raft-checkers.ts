@@ -6,14 +6,18 @@
  * are compared by identity: nothing in the simulation copies them.
  */
 
-import { assert } from "../../src/base/assert.ts";
-import type { LogIndex, ReplicaId, Term } from "../../src/base/brands.ts";
-import { bytesToConfiguration, type Configuration, isStep } from "../../src/raft/configuration.ts";
-import type { RaftCore } from "../../src/raft/core.ts";
-import type { Outbound, Output } from "../../src/raft/output.ts";
-import { isQuorum } from "../../src/raft/quorum.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
-import type { Entry, LogPosition } from "../../src/raft/types.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { LogIndex, ReplicaId, Term } from "../../src/common/base/brands.ts";
+import {
+  bytesToConfiguration,
+  type Configuration,
+  isStep,
+} from "../../src/directory/raft/configuration.ts";
+import type { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Outbound, Output } from "../../src/directory/raft/output.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
+import type { Entry, LogPosition } from "../../src/directory/raft/types.ts";
 import type { SimDisk } from "./raft-disk.ts";
 
 /** Log time is rounded down to whole ms. */

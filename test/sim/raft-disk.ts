@@ -6,11 +6,11 @@
  * Snapshot files are durable at once, before a step points at them.
  */
 
-import { assert } from "../../src/base/assert.ts";
-import type { LogIndex, Term } from "../../src/base/brands.ts";
-import type { Configuration } from "../../src/raft/configuration.ts";
-import { RaftLog } from "../../src/raft/log/log.ts";
-import type { Outbound, Persist } from "../../src/raft/output.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { LogIndex, Term } from "../../src/common/base/brands.ts";
+import type { Configuration } from "../../src/directory/raft/configuration.ts";
+import { RaftLog } from "../../src/directory/raft/log/log.ts";
+import type { Outbound, Persist } from "../../src/directory/raft/output.ts";
 import {
   type Entry,
   type HardState,
@@ -18,7 +18,7 @@ import {
   LOG_START,
   type LogPosition,
   type RestoredState,
-} from "../../src/raft/types.ts";
+} from "../../src/directory/raft/types.ts";
 
 export interface DiskStep {
   readonly persist: Persist;

@@ -5,13 +5,13 @@
  * that is in force somewhere keeps its quorum.
  */
 
-import { assert } from "../../src/base/assert.ts";
-import type { MonotonicMs, ReplicaId } from "../../src/base/brands.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import { RaftCore } from "../../src/raft/core.ts";
-import type { Outbound } from "../../src/raft/output.ts";
-import { isQuorum } from "../../src/raft/quorum.ts";
-import type { RaftConfig } from "../../src/raft/types.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { MonotonicMs, ReplicaId } from "../../src/common/base/brands.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Outbound } from "../../src/directory/raft/output.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
+import type { RaftConfig } from "../../src/directory/raft/types.ts";
 import type { Given } from "../raft/checked-core.ts";
 import type { SimDisk } from "./raft-disk.ts";
 

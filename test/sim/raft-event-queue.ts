@@ -3,7 +3,7 @@
  * due.
  */
 
-import { EventHeap } from "../../src/testing/event-heap.ts";
+import { EventHeap } from "../../src/testing/virtual/event-heap.ts";
 
 export class EventQueue {
   readonly #events = new EventHeap<() => void>();

@@ -3,7 +3,7 @@
  * every seed leaves some faults out and presses others (swarm testing).
  */
 
-import type { Prng } from "../../src/base/prng.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import type { Troubles } from "./troubles.ts";
 
 export const FAULT_KINDS = [

@@ -3,16 +3,16 @@
  * and knows which of them are lost for good.
  */
 
-import type { ReplicaId } from "../../src/base/brands.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import type { ReplicaId } from "../../src/common/base/brands.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import {
   type Configuration,
   isMember,
   isVoter,
   membersOf,
   type MembershipChange,
-} from "../../src/raft/configuration.ts";
-import { isQuorum } from "../../src/raft/quorum.ts";
+} from "../../src/directory/raft/configuration.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
 import type { RaftNetwork, SimReplica } from "./raft-network.ts";
 
 /** Members at one time, and replicas that ever are. */

@@ -5,24 +5,24 @@
  * All invariants are checked after every step, of the replica and of the whole group.
  */
 
-import type { GroupId, MonotonicMs, ReplicaId } from "../../src/base/brands.ts";
-import type { Prng } from "../../src/base/prng.ts";
+import type { GroupId, MonotonicMs, ReplicaId } from "../../src/common/base/brands.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
 import {
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../src/raft/configuration.ts";
-import { RaftCore } from "../../src/raft/core.ts";
-import type { Input } from "../../src/raft/input.ts";
-import { checkStep } from "../../src/raft/inspect/invariants.ts";
-import type { Fetch, Outbound, Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
+} from "../../src/directory/raft/configuration.ts";
+import { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import { checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import type { Fetch, Outbound, Output } from "../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
 import {
   LOG_START,
   type LogPosition,
   type RaftConfig,
   type SnapshotPoint,
-} from "../../src/raft/types.ts";
+} from "../../src/directory/raft/types.ts";
 import type { Given } from "../raft/checked-core.ts";
 import { RaftCheckers } from "./raft-checkers.ts";
 import { SimDisk } from "./raft-disk.ts";

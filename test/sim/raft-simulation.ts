@@ -9,19 +9,19 @@
  * run therefore ends with mishaps: one fault at a time, with progress demanded under it and after.
  */
 
-import { assert } from "../../src/base/assert.ts";
-import type { ReplicaId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { ReplicaId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import {
   type Configuration,
   isJoint,
   isMember,
   isPast,
   membersOf,
-} from "../../src/raft/configuration.ts";
-import type { RaftCore } from "../../src/raft/core.ts";
-import type { Output } from "../../src/raft/output.ts";
-import { isQuorum } from "../../src/raft/quorum.ts";
+} from "../../src/directory/raft/configuration.ts";
+import type { RaftCore } from "../../src/directory/raft/core.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
 import { EventQueue } from "./raft-event-queue.ts";
 import { calm, drawFaultMix, type FaultKind, type FaultMix } from "./raft-faults.ts";
 import { RaftOperator } from "./raft-members.ts";

@@ -2,11 +2,11 @@
  * What a run did: a hash over every step, the last steps in words, and counts of what was covered.
  */
 
-import type { ReplicaId } from "../../src/base/brands.ts";
-import { isJoint } from "../../src/raft/configuration.ts";
-import type { Input } from "../../src/raft/input.ts";
-import type { Output } from "../../src/raft/output.ts";
-import type { RaftStatus } from "../../src/raft/inspect/status.ts";
+import type { ReplicaId } from "../../src/common/base/brands.ts";
+import { isJoint } from "../../src/directory/raft/configuration.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
 import { inputToText, outputToText } from "../raft/step-text.ts";
 
 const LINES_KEPT = 80;

@@ -3,11 +3,11 @@
  * answer about the map must agree with.
  */
 
-import type { Revision } from "../../src/base/brands.ts";
-import { type Bytes, compareBytes } from "../../src/base/bytes.ts";
-import { spanContains } from "../../src/base/span.ts";
-import type { EventCause, ShardEvent } from "../../src/machine/shard/events.ts";
-import type { RangeRecord } from "../../src/machine/shard/types.ts";
+import type { Revision } from "../../src/common/base/brands.ts";
+import { type Bytes, compareBytes } from "../../src/common/base/bytes.ts";
+import { spanContains } from "../../src/common/base/span.ts";
+import type { EventCause, ShardEvent } from "../../src/directory/machine/shard/events.ts";
+import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
 
 export interface RangeChangeSeen {
   readonly cause: EventCause;

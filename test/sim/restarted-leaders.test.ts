@@ -1,9 +1,9 @@
 // Leaders that die and are back before anybody has missed them. Whole servers on virtual
 // time; what a leader had not synced is gone, and its indexes are free for other entries.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
 import { clusterWith, join } from "../kit/virtual/calls.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
 import { hashOf } from "./hash.ts";

@@ -1,9 +1,17 @@
 /** The oracle of the root: its invariants hold at every entry, and it tells who was removed. */
 
-import type { ServerId } from "../../src/base/brands.ts";
-import type { RootAnswer, RootEvent, RootRequest } from "../../src/machine/root/commands.ts";
-import { checkRoot, checkRootDelta, pictureOfRoot } from "../../src/machine/root/invariants.ts";
-import { RootMachine } from "../../src/machine/root/machine.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import type {
+  RootAnswer,
+  RootEvent,
+  RootRequest,
+} from "../../src/directory/machine/root/commands.ts";
+import {
+  checkRoot,
+  checkRootDelta,
+  pictureOfRoot,
+} from "../../src/directory/machine/root/invariants.ts";
+import { RootMachine } from "../../src/directory/machine/root/machine.ts";
 import { BrokenProperty } from "./must.ts";
 import { Oracle } from "./oracle.ts";
 

@@ -4,8 +4,8 @@
  * range is served by one guard, successors get their ranges, leaders stay, nobody loses anything.
  */
 
-import type { SeatEvent } from "../../src/fence/seat-events.ts";
-import { Prng } from "../../src/base/prng.ts";
+import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Coverage } from "./coverage.ts";

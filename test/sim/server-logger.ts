@@ -1,6 +1,6 @@
 /** What simulated servers log: errors fail the run, the rest is for whoever reads a verbose one. */
 
-import type { Logger } from "../../src/replica/ports.ts";
+import type { Logger } from "../../src/directory/replica/ports.ts";
 import type { SimServer } from "./sim-server.ts";
 import type { Trace } from "./trace.ts";
 

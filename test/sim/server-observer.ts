@@ -3,21 +3,21 @@
  * applies passes the checkers, and the points at which it can be made to die.
  */
 
-import type { GroupId } from "../../src/base/brands.ts";
-import type { EventHistory } from "../../src/fanout/history.ts";
-import { Digest } from "../../src/machine/common/digest.ts";
-import type { GroupMachine, SnapshotCut } from "../../src/machine/group.ts";
-import { isJoint } from "../../src/raft/configuration.ts";
-import { checkStep } from "../../src/raft/inspect/invariants.ts";
-import type { RaftConfig } from "../../src/raft/types.ts";
-import type { GroupSnapshots } from "../../src/replica/snapshots/group-snapshots.ts";
-import type { LogStore, Transport } from "../../src/replica/ports.ts";
-import type { Replica } from "../../src/replica/replica.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { ServerCore } from "../../src/server/process/server-core.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
+import type { EventHistory } from "../../src/directory/fanout/history.ts";
+import { Digest } from "../../src/directory/machine/common/digest.ts";
+import type { GroupMachine, SnapshotCut } from "../../src/directory/machine/group.ts";
+import { isJoint } from "../../src/directory/raft/configuration.ts";
+import { checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import type { RaftConfig } from "../../src/directory/raft/types.ts";
+import type { GroupSnapshots } from "../../src/directory/replica/snapshots/group-snapshots.ts";
+import type { LogStore, Transport } from "../../src/directory/replica/ports.ts";
+import type { Replica } from "../../src/directory/replica/replica.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import type { ServerCore } from "../../src/directory/server/process/server-core.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
-import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { ROOT } from "../kit/virtual/cluster.ts";
 import type { StoresChecker } from "./checkers/p09-stores.ts";
 import { checkHistory } from "./checkers/p22-bounds.ts";

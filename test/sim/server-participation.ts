@@ -1,13 +1,13 @@
 /** Whether a simulated server takes part, and what it knows of whose store is whose (law 30). */
 
-import type { ServerId } from "../../src/base/brands.ts";
-import type { Logger } from "../../src/replica/ports.ts";
-import type { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
-import { admissionOf, Participation } from "../../src/server/process/participation.ts";
-import type { ServerCore } from "../../src/server/process/server-core.ts";
-import { writeDisowned } from "../../src/storage/data-dir.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import type { Logger } from "../../src/directory/replica/ports.ts";
+import type { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
+import { admissionOf, Participation } from "../../src/directory/server/process/participation.ts";
+import type { ServerCore } from "../../src/directory/server/process/server-core.ts";
+import { writeDisowned } from "../../src/directory/storage/data-dir.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
 import type { SimDataStore } from "./server-stores.ts";
 import type { SimServer } from "./sim-server.ts";
 import type { Trace } from "./trace.ts";

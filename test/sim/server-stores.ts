@@ -1,16 +1,19 @@
 /** The stores of simulated servers: made and opened as a real process does. */
 
-import type { Configuration } from "../../src/raft/configuration.ts";
-import { replicaOf } from "../../src/replica/host.ts";
-import type { SnapshotWriter } from "../../src/replica/ports.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { OpenedDataStore } from "../../src/server/process/data-store.ts";
-import { checkNotDisowned, readMarker, writeMarker } from "../../src/storage/data-dir.ts";
-import { fromLevelError, StorageError } from "../../src/storage/errors.ts";
-import type { FileStore } from "../../src/storage/files.ts";
-import { attachLogStore, writeFirstRecords } from "../../src/storage/log/log-store.ts";
-import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
+import type { Configuration } from "../../src/directory/raft/configuration.ts";
+import { replicaOf } from "../../src/directory/replica/host.ts";
+import type { SnapshotWriter } from "../../src/directory/replica/ports.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import type { OpenedDataStore } from "../../src/directory/server/process/data-store.ts";
+import { checkNotDisowned, readMarker, writeMarker } from "../../src/directory/storage/data-dir.ts";
+import { fromLevelError, StorageError } from "../../src/common/disk/errors.ts";
+import type { FileStore } from "../../src/common/disk/files.ts";
+import { attachLogStore, writeFirstRecords } from "../../src/directory/storage/log/log-store.ts";
+import {
+  checkSnapshots,
+  SnapshotFiles,
+} from "../../src/directory/storage/snapshots/snapshot-files.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
 import { ROOT, SHARD } from "../kit/virtual/cluster.ts";
 import type { SimServer } from "./sim-server.ts";
 

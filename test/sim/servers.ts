@@ -4,28 +4,31 @@
  * what its disk holds. Everything that they do passes the checkers.
  */
 
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import {
   areEqual,
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../src/raft/configuration.ts";
-import { replicaOf, serverOf } from "../../src/replica/host.ts";
-import type { Logger } from "../../src/replica/ports.ts";
-import { startTicker } from "../../src/replica/ticker.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import { createServerCore, type ServerCore } from "../../src/server/process/server-core.ts";
-import { ServerListFile } from "../../src/server/process/server-list-file.ts";
-import { NOT_LEADER } from "../../src/server/peers/dispatcher.ts";
-import { standingOf } from "../../src/server/process/serving.ts";
-import { isDistrust, StorageError } from "../../src/storage/errors.ts";
+} from "../../src/directory/raft/configuration.ts";
+import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
+import type { Logger } from "../../src/directory/replica/ports.ts";
+import { startTicker } from "../../src/directory/replica/ticker.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import {
+  createServerCore,
+  type ServerCore,
+} from "../../src/directory/server/process/server-core.ts";
+import { ServerListFile } from "../../src/directory/server/process/server-list-file.ts";
+import { NOT_LEADER } from "../../src/directory/server/peers/dispatcher.ts";
+import { standingOf } from "../../src/directory/server/process/serving.ts";
+import { isDistrust, StorageError } from "../../src/common/disk/errors.ts";
 import type { ServingProcess } from "../../src/testing/faulty-channels.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import type { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { configOf, ROOT } from "../kit/virtual/cluster.ts";
 import { ApplyLine } from "./apply-line.ts";
 import type { StoresChecker } from "./checkers/p09-stores.ts";

@@ -1,15 +1,15 @@
 /** A simulated process whose store can't be trusted: it starts all the same, to say so (law 30). */
 
-import { Participation } from "../../src/server/process/participation.ts";
-import type { Logger } from "../../src/replica/ports.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import { clusterFactsOf } from "../../src/server/process/server-core.ts";
-import { NOT_LEADER } from "../../src/server/peers/dispatcher.ts";
-import { servingNothing, standingOf } from "../../src/server/process/serving.ts";
-import type { StorageError } from "../../src/storage/errors.ts";
+import { Participation } from "../../src/directory/server/process/participation.ts";
+import type { Logger } from "../../src/directory/replica/ports.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import { clusterFactsOf } from "../../src/directory/server/process/server-core.ts";
+import { NOT_LEADER } from "../../src/directory/server/peers/dispatcher.ts";
+import { servingNothing, standingOf } from "../../src/directory/server/process/serving.ts";
+import type { StorageError } from "../../src/common/disk/errors.ts";
 import type { FaultyNetwork } from "../../src/testing/faulty-network.ts";
-import type { ProcessClock } from "../../src/testing/process-clock.ts";
-import { ClusterServers } from "../../src/server/groups/cluster-servers.ts";
+import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { ClusterServers } from "../../src/directory/server/groups/cluster-servers.ts";
 import { bootNonceOf, type SimServer } from "./sim-server.ts";
 
 export function serveNothing(

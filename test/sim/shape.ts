@@ -4,15 +4,15 @@
  * far smaller than anybody would choose.
  */
 
-import { CLOCK_RATE_ERROR } from "../../src/base/lease-timing.ts";
-import type { Prng } from "../../src/base/prng.ts";
-import type { ServerConfig } from "../../src/server/config/schema.ts";
-import type { HistoryBounds } from "../../src/fanout/history.ts";
-import type { RaftBounds } from "../../src/server/groups/groups.ts";
+import { CLOCK_RATE_ERROR } from "../../src/common/base/time/lease-timing.ts";
+import type { Prng } from "../../src/common/base/prng.ts";
+import type { ServerConfig } from "../../src/directory/server/config/schema.ts";
+import type { HistoryBounds } from "../../src/directory/fanout/history.ts";
+import type { RaftBounds } from "../../src/directory/server/groups/groups.ts";
 import type { ChannelQuality } from "../../src/testing/faulty-channels.ts";
 import type { LinkQuality } from "../../src/testing/faulty-network.ts";
 import type { SnapshotQuality } from "../../src/testing/faulty-snapshots.ts";
-import type { DiskQuality } from "../../src/testing/virtual-disk.ts";
+import type { DiskQuality } from "../../src/testing/virtual/virtual-disk.ts";
 
 export const MODES = ["safety", "liveness"] as const;
 /**

@@ -3,15 +3,15 @@
  * servers.ts.
  */
 
-import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { Entry } from "../../src/raft/types.ts";
-import type { ServerCore } from "../../src/server/process/server-core.ts";
+import { type GroupId, ROOT_GROUP, type ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
+import type { ServerCore } from "../../src/directory/server/process/server-core.ts";
 import type { ServingProcess } from "../../src/testing/faulty-channels.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import type { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { VirtualDisk } from "../../src/testing/virtual-disk.ts";
-import { VirtualFiles } from "../../src/testing/virtual-files.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import type { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { VirtualDisk } from "../../src/testing/virtual/virtual-disk.ts";
+import { VirtualFiles } from "../../src/testing/virtual/virtual-files.ts";
 import type { ApplyLine } from "./apply-line.ts";
 import type { Shape } from "./shape.ts";
 import { StoreModel } from "./store-model.ts";

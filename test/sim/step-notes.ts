@@ -2,7 +2,7 @@
  * What the trace keeps of a core's step: numbers for the hash, words for readers, and counts.
  */
 
-import { isJoint, isVoter } from "../../src/raft/configuration.ts";
+import { isJoint, isVoter } from "../../src/directory/raft/configuration.ts";
 import { inputToText, outputToText } from "../raft/step-text.ts";
 import type { Step } from "./group-history.ts";
 import type { Trace } from "./trace.ts";

@@ -4,15 +4,15 @@
  * a restart finds (property 12): the state after all durable steps and some of the others in order.
  */
 
-import type { GroupId } from "../../src/base/brands.ts";
-import type { DurableStep, LoadedReplica, LogStore } from "../../src/replica/ports.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
+import type { DurableStep, LoadedReplica, LogStore } from "../../src/directory/replica/ports.ts";
 import {
   type Entry,
   type HardState,
   INITIAL_HARD_STATE,
   LOG_START,
   type LogPosition,
-} from "../../src/raft/types.ts";
+} from "../../src/directory/raft/types.ts";
 import { sameEntry } from "./entries.ts";
 import { must } from "./must.ts";
 

@@ -1,9 +1,9 @@
 /** Shows a checker the frames of every watch of a client, whoever begins it. */
 
-import type { Client } from "../../src/client/client.ts";
-import type { WatchInput } from "../../src/client/requests.ts";
-import type { WatchOptions } from "../../src/client/watch.ts";
-import type { WatchFrame } from "../../src/wire/api.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
+import type { WatchOptions } from "../../src/library/client/watch/watch.ts";
+import type { WatchFrame } from "../../src/common/wire/api.ts";
 
 export function tapWatches(
   client: Client,

@@ -3,9 +3,12 @@
  * instead of numbers, and nothing else. What depends on the keyspace is left out.
  */
 
-import type { Epoch, Revision, GroupId } from "../../src/base/brands.ts";
-import { type RangeRecord as MachineRange, withoutWish } from "../../src/machine/shard/types.ts";
-import type { RangeRecord } from "../../src/wire/api.ts";
+import type { Epoch, Revision, GroupId } from "../../src/common/base/brands.ts";
+import {
+  type RangeRecord as MachineRange,
+  withoutWish,
+} from "../../src/directory/machine/shard/types.ts";
+import type { RangeRecord } from "../../src/common/wire/api.ts";
 
 export function wireRecordOf(range: MachineRange, keyspace: string, group: GroupId): RangeRecord {
   return {

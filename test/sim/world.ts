@@ -4,18 +4,18 @@
  * (faults.ts, run-seed.ts).
  */
 
-import type { Epoch, GroupId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { SeatEvent } from "../../src/fence/seat-events.ts";
-import type { GrantItem, GrantOutcome } from "../../src/machine/shard/grants/grants.ts";
-import { deadlineMs } from "../../src/machine/shard/leases/leases.ts";
-import { isClosed } from "../../src/machine/shard/ranges/ranges.ts";
-import type { Owner } from "../../src/machine/shard/types.ts";
+import type { Epoch, GroupId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
+import type { GrantItem, GrantOutcome } from "../../src/directory/machine/shard/grants/grants.ts";
+import { deadlineMs } from "../../src/directory/machine/shard/leases/leases.ts";
+import { isClosed } from "../../src/directory/machine/shard/ranges/ranges.ts";
+import type { Owner } from "../../src/directory/machine/shard/types.ts";
 import { FaultyChannels } from "../../src/testing/faulty-channels.ts";
 import { FaultyNetwork } from "../../src/testing/faulty-network.ts";
 import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import type { RenewRequest } from "../../src/wire/api.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import type { RenewRequest } from "../../src/common/wire/api.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { FencedStore } from "./actors/fenced-store.ts";
 import { Importer } from "./actors/importer.ts";

@@ -1,11 +1,11 @@
 /** A virtual cluster whose keyspace can be split, with a direct client and one behind a router. */
 
-import { defined } from "../../src/base/assert.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import type { Client } from "../../src/client/client.ts";
-import { RangeTable } from "../../src/client/range-table.ts";
-import type { WatchInput } from "../../src/client/requests.ts";
-import type { Descriptor, WatchFrame } from "../../src/wire/api.ts";
+import { defined } from "../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { Client } from "../../src/library/client/client.ts";
+import { RangeTable } from "../../src/library/client/watch/range-table.ts";
+import type { WatchInput } from "../../src/library/client/requests.ts";
+import type { Descriptor, WatchFrame } from "../../src/common/wire/api.ts";
 import { clusterWith, grantItem, join } from "../kit/virtual/calls.ts";
 import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
 import { SHARD, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";

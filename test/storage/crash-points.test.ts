@@ -1,15 +1,18 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { type Bytes, utf8ToBytes } from "../../src/base/bytes.ts";
-import type { DurableStep, SnapshotName } from "../../src/replica/ports.ts";
-import { inspectDataDir } from "../../src/storage/data-dir.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { type Bytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { DurableStep, SnapshotName } from "../../src/directory/replica/ports.ts";
+import { inspectDataDir } from "../../src/directory/storage/data-dir.ts";
 import {
   createLogStore,
   type OpenedLogStore,
   openLogStore,
-} from "../../src/storage/log/log-store.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
-import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
+} from "../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
+import {
+  checkSnapshots,
+  SnapshotFiles,
+} from "../../src/directory/storage/snapshots/snapshot-files.ts";
 import {
   describeReplicas,
   entryOf,

@@ -8,9 +8,9 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bytesEqual } from "../../src/base/bytes.ts";
-import { entryKey, hardStateKey } from "../../src/storage/log/keys.ts";
-import { type KeyValue, openLevelDb } from "../../src/storage/level/level-db.ts";
+import { bytesEqual } from "../../src/common/base/bytes.ts";
+import { entryKey, hardStateKey } from "../../src/directory/storage/log/keys.ts";
+import { type KeyValue, openLevelDb } from "../../src/directory/storage/level-db.ts";
 import { entryOf, groupOf, indexOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
 import {
   createStore,

@@ -1,12 +1,15 @@
 import { expect, test, vi } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { type Bytes, bytesToHex } from "../../src/base/bytes.ts";
-import type { DurableStep } from "../../src/replica/ports.ts";
-import { acknowledgedOf } from "../../src/storage/log/acknowledged.ts";
-import { createAcknowledged, readAcknowledged } from "../../src/storage/log/acknowledged-file.ts";
-import type { StorageError } from "../../src/storage/errors.ts";
-import { LevelLogStore } from "../../src/storage/log/group-commit.ts";
-import { emptyHardStateRecord, GroupLog } from "../../src/storage/log/group-log.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex } from "../../src/common/base/bytes.ts";
+import type { DurableStep } from "../../src/directory/replica/ports.ts";
+import { acknowledgedOf } from "../../src/directory/storage/log/acknowledged.ts";
+import {
+  createAcknowledged,
+  readAcknowledged,
+} from "../../src/directory/storage/log/acknowledged-file.ts";
+import type { StorageError } from "../../src/common/disk/errors.ts";
+import { LevelLogStore } from "../../src/directory/storage/log/group-commit.ts";
+import { emptyHardStateRecord, GroupLog } from "../../src/directory/storage/log/group-log.ts";
 import {
   ADMISSION_KEY,
   entryKey,
@@ -14,14 +17,14 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../src/storage/log/keys.ts";
+} from "../../src/directory/storage/log/keys.ts";
 import {
   decodeHardState,
   decodeSnapshotPointer,
   decodeStoreHead,
-} from "../../src/storage/log/records.ts";
-import type { RecoveredGroup } from "../../src/storage/log/recovery.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+} from "../../src/directory/storage/log/records.ts";
+import type { RecoveredGroup } from "../../src/directory/storage/log/recovery.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import {
   entryOf,
   groupOf,

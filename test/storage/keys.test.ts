@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { bytesToHex, compareBytes } from "../../src/base/bytes.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { bytesToHex, compareBytes } from "../../src/common/base/bytes.ts";
 import {
   ADMISSION_KEY,
   configurationKey,
@@ -11,7 +11,7 @@ import {
   peerKey,
   snapshotPointerKey,
   STORE_HEAD_KEY,
-} from "../../src/storage/log/keys.ts";
+} from "../../src/directory/storage/log/keys.ts";
 import { groupOf, indexOf } from "../conformance/log-steps.ts";
 
 const BIG_GROUP = groupOf(0xfedcba98);

@@ -2,7 +2,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, expect, test, vi } from "vitest";
-import { type KeyValueStore, openLevelDb } from "../../src/storage/level/level-db.ts";
+import { type KeyValueStore, openLevelDb } from "../../src/directory/storage/level-db.ts";
 import { hardStateOf, replicaOf, stepOf } from "../conformance/log-steps.ts";
 import { createStore, openStore, submitAndWait, withTempDir } from "./level-harness.ts";
 

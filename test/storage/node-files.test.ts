@@ -1,9 +1,9 @@
 import { chmodSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../src/base/assert.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
+import { InvariantError } from "../../src/common/base/assert.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
 import { describeFileStore } from "../conformance/file-store.ts";
 import { asOrdinaryUser, storageErrorOf, withTempDir } from "./level-harness.ts";
 

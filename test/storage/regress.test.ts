@@ -1,8 +1,8 @@
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { DurableStep } from "../../src/replica/ports.ts";
-import { isDistrust } from "../../src/storage/errors.ts";
+import type { DurableStep } from "../../src/directory/replica/ports.ts";
+import { isDistrust } from "../../src/common/disk/errors.ts";
 import {
   entryOf,
   hardStateOf,

@@ -2,8 +2,8 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
-import { SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
+import { SnapshotFiles } from "../../src/directory/storage/snapshots/snapshot-files.ts";
 import { snapshotStoreConformance } from "../conformance/snapshot-store.ts";
 import { withTempDir } from "./level-harness.ts";
 

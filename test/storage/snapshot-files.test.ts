@@ -1,11 +1,14 @@
 import { existsSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../src/base/assert.ts";
-import { type Bytes, bytesToUtf8, concatBytes, utf8ToBytes } from "../../src/base/bytes.ts";
-import type { SnapshotName, SnapshotReceiver } from "../../src/replica/ports.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
-import { checkSnapshots, SnapshotFiles } from "../../src/storage/snapshots/snapshot-files.ts";
+import { InvariantError } from "../../src/common/base/assert.ts";
+import { type Bytes, bytesToUtf8, concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { SnapshotName, SnapshotReceiver } from "../../src/directory/replica/ports.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
+import {
+  checkSnapshots,
+  SnapshotFiles,
+} from "../../src/directory/storage/snapshots/snapshot-files.ts";
 import { groupOf, hardStateOf, pointOf, positionOf, replicaOf } from "../conformance/log-steps.ts";
 import { type FileCall, FaultyFiles } from "./faulty-files.ts";
 import { storageErrorOf, withTempDir } from "./level-harness.ts";

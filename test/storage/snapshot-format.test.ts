@@ -5,14 +5,14 @@ import {
   bytesToHex,
   concatBytes,
   hexToBytes,
-} from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
+} from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import {
   BLOCK_BYTES_MAX,
   SnapshotDecoder,
   SnapshotEncoder,
   type SnapshotHeading,
-} from "../../src/storage/snapshots/snapshot-format.ts";
+} from "../../src/directory/storage/snapshots/snapshot-format.ts";
 import { groupOf, positionOf } from "../conformance/log-steps.ts";
 import { resealed } from "./level-harness.ts";
 

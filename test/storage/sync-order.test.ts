@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../src/base/brands.ts";
-import { bytesToUtf8 } from "../../src/base/bytes.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { Outbound } from "../../src/raft/output.ts";
-import { type KeyValueStore, openLevelDb } from "../../src/storage/level/level-db.ts";
-import { openLogStore } from "../../src/storage/log/log-store.ts";
-import { NodeFileStore } from "../../src/storage/node-files.ts";
+import type { ServerId } from "../../src/common/base/brands.ts";
+import { bytesToUtf8 } from "../../src/common/base/bytes.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
+import type { Outbound } from "../../src/directory/raft/output.ts";
+import { type KeyValueStore, openLevelDb } from "../../src/directory/storage/level-db.ts";
+import { openLogStore } from "../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../src/common/disk/node-files.ts";
 import { replicaOf } from "../conformance/log-steps.ts";
 import { nextTurn } from "../kit/virtual/time.ts";
 import { CoreHost } from "./core-host.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../src/base/bytes.ts";
-import { entryKey } from "../../src/storage/log/keys.ts";
-import { type DeadEntries, Trimmer } from "../../src/storage/log/trimmer.ts";
+import { bytesToHex } from "../../src/common/base/bytes.ts";
+import { entryKey } from "../../src/directory/storage/log/keys.ts";
+import { type DeadEntries, Trimmer } from "../../src/directory/storage/log/trimmer.ts";
 import { groupOf, indexOf } from "../conformance/log-steps.ts";
 import { nextTurn } from "../kit/virtual/time.ts";
 import { FakeDb } from "./fake-db.ts";

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Bytes } from "../../src/base/bytes.ts";
-import { openLevelDb } from "../../src/storage/level/level-db.ts";
-import { findWalDamage } from "../../src/storage/level/wal-check.ts";
+import type { Bytes } from "../../src/common/base/bytes.ts";
+import { openLevelDb } from "../../src/directory/storage/level-db.ts";
+import { findWalDamage } from "../../src/common/disk/level/wal-check.ts";
 import { withTempDir } from "./level-harness.ts";
 
 const BLOCK_BYTES = 32 * 1024;

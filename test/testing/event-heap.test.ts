@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { EventHeap } from "../../src/testing/event-heap.ts";
+import { EventHeap } from "../../src/testing/virtual/event-heap.ts";
 
 test("events come by their time, and those of one time in the order of adding", () => {
   const times = fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 200 });

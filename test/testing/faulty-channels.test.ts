@@ -1,16 +1,16 @@
 // Channels with faults: what a client is told when a call, its answer or its stream is lost.
 import { expect, test } from "vitest";
-import { Prng } from "../../src/base/prng.ts";
-import { failed, ok } from "../../src/base/result.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import { failed, ok } from "../../src/common/base/result.ts";
 import {
   type ChannelQuality,
   FaultyChannels,
   PERFECT_CHANNELS,
   type ServingProcess,
 } from "../../src/testing/faulty-channels.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import type { ApiServices } from "../../src/wire/api-services.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import type { ApiServices } from "../../src/common/wire/api-services.ts";
 import { finish } from "../kit/virtual/time.ts";
 
 const ADDRESS = "server-1:1";

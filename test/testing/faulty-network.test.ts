@@ -1,16 +1,16 @@
 // The peer network with faults: without them it is a network, with them each does its harm.
 import { expect, test, vi } from "vitest";
-import type { Revision, ServerId } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
+import type { Revision, ServerId } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
 import {
   FaultyNetwork,
   type LinkQuality,
   type NetworkHarm,
   PERFECT_LINKS,
 } from "../../src/testing/faulty-network.ts";
-import { type Standing, volatileStanding } from "../../src/net/connect/standing.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { type Standing, volatileStanding } from "../../src/directory/net/connect/standing.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import {
   type ConformanceServer,
   recordingEvents,

@@ -1,13 +1,13 @@
 // Snapshot files over a faulty network: whole, broken off, and from a sender that is gone.
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/base/brands.ts";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { SnapshotName } from "../../src/replica/ports.ts";
+import type { GroupId, LogIndex, LogTimeMs, ServerId, Term } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { SnapshotName } from "../../src/directory/replica/ports.ts";
 import { FaultySnapshots } from "../../src/testing/faulty-snapshots.ts";
-import { MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { finish } from "../kit/virtual/time.ts";
 
 const [ONE, TWO] = [1 as ServerId, 2 as ServerId];

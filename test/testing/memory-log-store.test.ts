@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { MemoryLogStore } from "../../src/testing/memory-log-store.ts";
+import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
 import {
   describeReplicas,
   entryOf,

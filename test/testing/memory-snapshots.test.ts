@@ -1,8 +1,11 @@
 /** The in-memory snapshot store and network: what simulations may rely on. */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { MemorySnapshotNetwork, MemorySnapshotStore } from "../../src/testing/memory-snapshots.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import {
+  MemorySnapshotNetwork,
+  MemorySnapshotStore,
+} from "../../src/testing/memory/memory-snapshots.ts";
 import { nameAt, publishBytes, snapshotSourceConformance } from "../conformance/snapshot-source.ts";
 import { snapshotStoreConformance } from "../conformance/snapshot-store.ts";
 import { realTimers } from "../integration/net/support.ts";

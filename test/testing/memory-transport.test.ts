@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MemoryNetwork } from "../../src/testing/memory-transport.ts";
+import { MemoryNetwork } from "../../src/testing/memory/memory-transport.ts";
 import {
   type ConformanceCluster,
   type ConformanceServer,

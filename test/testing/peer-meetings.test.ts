@@ -1,12 +1,16 @@
 // Simulated servers meet as real ones do, and judge each other's stores by the same rules (law 30).
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, ServerId, Term } from "../../src/base/brands.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { type OpenedLog, type Standing, volatileStanding } from "../../src/net/connect/standing.ts";
-import type { Envelope, Message } from "../../src/raft/messages.ts";
+import type { GroupId, LogIndex, ServerId, Term } from "../../src/common/base/brands.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import {
+  type OpenedLog,
+  type Standing,
+  volatileStanding,
+} from "../../src/directory/net/connect/standing.ts";
+import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
 import { FaultyNetwork, PERFECT_LINKS } from "../../src/testing/faulty-network.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { REFUSE_FORWARD } from "../conformance/transport.ts";
 import { envelope } from "../integration/net/support.ts";
 

@@ -1,6 +1,6 @@
 // Virtual time: in order, to the end, and not a moment further.
 import { expect, test } from "vitest";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 
 test("timers run at their own moment, in order of time and then of making", async () => {
   const clock = new VirtualClock(100);

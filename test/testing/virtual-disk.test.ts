@@ -1,17 +1,17 @@
 // The simulated disk under the real log store: what kills and power cuts take, and what not.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { KeyValueStore } from "../../src/storage/level/level-db.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { KeyValueStore } from "../../src/directory/storage/level-db.ts";
 import {
   attachLogStore,
   type OpenedLogStore,
   writeFirstRecords,
-} from "../../src/storage/log/log-store.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { VirtualFiles } from "../../src/testing/virtual-files.ts";
-import { type DiskQuality, VirtualDisk } from "../../src/testing/virtual-disk.ts";
+} from "../../src/directory/storage/log/log-store.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { VirtualFiles } from "../../src/testing/virtual/virtual-files.ts";
+import { type DiskQuality, VirtualDisk } from "../../src/testing/virtual/virtual-disk.ts";
 import { describeLogStore } from "../conformance/log-store.ts";
 import { finish, keepRunning } from "../kit/virtual/time.ts";
 import { EXPECTED, IDENTITY } from "../storage/level-harness.ts";

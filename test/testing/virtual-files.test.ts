@@ -1,11 +1,11 @@
 // Simulated files: they do what files do, and a power cut takes what was not synced.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { FileStore } from "../../src/storage/files.ts";
-import { ProcessClock } from "../../src/testing/process-clock.ts";
-import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { VirtualFiles } from "../../src/testing/virtual-files.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Prng } from "../../src/common/base/prng.ts";
+import type { FileStore } from "../../src/common/disk/files.ts";
+import { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
+import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { VirtualFiles } from "../../src/testing/virtual/virtual-files.ts";
 import { describeFileStore } from "../conformance/file-store.ts";
 import { finish } from "../kit/virtual/time.ts";
 

@@ -64,7 +64,7 @@ test("default exports and barrels are found, public entry points may re-export",
   expect(found(checkExports, "src/a.ts", '// All.\nexport { x } from "./x.ts";\n')).toBe(1);
   expect(found(checkExports, "src/a.ts", 'import { x } from "./x.ts";\nexport { x };\n')).toBe(1);
   expect(found(checkExports, "src/a.ts", 'export * from "./x.ts";\nf();\n')).toBe(1);
-  expect(found(checkExports, "src/client/index.ts", 'export { x } from "./x.ts";')).toBe(0);
+  expect(found(checkExports, "src/library/client/index.ts", 'export { x } from "./x.ts";')).toBe(0);
   expect(found(checkExports, "src/a.ts", 'import { x } from "./x.ts";\nexport const y = x;')).toBe(
     0,
   );
@@ -91,9 +91,9 @@ describe("the core and the machines are pure", () => {
     "const s = `${Date.now()}`;",
     'const quote = /"/; Date.now();',
   ])("found: %s", (text) => {
-    expect(found(checkPurity, "src/raft/a.ts", text)).toBe(1);
-    expect(found(checkPurity, "src/machine/shard/a.ts", text)).toBe(1);
-    expect(found(checkPurity, "src/server/a.ts", text)).toBe(0);
+    expect(found(checkPurity, "src/directory/raft/a.ts", text)).toBe(1);
+    expect(found(checkPurity, "src/directory/machine/shard/a.ts", text)).toBe(1);
+    expect(found(checkPurity, "src/directory/server/a.ts", text)).toBe(0);
   });
 
   test.each([
@@ -105,7 +105,7 @@ describe("the core and the machines are pure", () => {
     "type Window = { readonly updateDate: number };",
     "step.process;",
   ])("not found: %s", (text) => {
-    expect(found(checkPurity, "src/raft/a.ts", text)).toBe(0);
+    expect(found(checkPurity, "src/directory/raft/a.ts", text)).toBe(0);
   });
 });
 
@@ -137,12 +137,12 @@ describe("comments hold words, not code and not plans", () => {
 
 test("a file that nothing in src imports is dead unless it is an entry point", () => {
   const sources = [
-    sourceOf("src/cli/main.ts", 'import { x } from "../base/x.ts";'),
-    sourceOf("src/base/x.ts", ""),
-    sourceOf("src/base/dead.ts", ""),
+    sourceOf("src/cli/main.ts", 'import { x } from "../common/base/x.ts";'),
+    sourceOf("src/common/base/x.ts", ""),
+    sourceOf("src/common/base/dead.ts", ""),
   ];
   expect(checkDeadFiles(sources, { "src/cli/main.ts": "the binary" })).toEqual([
-    "src/base/dead.ts: nothing in src imports it",
+    "src/common/base/dead.ts: nothing in src imports it",
   ]);
 });
 

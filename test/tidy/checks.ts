@@ -13,13 +13,13 @@ const HEADER_LINES_MAX = 12;
 /** The only files that may do nothing but re-export. */
 const PUBLIC_ENTRY_POINTS = [
   "src/index.ts",
-  "src/client/index.ts",
-  "src/client/grpc/index.ts",
-  "src/fence/index.ts",
-  "src/fence/grpc/index.ts",
-  "src/keys/index.ts",
-  "src/level/index.ts",
-  "src/postgres/index.ts",
+  "src/library/client/index.ts",
+  "src/library/client/grpc/index.ts",
+  "src/library/fence/index.ts",
+  "src/library/fence/grpc/index.ts",
+  "src/common/keys/index.ts",
+  "src/library/level/index.ts",
+  "src/library/postgres/index.ts",
   "src/testing/index.ts",
 ];
 
@@ -86,7 +86,7 @@ export function checkExports(sources: readonly Source[]): string[] {
     if (source.path === "test/vitest.config.ts") return [];
     const defaults = findAll(source, /\bexport\s+default\b|\bas\s+default\b/g, "default export");
     // wire/api.ts is the entry point of the public types.
-    if ([...PUBLIC_ENTRY_POINTS, "src/wire/api.ts"].includes(source.path)) return defaults;
+    if ([...PUBLIC_ENTRY_POINTS, "src/common/wire/api.ts"].includes(source.path)) return defaults;
     const stars = findAll(source, /\bexport\s+(type\s+)?\*/g, "export of everything");
     const isBarrel = source.imports.length > 0 && isOnlyReExports(source.code);
     return [...defaults, ...stars, ...(isBarrel ? [`${source.path}: is a barrel`] : [])];
@@ -120,7 +120,7 @@ const IMPURE: readonly (readonly [RegExp, string])[] = [
 
 export function checkPurity(sources: readonly Source[]): string[] {
   return sources
-    .filter(({ path: file }) => /^src\/(raft|machine)\//.test(file))
+    .filter(({ path: file }) => /^src\/directory\/(raft|machine)\//.test(file))
     .flatMap((source) =>
       IMPURE.flatMap(([pattern, what]) => findAll(source, pattern, `${what} is banned here`)),
     );

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { type CryptoKey, exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
-import { LOOPBACK_HOSTS } from "../../src/cli/certs/folder.ts";
-import { identityInNames } from "../../src/tls/identity.ts";
-import { issueCertificate, type KeyPair } from "../../src/tls/issue.ts";
+import { LOOPBACK_HOSTS } from "../../src/cli/verbs/certs/folder.ts";
+import { identityInNames } from "../../src/common/tls/identity.ts";
+import { issueCertificate, type KeyPair } from "../../src/common/tls/issue.ts";
 // This comes after issue.ts, which loads its polyfill.
 import * as x509 from "@peculiar/x509";
 import { there } from "../there.ts";

@@ -1,12 +1,12 @@
 // The verdict on a cluster from what its servers answer, and from what they don't.
 import { expect, test } from "vitest";
-import type { GroupId, Revision, ServerId, Term } from "../../src/base/brands.ts";
+import type { GroupId, Revision, ServerId, Term } from "../../src/common/base/brands.ts";
 import {
   clusterHealth,
   type ServerAnswer,
   unaskedAddresses,
-} from "../../src/verdict/cluster-health.ts";
-import type { GroupStatus } from "../../src/wire/api.ts";
+} from "../../src/directory/verdict/cluster-health.ts";
+import type { GroupStatus } from "../../src/common/wire/api.ts";
 
 interface View {
   readonly role?: GroupStatus["role"];

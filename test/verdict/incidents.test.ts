@@ -1,7 +1,7 @@
 // What `status` and `node list` say while storage nodes die, leave, or cannot finish a move.
 import { expect, test } from "vitest";
-import { FIRST_SHARD } from "../../src/base/brands.ts";
-import type { Problem } from "../../src/wire/api.ts";
+import { FIRST_SHARD } from "../../src/common/base/brands.ts";
+import type { Problem } from "../../src/common/wire/api.ts";
 import { Movers } from "../cli/move/movers.ts";
 import type { Operator } from "../cli/placement/operator.ts";
 import { World } from "../kit/virtual/world.ts";

@@ -1,7 +1,7 @@
 // The order of the list of problems, and the cause that a headline takes from it.
 import { expect, test } from "vitest";
-import { leadingCause } from "../../src/base/verdict.ts";
-import { type ProblemKind, problemsOf } from "../../src/verdict/problems.ts";
+import { leadingCause } from "../../src/common/base/verdict.ts";
+import { type ProblemKind, problemsOf } from "../../src/directory/verdict/problems.ts";
 
 function listOf(...kinds: ProblemKind[]) {
   return problemsOf(kinds.map((kind, at) => ({ kind, subject: String(at), cause: "" })));

@@ -1,9 +1,9 @@
 // The list of problems on whole servers: every server gives the same, whatever it holds or leads.
 import { expect, test, vi } from "vitest";
-import type { GroupId, ServerId } from "../../src/base/brands.ts";
-import { STOP_OBSTACLES } from "../../src/server/features/moves/checks.ts";
-import { ANSWER_BYTES_MAX } from "../../src/wire/limits.ts";
-import { METHODS } from "../../src/wire/methods.ts";
+import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
+import { STOP_OBSTACLES } from "../../src/directory/server/features/moves/checks.ts";
+import { ANSWER_BYTES_MAX } from "../../src/common/wire/limits.ts";
+import { METHODS } from "../../src/common/wire/methods.ts";
 import { backupOf, restore } from "../backup/support.ts";
 import { followerAndLeader, freshId } from "../kit/virtual/calls.ts";
 import { VirtualClients } from "../kit/virtual/clients.ts";

@@ -1,9 +1,9 @@
 /** Arbitrary calls about backups, restores and recovery. */
 
 import fc from "fast-check";
-import type { Epoch, GroupId, ServerId } from "../../src/base/brands.ts";
-import type { Span } from "../../src/base/span.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { Epoch, GroupId, ServerId } from "../../src/common/base/brands.ts";
+import type { Span } from "../../src/common/base/span.ts";
+import type * as api from "../../src/common/wire/api.ts";
 
 interface Words {
   readonly header: fc.Arbitrary<api.Header>;

@@ -1,8 +1,8 @@
 /** Arbitrary changes of ranges' bounds, made of the words that all services share. */
 
 import fc from "fast-check";
-import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import type * as api from "../../src/common/wire/api.ts";
 
 export const anyWish: fc.Arbitrary<api.BoundsWish | undefined> = fc.option(
   fc.record({

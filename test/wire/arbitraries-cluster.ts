@@ -1,8 +1,8 @@
 /** Arbitrary states of a group, as a server tells them. */
 
 import fc from "fast-check";
-import type { GroupId, Revision, ServerId, Term } from "../../src/base/brands.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { GroupId, Revision, ServerId, Term } from "../../src/common/base/brands.ts";
+import type * as api from "../../src/common/wire/api.ts";
 
 const anyServer = fc.integer({
   min: 1,

@@ -1,7 +1,7 @@
 /** Arbitrary requests and answers of ReportLoad, ReportReadiness and GetLoad. */
 
 import fc from "fast-check";
-import type { Epoch } from "../../src/base/brands.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
 import type { Words } from "./arbitraries-moves.ts";
 
 const [count, flag] = [fc.maxSafeNat(), fc.boolean()];

@@ -1,9 +1,9 @@
 /** Arbitrary requests and answers of the Moves service. */
 
 import fc from "fast-check";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../src/base/brands.ts";
-import type { Span } from "../../src/base/span.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import type { Span } from "../../src/common/base/span.ts";
+import type * as api from "../../src/common/wire/api.ts";
 
 export interface Words {
   readonly requestId: fc.Arbitrary<api.RequestId>;

@@ -1,8 +1,8 @@
 /** Arbitrary calls about placement and the life cycle of nodes and keyspaces. */
 
 import fc from "fast-check";
-import type { Incarnation } from "../../src/base/brands.ts";
-import type * as api from "../../src/wire/api.ts";
+import type { Incarnation } from "../../src/common/base/brands.ts";
+import type * as api from "../../src/common/wire/api.ts";
 
 interface Words {
   readonly requestId: fc.Arbitrary<api.RequestId>;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { serviceOf } from "../../src/wire/public-protos.ts";
-import { methodRows } from "../../src/wire/methods.ts";
+import { serviceOf } from "../../src/common/wire/public-protos.ts";
+import { methodRows } from "../../src/common/wire/methods.ts";
 
 // A request in the form that goes into the serializer: what any client in any language can send.
 type Plain = Readonly<Record<string, unknown>>;

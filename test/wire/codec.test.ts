@@ -1,16 +1,16 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Revision } from "../../src/base/brands.ts";
-import { prefixEnd } from "../../src/base/bytes.ts";
-import type { Refusal } from "../../src/wire/api.ts";
-import { ITEMS_MAX } from "../../src/wire/limits.ts";
-import { METHODS } from "../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
-import { Flaw, toSnakeCase } from "../../src/wire/protobuf/codec.ts";
-import { inferred, serializer } from "../../src/wire/protobuf/messages.ts";
-import { string, uint32, uint64 } from "../../src/wire/protobuf/scalars.ts";
-import { ProtoType } from "../../src/wire/protobuf/schema.ts";
-import { messageIn, PUBLIC_PROTOS } from "../../src/wire/public-protos.ts";
+import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import { prefixEnd } from "../../src/common/base/bytes.ts";
+import type { Refusal } from "../../src/common/wire/api.ts";
+import { ITEMS_MAX } from "../../src/common/wire/limits.ts";
+import { METHODS } from "../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
+import { Flaw, toSnakeCase } from "../../src/common/wire/protobuf/codec.ts";
+import { inferred, serializer } from "../../src/common/wire/protobuf/messages.ts";
+import { string, uint32, uint64 } from "../../src/common/wire/protobuf/scalars.ts";
+import { ProtoType } from "../../src/common/wire/protobuf/schema.ts";
+import { messageIn, PUBLIC_PROTOS } from "../../src/common/wire/public-protos.ts";
 import { SAMPLES } from "./arbitraries.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 

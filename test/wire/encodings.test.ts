@@ -5,19 +5,22 @@
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../src/base/result.ts";
-import { LOOKUP_STREAM } from "../../src/wire/lookup-stream.ts";
-import { methodRows, METHODS } from "../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
-import { PROTO_TEXTS } from "../../src/wire/package-files.ts";
-import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../../src/wire/peer/forward-many.ts";
-import { BATCH_FRAME } from "../../src/wire/peer/peer.ts";
-import { Flaw } from "../../src/wire/protobuf/codec.ts";
-import type { Serializer } from "../../src/wire/protobuf/messages.ts";
-import { refusal } from "../../src/wire/refusal.ts";
-import type { MethodRow } from "../../src/wire/rpc.ts";
-import { HEALTH } from "../../src/wire/standard/health.ts";
-import { WATCH_MANY } from "../../src/wire/watch-many.ts";
+import { failed, ok } from "../../src/common/base/result.ts";
+import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
+import { methodRows, METHODS } from "../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
+import { PROTO_TEXTS } from "../../src/common/wire/package-files.ts";
+import {
+  FORWARDED_ANSWERS,
+  FORWARDED_COMMANDS,
+} from "../../src/directory/net/wire/forward-many.ts";
+import { BATCH_FRAME } from "../../src/directory/net/wire/peer.ts";
+import { Flaw } from "../../src/common/wire/protobuf/codec.ts";
+import type { Serializer } from "../../src/common/wire/protobuf/messages.ts";
+import { refusal } from "../../src/common/wire/refusal.ts";
+import type { MethodRow } from "../../src/common/wire/rpc.ts";
+import { HEALTH } from "../../src/common/wire/standard/health.ts";
+import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
 import { samplesOf } from "./arbitraries.ts";
 import { envelopeOf, MESSAGES } from "./peer-arbitraries.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { GRPC_STATUS, isReason, REASONS } from "../../src/wire/errors.ts";
-import { loadProto } from "../../src/wire/load.ts";
-import { readReasonTexts } from "../../src/wire/errors/texts.ts";
+import { GRPC_STATUS, isReason, REASONS } from "../../src/common/wire/errors.ts";
+import { loadProto } from "../../src/common/wire/load.ts";
+import { readReasonTexts } from "../../src/common/wire/errors/texts.ts";
 
 interface EnumType {
   readonly type: { readonly value: readonly { readonly name: string }[] };

@@ -1,6 +1,6 @@
 // Writes the types of the protos that are used through the loader's own serializers to
-// src/wire/generated, or to the folder that is given. The options mirror LOADER_OPTIONS in
-// src/wire/load.ts. Each proto file becomes one TypeScript file.
+// src/common/wire/generated, or to the folder that is given. The options mirror LOADER_OPTIONS in
+// src/common/wire/load.ts. Each proto file becomes one TypeScript file.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
@@ -8,9 +8,12 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const generator = "node_modules/@grpc/proto-loader/build/bin/proto-loader-gen-types.js";
-const outDir = resolve(root, process.argv[2] ?? "src/wire/generated");
+const outDir = resolve(root, process.argv[2] ?? "src/common/wire/generated");
 
-/** These have codecs in src/wire or src/mover. Reflection's older name has the messages of v1. */
+/**
+ * These have codecs in src/common/wire or src/library/replication. Reflection's older name has the
+ * messages of v1.
+ */
 const DECLARED =
   /^(cadastre\/(admin\/|transfer\/)?v1|google|grpc\/health|grpc\/reflection\/v1alpha)\//;
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { loadProto } from "../../src/wire/load.ts";
+import { loadProto } from "../../src/common/wire/load.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "cadastre-generated-"));
@@ -19,7 +19,7 @@ function filesIn(folder: string, extension: string): string[] {
 
 test("the committed types are those that the proto files give (test/wire/generate.mjs)", () => {
   execFileSync(process.execPath, [join(ROOT, "test/wire/generate.mjs"), directory]);
-  const committed = join(ROOT, "src/wire/generated");
+  const committed = join(ROOT, "src/common/wire/generated");
   expect(filesIn(committed, ".ts")).toEqual(filesIn(directory, ".ts"));
   for (const path of filesIn(directory, ".ts")) {
     const now = readFileSync(join(directory, path), "utf8");

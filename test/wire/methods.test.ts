@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { LOOKUP_STREAM } from "../../src/wire/lookup-stream.ts";
-import { methodRows, publicServices } from "../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../src/wire/mutation-stream.ts";
-import { serviceOf } from "../../src/wire/public-protos.ts";
-import { WATCH_MANY } from "../../src/wire/watch-many.ts";
+import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
+import { methodRows, publicServices } from "../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
+import { serviceOf } from "../../src/common/wire/public-protos.ts";
+import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
 import { samplesOf } from "./arbitraries.ts";
 

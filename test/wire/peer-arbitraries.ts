@@ -1,10 +1,16 @@
 /** Arbitrary raft messages, all kinds, with numbers up to the largest safe integer. */
 
 import fc from "fast-check";
-import type { GroupId, LogIndex, LogTimeMs, ReplicaId, Term } from "../../src/base/brands.ts";
-import { configurationOf } from "../../src/raft/configuration.ts";
-import type { Envelope, Message } from "../../src/raft/messages.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import type {
+  GroupId,
+  LogIndex,
+  LogTimeMs,
+  ReplicaId,
+  Term,
+} from "../../src/common/base/brands.ts";
+import { configurationOf } from "../../src/directory/raft/configuration.ts";
+import type { Envelope, Message } from "../../src/directory/raft/messages.ts";
+import type { Entry } from "../../src/directory/raft/types.ts";
 
 const integer = (min = 0, max = Number.MAX_SAFE_INTEGER): fc.Arbitrary<number> =>
   fc.oneof(

@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../src/base/brands.ts";
-import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import type { ForwardAnswer, ForwardFailure } from "../../src/replica/ports.ts";
+import type { Revision, ServerId } from "../../src/common/base/brands.ts";
+import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import type { ForwardAnswer, ForwardFailure } from "../../src/directory/replica/ports.ts";
 import type {
   ForwardReply,
   ForwardRequest,
   Hello as ProtoHello,
-} from "../../src/wire/generated/peer.ts";
+} from "../../src/common/wire/generated/peer.ts";
 import {
   forwardAnswerToProto,
   type ForwardedCall,
@@ -17,7 +17,7 @@ import {
   protoToForward,
   protoToForwardAnswer,
   protoToHello,
-} from "../../src/wire/peer/peer-forward.ts";
+} from "../../src/directory/net/wire/peer-forward.ts";
 
 const { Exchange, Forward } = PEER_SERVICE;
 

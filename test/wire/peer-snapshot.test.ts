@@ -1,12 +1,12 @@
 /** Requests for snapshots and their chunks on the wire. */
 
 import { expect, test } from "vitest";
-import { PEER_SERVICE } from "../../src/net/peer-channel.ts";
-import type { SnapshotChunk } from "../../src/replica/ports.ts";
+import { PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import type { SnapshotChunk } from "../../src/directory/replica/ports.ts";
 import type {
   FetchSnapshotRequest,
   SnapshotChunk as ProtoChunk,
-} from "../../src/wire/generated/peer.ts";
+} from "../../src/common/wire/generated/peer.ts";
 import {
   chunkToProto,
   fetchSnapshotToProto,
@@ -14,7 +14,7 @@ import {
   protoToFetchSnapshot,
   type RequestedSnapshot,
   SNAPSHOT_CHUNK_BYTES_MAX,
-} from "../../src/wire/peer/peer-snapshot.ts";
+} from "../../src/directory/net/wire/peer-snapshot.ts";
 
 const { FetchSnapshot } = PEER_SERVICE;
 

@@ -1,125 +1,112 @@
-// `cadastre demo load`: clients that share one route cache read and write for a while. It says what
-// came of it, and can keep every operation in a file.
-import { randomUUID } from "node:crypto";
-import { open } from "node:fs/promises";
-import path from "node:path";
-import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
-import { finished } from "node:stream/promises";
-import { startTimer } from "../../base/long-timer.ts";
-import type { RouteStats } from "../../client/index.ts";
-import { linkAborts } from "../../client/wait.ts";
-import { DemoClient, NodeStubs } from "../../demo/client.ts";
-import { type HistoryEntry, runLoad } from "../../demo/load.ts";
-import { EXIT } from "../../wire/errors.ts";
-import type { CliContext } from "../context.ts";
-import { findKeyspace } from "../directory/keyspaces.ts";
-import { CliError } from "../failure.ts";
-import { type VerbWorld, withConnection } from "../verb-world.ts";
-import { failureJson } from "./ask.ts";
+/**
+ * Load for the demo: clients that read and write keys of which some are far more popular than
+ * others, and a record of every operation. No value is written twice, so that a checker can tell of
+ * each read which write it has seen.
+ */
 
-export interface LoadFlags {
-  readonly keyspace?: string;
-  readonly duration: number;
-  readonly clients: number;
-  readonly rate: number;
+import { setTimeout as delay } from "node:timers/promises";
+import { type RouteAttempt, RouteError } from "../../library/client/index.ts";
+import type { DemoClient } from "./client.ts";
+
+export interface LoadOptions {
+  /** Each has one operation under way at a time. */
+  readonly clients: readonly DemoClient[];
+  /** How many different ones. */
   readonly keys: number;
+  /** Zipf's exponent: the key of rank r is used in proportion to 1/r^skew. 0: all alike. */
   readonly skew: number;
-  readonly writes: number;
-  readonly onDemand?: true;
-  readonly history?: string;
+  /** Of all operations, from 0 to 1. */
+  readonly writeShare: number;
+  /** Of all clients together, at most; what a failure has cost is not made up for. */
+  readonly perSecond: number;
+  /** From 0 to below 1. */
+  readonly random: () => number;
+  readonly record: (entry: HistoryEntry) => void;
+  /** No operation begins after it. */
+  readonly signal: AbortSignal;
 }
 
-interface Tally {
-  readonly outcomes: Record<HistoryEntry["outcome"], number>;
-  readonly tookUs: RecordableHistogram;
-  lastFailure: string | undefined;
+export interface HistoryEntry {
+  readonly clientId: string;
+  readonly kind: "get" | "put";
+  readonly key: string;
+  /** Written, or read; undefined: none was found, or the read has failed. */
+  readonly value: string | undefined;
+  /** By this process's monotonic clock. */
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly outcome: "done" | "notApplied" | "unknown";
+  readonly servedBy: { readonly nodeId: string; readonly epoch: number } | undefined;
+  readonly failures: readonly RouteAttempt[];
 }
 
-export async function generateLoad(
-  world: VerbWorld,
-  context: CliContext,
-  flags: LoadFlags,
-): Promise<void> {
-  await withConnection(world, context, async ({ client }, call) => {
-    const { name: keyspace } = await findKeyspace(client, flags.keyspace, call);
-    const nodes = new NodeStubs();
-    const routes = await client.routes({
-      keyspace,
-      watch: flags.onDemand !== true,
-      onEvent: (event) => {
-        if (event.kind === "addressChanged") nodes.close(event.before);
-      },
-    });
-    const file =
-      flags.history === undefined ? undefined : await openHistory(context, flags.history);
-    const clients = Array.from({ length: flags.clients }, () => {
-      return new DemoClient({ routes, nodes, clientId: `load-${randomUUID()}` });
-    });
-    const outcomes = { done: 0, notApplied: 0, unknown: 0 };
-    const tally: Tally = { outcomes, tookUs: createHistogram(), lastFailure: undefined };
-    const record = (entry: HistoryEntry): void => {
-      outcomes[entry.outcome]++;
-      tally.tookUs.record(1 + Math.round(1_000 * (entry.endMs - entry.startMs)));
-      if (entry.outcome !== "done") tally.lastFailure = entry.failures.at(-1)?.message;
-      file?.add(entry);
-    };
-    const interrupt = world.catchInterrupt();
-    interrupt.signal.addEventListener("abort", () => void routes.close());
-    const ending = linkAborts(interrupt.signal);
-    const cancelTimer = startTimer(flags.duration, () => ending.abort());
-    const shape = { ...flags, writeShare: flags.writes / 100, perSecond: flags.rate };
-    try {
-      await runLoad({ ...shape, clients, random: Math.random, record, signal: ending.signal });
-    } finally {
-      cancelTimer();
-      interrupt.dispose();
-      nodes.close();
+/** Resolves when the last operation has ended. */
+export async function runLoad(options: LoadOptions): Promise<void> {
+  const { clients, perSecond, random, record, signal, writeShare } = options;
+  const rankOf = zipf(options.keys, options.skew);
+  const everyMs = (1_000 * clients.length) / perSecond;
+  const work = async (client: DemoClient): Promise<void> => {
+    let nextMs = performance.now() + random() * everyMs;
+    for (let count = 1; ; count++) {
+      while (nextMs > performance.now() && !signal.aborted) {
+        await delay(Math.min(100, nextMs - performance.now()));
+      }
+      if (signal.aborted) return;
+      const value = random() < writeShare ? `${client.clientId}/${count}` : undefined;
+      record(await recorded(client, keyOfRank(rankOf(random())), value));
+      nextMs = Math.max(nextMs + everyMs, performance.now());
     }
-    printTally(context, tally, routes.stats());
-    await file?.close();
-  });
-}
-
-function printTally(context: CliContext, tally: Tally, { lookups, misroutes }: RouteStats): void {
-  const { lastFailure, outcomes, tookUs } = tally;
-  const { done, notApplied, unknown } = outcomes;
-  const ms = (percent: number): number => Math.round(tookUs.percentile(percent) / 100) / 10;
-  context.print({
-    json: () => ({ ...outcomes, misroutes, lookups, p50Ms: ms(50), p99Ms: ms(99), maxMs: ms(100) }),
-    text: () =>
-      [
-        `operations  ${done} done, ${notApplied} failed, ${unknown} uncertain`,
-        `took        ${ms(50)} ms (p50), ${ms(99)} ms (p99), ${ms(100)} ms (longest)`,
-        `routing     ${misroutes} misroutes, ${lookups} lookups`,
-        ...(lastFailure === undefined ? [] : [`last error  ${lastFailure}`]),
-      ].join("\n"),
-  });
-  if (notApplied + unknown > 0) context.setExitCode(EXIT.unavailable);
-}
-
-/** A line of JSON for each operation, in the order of their ends. */
-async function openHistory(
-  context: CliContext,
-  file: string,
-): Promise<{ add(entry: HistoryEntry): void; close(): Promise<void> }> {
-  const fail = (cause: NodeJS.ErrnoException): never => {
-    const message = `cannot write ${file} (${cause.code}): give --history another file`;
-    throw new CliError({ message, cause });
   };
-  const stream = (await open(path.resolve(context.cwd, file), "w").catch(fail)).createWriteStream();
-  // It is told at the end.
-  stream.on("error", () => undefined);
-  return {
-    add: ({ failures, servedBy, value, ...entry }) => {
-      const by = servedBy === undefined ? null : { ...servedBy, epoch: String(servedBy.epoch) };
-      const json = {
-        ...entry,
-        value: value ?? null,
-        servedBy: by,
-        failures: failures.map(failureJson),
-      };
-      stream.write(`${JSON.stringify(json)}\n`);
-    },
-    close: () => finished(stream.end()).catch(fail),
+  await Promise.all(clients.map(work));
+}
+
+/** Writes the value, or without one reads. */
+export async function recorded(
+  client: DemoClient,
+  key: string,
+  value?: string,
+): Promise<HistoryEntry> {
+  const kind = value === undefined ? "get" : "put";
+  const begun = {
+    clientId: client.clientId,
+    kind,
+    key,
+    value,
+    startMs: performance.now(),
+  } as const;
+  try {
+    const bytes = Buffer.from(key);
+    const answer = await (value === undefined
+      ? client.get(bytes)
+      : client.put(bytes, Buffer.from(value)));
+    const { failures, nodeId, route } = answer;
+    const seen = answer.value instanceof Uint8Array ? Buffer.from(answer.value).toString() : value;
+    const servedBy = { nodeId, epoch: route.epoch };
+    return { ...begun, value: seen, endMs: performance.now(), outcome: "done", servedBy, failures };
+  } catch (error) {
+    if (!(error instanceof RouteError)) throw error;
+    const { attempts: failures, outcome } = error;
+    return { ...begun, endMs: performance.now(), outcome, servedBy: undefined, failures };
+  }
+}
+
+/** Two letters that scatter the popular keys from "aa" to "zz", and the rank, from 0. */
+export function keyOfRank(rank: number): string {
+  const place = (rank * 419) % 26 ** 2;
+  return `${String.fromCharCode(97 + Math.floor(place / 26), 97 + (place % 26))}-${rank}`;
+}
+
+/** From a fraction that is drawn evenly, a rank. */
+export function zipf(count: number, skew: number): (fraction: number) => number {
+  let sum = 0;
+  const sums = Float64Array.from({ length: count }, (_, rank) => (sum += (rank + 1) ** -skew));
+  return (fraction) => {
+    let [low, high] = [0, count - 1];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((sums[middle] as number) > fraction * sum) high = middle;
+      else low = middle + 1;
+    }
+    return low;
   };
 }

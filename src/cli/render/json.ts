@@ -11,7 +11,7 @@ import type {
   Owner,
   RangeRecord,
   ReadAnswer,
-} from "../../wire/api.ts";
+} from "../../common/wire/api.ts";
 import type { JsonValue } from "../context.ts";
 import { keyJson, spanJson } from "./keys.ts";
 

@@ -1,13 +1,13 @@
 // Keys and spans in the form of their keyspace: text (keys/text.ts) in a range keyspace, decimal
 // tokens in a hash keyspace (directory/positions.ts). Arguments come before it is known which of
 // the two a keyspace is, so they are read as both at once and refused at once if they are neither.
-import { type Bytes, bytesToHex } from "../../base/bytes.ts";
-import { failed, ok, type Result } from "../../base/result.ts";
-import { isValidSpan, type Span } from "../../base/span.ts";
-import { spanToText, textToSpan } from "../../keys/span-text.ts";
-import { keyToJson, keyToText, textToKey } from "../../keys/text.ts";
-import { keyToToken, textToToken, tokenToKey } from "../../keys/token.ts";
-import type { KeyspaceKind } from "../../wire/api.ts";
+import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { isValidSpan, type Span } from "../../common/base/span.ts";
+import { spanToText, textToSpan } from "../../common/keys/span-text.ts";
+import { keyToJson, keyToText, textToKey } from "../../common/keys/text.ts";
+import { keyToToken, textToToken, tokenToKey } from "../../common/keys/token.ts";
+import type { KeyspaceKind } from "../../common/wire/api.ts";
 import type { JsonValue } from "../context.ts";
 
 export interface EitherKind<T> {

@@ -1,6 +1,6 @@
 // How an owner, or the lack of one, is named: UNOWNED stands out, and says for whom a range waits,
 // or who comes next. Also how its copies are listed.
-import type { Owner, RangeRecord } from "../../wire/api.ts";
+import type { Owner, RangeRecord } from "../../common/wire/api.ts";
 
 /** The owner of a range in one cell. */
 export function ownerText(owner: Owner | undefined, intendedNodeId: string | undefined): string {

@@ -1,7 +1,7 @@
 // The last step of all terminal output: control characters are escaped, whichever verb wrote them.
 // A sink cannot tell a verb's line feeds from a user's, so tables, notes and failures escape those
 // themselves, and so must any other line that holds free text (`printableLine`).
-import { printableLines } from "../../base/printable.ts";
+import { printableLines } from "../../common/base/text/printable.ts";
 import type { TextSink } from "../context.ts";
 
 /** The styles that the CLI uses: bold, red, green, yellow, and their ends. None can hide text. */

@@ -2,7 +2,7 @@
 // line that ends in spaces. Text is measured in terminal cells: a key may hold wide or combining
 // characters. Control characters in cells are escaped, so one row is always one line.
 import { stripVTControlCharacters, styleText } from "node:util";
-import { printableLine } from "../../base/printable.ts";
+import { printableLine } from "../../common/base/text/printable.ts";
 
 export interface Column {
   readonly title: string;

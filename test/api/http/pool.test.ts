@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from "node:http";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/api/http/pool.ts";
+import { Pool } from "../../../src/library/http/pool.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */

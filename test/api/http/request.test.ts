@@ -3,14 +3,14 @@ import { PassThrough } from "node:stream";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readBody } from "../../../src/api/http/body.ts";
+import { readBody } from "../../../src/library/http/body.ts";
 import {
   type FetchOptions,
   plainRequest,
   type PreparedRequest,
   prepareRequest,
-} from "../../../src/api/http/prepare.ts";
-import { keyToBytes } from "../../../src/base/key.ts";
+} from "../../../src/library/http/prepare.ts";
+import { keyToBytes } from "../../../src/common/base/key.ts";
 import { Rejection } from "../../../src/index.ts";
 import { World } from "../../kit/virtual/world.ts";
 

@@ -2,7 +2,7 @@
 import { pino } from "pino";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, type KeyspaceOptions, type Logger, Rejection } from "../../../src/index.ts";
-import { StrayWrite } from "../../../src/mover/handlers.ts";
+import { StrayWrite } from "../../../src/library/replication/handlers.ts";
 import { World } from "../../kit/virtual/world.ts";
 
 async function logged(keyspace: KeyspaceOptions, given?: Logger) {

@@ -6,10 +6,10 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { Pool } from "../../../src/api/http/pool.ts";
-import { ProxyRequest } from "../../../src/api/proxy/upgrade.ts";
+import { Pool } from "../../../src/library/http/pool.ts";
+import { ProxyRequest } from "../../../src/library/proxy/upgrade.ts";
 import type { Middleware, ProxyOptions } from "../../../src/index.ts";
-import { MemoryHttp } from "../../../src/testing/memory-http.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
 import { Application } from "../application.ts";
 
 export type Handler = (

@@ -4,7 +4,10 @@ import { PassThrough } from "node:stream";
 import { fastify } from "fastify";
 import { describe, expect, test } from "vitest";
 import { WebSocketServer } from "ws";
-import { REPLAY_TOTAL_BYTES_MAX, ReplayBody } from "../../../src/api/proxy/caller/replay-body.ts";
+import {
+  REPLAY_TOTAL_BYTES_MAX,
+  ReplayBody,
+} from "../../../src/library/proxy/caller/replay-body.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { FACES, fleet, OPTIONS, send, webSocket } from "./fleet.ts";
 

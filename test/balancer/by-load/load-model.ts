@@ -1,14 +1,14 @@
 // A keyspace under load in simulated time, one second per step. Its keys fall into cells, and a
 // range is a run of cells. As on a server, loads are averages over a window that a split restarts.
-import { planByLoad } from "../../../src/balancer/by-load/planner.ts";
+import { planByLoad } from "../../../src/directory/balancer/by-load/planner.ts";
 import type {
   LoadedNode,
   LoadedRange,
   LoadPicture,
   LoadPlan,
   Measured,
-} from "../../../src/balancer/by-load/types.ts";
-import type { Step } from "../../../src/balancer/step.ts";
+} from "../../../src/directory/balancer/by-load/types.ts";
+import type { Step } from "../../../src/directory/balancer/step.ts";
 import { there } from "../../there.ts";
 
 export const WINDOW_S = 60;

@@ -1,19 +1,19 @@
 // A large keyspace in simulated time, one second per step, with a real shard, load windows and
 // planner. Only the storage nodes are modelled. A hand-over ends within the second of its plan.
-import { LoadAdvisor } from "../../../src/balancer/by-load/advisor.ts";
-import type { Report } from "../../../src/balancer/load/report.ts";
-import { LoadWindows } from "../../../src/balancer/load/windows.ts";
-import { Observations } from "../../../src/balancer/observations.ts";
-import { plan } from "../../../src/balancer/planner.ts";
-import { isGrant, type Step } from "../../../src/balancer/step.ts";
-import { clusterView, type ViewSource } from "../../../src/balancer/view.ts";
-import type { Incarnation } from "../../../src/base/brands.ts";
-import { largest } from "../../../src/base/largest.ts";
-import { NO_USAGE, REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../src/base/usage.ts";
-import type { EntryMeta } from "../../../src/machine/group.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import { LoadAdvisor } from "../../../src/directory/balancer/by-load/advisor.ts";
+import type { Report } from "../../../src/directory/balancer/load/report.ts";
+import { LoadWindows } from "../../../src/directory/balancer/load/windows.ts";
+import { Observations } from "../../../src/directory/balancer/observations.ts";
+import { plan } from "../../../src/directory/balancer/planner.ts";
+import { isGrant, type Step } from "../../../src/directory/balancer/step.ts";
+import { clusterView, type ViewSource } from "../../../src/directory/balancer/view.ts";
+import type { Incarnation } from "../../../src/common/base/brands.ts";
+import { largest } from "../../../src/common/base/collections/largest.ts";
+import { NO_USAGE, REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../src/common/base/usage.ts";
+import type { EntryMeta } from "../../../src/directory/machine/group.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { SETTINGS } from "../../machine/root/harness.ts";
 import { grantItem, GROUP } from "../../machine/shard/harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";

@@ -1,9 +1,9 @@
 // The load planner, on single pictures and over simulated time.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { PARKING, Parking } from "../../../src/balancer/by-load/parking.ts";
-import { planByLoad } from "../../../src/balancer/by-load/planner.ts";
-import { LOAD_TUNING, type LoadPicture } from "../../../src/balancer/by-load/types.ts";
+import { PARKING, Parking } from "../../../src/directory/balancer/by-load/parking.ts";
+import { planByLoad } from "../../../src/directory/balancer/by-load/planner.ts";
+import { LOAD_TUNING, type LoadPicture } from "../../../src/directory/balancer/by-load/types.ts";
 import { there } from "../../there.ts";
 import {
   cells,

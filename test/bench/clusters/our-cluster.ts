@@ -3,14 +3,18 @@
  * load itself.
  */
 
-import { type GroupId, ROOT_GROUP } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { ensureServerCertificate, initFolder, pathsOf } from "../../../src/cli/certs/folder.ts";
-import { Client } from "../../../src/client/client.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
-import type { TlsOptions } from "../../../src/tls/tls-files.ts";
-import type { ClusterStatus, GroupStatus } from "../../../src/wire/api.ts";
+import { type GroupId, ROOT_GROUP } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import {
+  ensureServerCertificate,
+  initFolder,
+  pathsOf,
+} from "../../../src/cli/verbs/certs/folder.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import type { ClusterStatus, GroupStatus } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";

@@ -1,7 +1,7 @@
 /** A real storage node without data, by the public libraries of any build. */
 
-import type * as grpc from "../../../src/client/grpc/index.ts";
-import type * as fence from "../../../src/fence/index.ts";
+import type * as grpc from "../../../src/library/client/grpc/index.ts";
+import type * as fence from "../../../src/library/fence/index.ts";
 import { eventually } from "../../kit/processes/waiting.ts";
 import { keyOf, uuidOf } from "../writes/names.ts";
 

@@ -1,7 +1,7 @@
 /** The measuring program of guard-check.ts. */
 
-import type * as grpc from "../../../src/client/grpc/index.ts";
-import type * as fence from "../../../src/fence/index.ts";
+import type * as grpc from "../../../src/library/client/grpc/index.ts";
+import type * as fence from "../../../src/library/fence/index.ts";
 import { fromBuild, serveSteps } from "../clusters/build-program.ts";
 import { median } from "../statistics.ts";
 import { type BenchSeat, holdRanges } from "./bench-seat.ts";

@@ -4,8 +4,8 @@
  * no peer: with one, keys would end, and no ranges be without an owner.
  */
 
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { delay, eventually } from "../../kit/processes/waiting.ts";
 import { RenewalLoad } from "./renewal-load.ts";

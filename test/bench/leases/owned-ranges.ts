@@ -1,6 +1,6 @@
 /** Large maps for the scenarios: imported, with each range intended for one of the nodes. */
 
-import { LEASE_MS_MAX } from "../../../src/wire/limits.ts";
+import { LEASE_MS_MAX } from "../../../src/common/wire/limits.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { eventually } from "../../kit/processes/waiting.ts";
 import { type LeaseTerms, makeKeyspace } from "../writes/grant-pool.ts";

@@ -4,11 +4,11 @@
  */
 
 import { randomInt } from "node:crypto";
-import type { Revision } from "../../../src/base/brands.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import type { Owner, RenewalPair } from "../../../src/wire/api.ts";
-import { KNOWN_PAIRS_MAX, RENEWAL_WAIT_SHARE } from "../../../src/wire/limits.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import type { Owner, RenewalPair } from "../../../src/common/wire/api.ts";
+import { KNOWN_PAIRS_MAX, RENEWAL_WAIT_SHARE } from "../../../src/common/wire/limits.ts";
 import { there } from "../../there.ts";
 import type { BackgroundLoad } from "../bench.ts";
 import { type OurCluster, SHARD } from "../clusters/our-cluster.ts";

@@ -4,9 +4,9 @@
  * node, to which the node's keys would be attached.
  */
 
-import type { GroupId } from "../../../src/base/brands.ts";
-import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
-import { LEASE_MS_MAX } from "../../../src/wire/limits.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { CONFIG_DEFAULTS } from "../../../src/directory/server/config/schema.ts";
+import { LEASE_MS_MAX } from "../../../src/common/wire/limits.ts";
 import {
   type BackgroundLoad,
   type Bench,

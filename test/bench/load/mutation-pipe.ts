@@ -5,8 +5,11 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
-import { ITEMS_MAX } from "../../../src/wire/limits.ts";
-import { MUTATION_STREAM, type StreamedCall } from "../../../src/wire/mutation-stream.ts";
+import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
+import {
+  MUTATION_STREAM,
+  type StreamedCall,
+} from "../../../src/common/wire/streams/mutation-stream.ts";
 import { connect } from "./connections.ts";
 import type { Done, Pipe } from "./pipe.ts";
 import { STATUS_ERRORS } from "./raw-pipe.ts";

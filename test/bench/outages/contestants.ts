@@ -5,8 +5,8 @@
 
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
-import type { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
+import type { Fleet } from "../../../src/cli/verbs/demo/tour/fleet.ts";
+import type { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import type { connect } from "../../../src/index.ts";
 import { buildAt, COMMITS, LAST_RELEASE, releasedBuild, ROOT } from "../../kit/processes/builds.ts";
 import type { Finding, Setting } from "../bench.ts";

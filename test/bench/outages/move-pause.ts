@@ -3,7 +3,7 @@
  * back and forth. One client writes without a pause, so a request meets the whole of each cutover.
  */
 
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Cadastre } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import type { Finding, Scenario } from "../bench.ts";

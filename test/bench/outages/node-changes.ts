@@ -4,8 +4,8 @@
  * change of owner delays a request that is measured.
  */
 
-import type { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import type { Fleet } from "../../../src/cli/verbs/demo/tour/fleet.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { Cadastre, Routes } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import type { Finding, Scenario, Setting, Sizes } from "../bench.ts";

@@ -3,9 +3,9 @@
  * linearizable reads: one key a call, and as many as a transaction takes.
  */
 
-import { ok } from "../../../src/base/result.ts";
-import type { Route } from "../../../src/wire/api.ts";
-import { LOOKUP_STREAM } from "../../../src/wire/lookup-stream.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { Route } from "../../../src/common/wire/api.ts";
+import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
 import {
   type Bench,
   cpuNote,

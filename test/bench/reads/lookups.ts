@@ -4,7 +4,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import {
   type Bench,
   cpuNote,

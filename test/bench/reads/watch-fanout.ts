@@ -4,8 +4,8 @@
  * they are written to; what an author hears of later than a watcher counts as told at once.
  */
 
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { type Bench, type Finding, findingOf, type Scenario, type Sizes } from "../bench.ts";
 import { KV, WATCH } from "../clusters/etcd-api.ts";
 import type { EtcdCluster } from "../clusters/etcd-cluster.ts";

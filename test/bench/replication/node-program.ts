@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import path from "node:path";
 import type * as cadastre from "../../../src/index.ts";
-import type * as level from "../../../src/level/index.ts";
+import type * as level from "../../../src/library/level/index.ts";
 import { fromBuild, serveSteps } from "../clusters/build-program.ts";
 import { readJson, type StoreRequest } from "./transport.ts";
 

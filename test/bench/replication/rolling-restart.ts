@@ -3,7 +3,7 @@
  * values of one size, so the nodes can count it apart from the writes that they have missed.
  */
 
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { delay } from "../../kit/processes/waiting.ts";

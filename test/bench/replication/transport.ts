@@ -1,8 +1,8 @@
 /** The transport between the load and the replicated nodes: one JSON request per HTTP/1.1 POST. */
 
 import { type Agent, type IncomingMessage, request } from "node:http";
-import { localRefusal } from "../../../src/client/errors.ts";
-import type { Signal } from "../../../src/client/index.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import type { Signal } from "../../../src/library/client/index.ts";
 import { type Claim, failed, type Refusal, type Result, type Target } from "../../../src/index.ts";
 
 export interface StoreRequest {

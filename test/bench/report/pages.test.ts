@@ -1,7 +1,7 @@
 // The performance page, its chart and the README's table, for good, bad and missing results.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { compareStrings } from "../../../src/base/ordered-map.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
 import { anchors } from "../../docs/markdown.ts";
 import { SCENARIOS } from "../options.ts";
 import { ALIASES, HEADLINES, README_ROWS } from "./layout.ts";

@@ -3,10 +3,10 @@
  * own, that read their hot ranges. They share connections, on which their look-ups are counted.
  */
 
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { type Client, RouteError } from "../../../src/client/index.ts";
-import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { type Client, RouteError } from "../../../src/library/client/index.ts";
+import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { delay } from "../../kit/processes/waiting.ts";
 import { type HerdCount, type HerdOrder, type HerdPlan, hotKey, KEYSPACE } from "./herd-plan.ts";

@@ -6,13 +6,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import v8 from "node:v8";
 import vm from "node:vm";
-import type { Incarnation, Revision } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { ok } from "../../../src/base/result.ts";
-import type * as grpc from "../../../src/client/grpc/index.ts";
-import type * as clientLibrary from "../../../src/client/index.ts";
+import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type * as grpc from "../../../src/library/client/grpc/index.ts";
+import type * as clientLibrary from "../../../src/library/client/index.ts";
 import { calledServices } from "../../../src/testing/called-services.ts";
-import type { RangeRecord, WatchFrame } from "../../../src/wire/api.ts";
+import type { RangeRecord, WatchFrame } from "../../../src/common/wire/api.ts";
 import {
   change,
   changesFrame,

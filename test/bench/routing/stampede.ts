@@ -7,10 +7,10 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import { failed, ok, refusal } from "../../../src/client/index.ts";
-import { serveKeyValue } from "../../../src/demo/wire.ts";
-import { ITEMS_MAX } from "../../../src/wire/limits.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { failed, ok, refusal } from "../../../src/library/client/index.ts";
+import { serveKeyValue } from "../../../src/cli/demo/wire.ts";
+import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";

@@ -6,7 +6,7 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { failed, type Result } from "../../../src/base/result.ts";
+import { failed, type Result } from "../../../src/common/base/result.ts";
 import { there } from "../../there.ts";
 import type { Finding } from "../bench.ts";
 import { type Cleanups, removeFoldersOf } from "../../kit/processes/cleanups.ts";

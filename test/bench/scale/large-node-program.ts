@@ -1,7 +1,7 @@
 /** The storage node of large-node.ts: `connect().join()` with listeners that only count. */
 
 import type * as cadastre from "../../../src/index.ts";
-import type * as fence from "../../../src/fence/index.ts";
+import type * as fence from "../../../src/library/fence/index.ts";
 import { fromBuild, serveSteps } from "../clusters/build-program.ts";
 
 export interface NodeReading {

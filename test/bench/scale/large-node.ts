@@ -4,7 +4,7 @@
  * another node.
  */
 
-import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
 import { startPrograms } from "../clusters/builds.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";

@@ -4,7 +4,7 @@
  * the leases have their default options.
  */
 
-import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";

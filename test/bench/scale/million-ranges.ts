@@ -5,7 +5,7 @@
  * each. They renew default leases, and keep no view of their ranges.
  */
 
-import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
 import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";

@@ -3,10 +3,10 @@
  * of one shard, for the cost of an idle shard and of a grant. Then they get 1,000,000 ranges.
  */
 
-import type { GroupId } from "../../../src/base/brands.ts";
-import { bytesEqual } from "../../../src/base/bytes.ts";
-import type { Descriptor, Owner } from "../../../src/wire/api.ts";
-import { ITEMS_MAX } from "../../../src/wire/limits.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { bytesEqual } from "../../../src/common/base/bytes.ts";
+import type { Descriptor, Owner } from "../../../src/common/wire/api.ts";
+import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario, type Setting } from "../bench.ts";

@@ -3,16 +3,16 @@
  * afterwards all are released and listed anew, outside of what is measured.
  */
 
-import type { Incarnation, Revision } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
-import type { Descriptor, GrantItem, Owner, RangeEpoch } from "../../../src/wire/api.ts";
+import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { Descriptor, GrantItem, Owner, RangeEpoch } from "../../../src/common/wire/api.ts";
 import {
   ITEMS_MAX,
   LEASE_MS_MAX,
   PAGE_SIZE_MAX,
   SPLIT_KEYS_MAX,
-} from "../../../src/wire/limits.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+} from "../../../src/common/wire/limits.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
 import { keyOf, uuidOf } from "./names.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";

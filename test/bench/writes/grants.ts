@@ -4,8 +4,8 @@
  * etcd's request as long as ours.
  */
 
-import { connect } from "../../../src/client/grpc/index.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { connect } from "../../../src/library/client/grpc/index.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import {
   type Bench,
   cpuNote,

@@ -4,11 +4,11 @@
  * node with default leases, which has nothing to do with those grants, must go on serving.
  */
 
-import * as grpc from "../../../src/client/grpc/index.ts";
-import * as fence from "../../../src/fence/index.ts";
-import type { GrantItem } from "../../../src/wire/api.ts";
-import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/wire/limits.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import * as grpc from "../../../src/library/client/grpc/index.ts";
+import * as fence from "../../../src/library/fence/index.ts";
+import type { GrantItem } from "../../../src/common/wire/api.ts";
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { there } from "../../there.ts";
 import { type Bench, cpuText, type Finding, type Scenario, watchedPids } from "../bench.ts";
 import { holdRanges, isServed } from "../leases/bench-seat.ts";

@@ -4,7 +4,7 @@
  * the same files once the disk is mended.
  */
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
 import type { ChaosServer, Life } from "../chaos-server.ts";
 import { type Disturbance, drawReady, type Injected } from "../disturbance.ts";

@@ -8,9 +8,9 @@
 
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
-import { readAcknowledged } from "../../../src/storage/log/acknowledged-file.ts";
-import { raftDirOf } from "../../../src/storage/data-dir.ts";
-import { NodeFileStore } from "../../../src/storage/node-files.ts";
+import { readAcknowledged } from "../../../src/directory/storage/log/acknowledged-file.ts";
+import { raftDirOf } from "../../../src/directory/storage/data-dir.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 import { comesTrue, delay } from "../../kit/processes/waiting.ts";
 import type { ChaosCluster } from "../chaos-cluster.ts";
 import type { ChaosServer } from "../chaos-server.ts";

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
 import { setWallClock } from "../../kit/processes/wall-clock.ts";
 import { type Disturbance, drawReady, type Field, type Injected } from "../disturbance.ts";

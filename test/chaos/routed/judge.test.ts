@@ -1,6 +1,6 @@
 // The judge of routed chaos accuses each way of being wrong, and no history that is only odd.
 import { expect, test } from "vitest";
-import type { HistoryEntry } from "../../../src/demo/load.ts";
+import type { HistoryEntry } from "../../../src/cli/demo/load.ts";
 import { judgeHistory, type StoredWrite } from "./judge.ts";
 
 const A: StoredWrite = { key: "k", value: "a", nodeId: "n1", epoch: 5, atMs: 10 };

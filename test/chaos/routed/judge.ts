@@ -3,7 +3,7 @@
  * out. Both are recorded by one clock, and no value is written twice.
  */
 
-import type { HistoryEntry } from "../../../src/demo/load.ts";
+import type { HistoryEntry } from "../../../src/cli/demo/load.ts";
 import type { Violation } from "../violation.ts";
 
 /** A write that the store has made durable, and not one that it has known again. */

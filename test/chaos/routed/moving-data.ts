@@ -5,10 +5,10 @@
  * split. At the end every acknowledged write is read back.
  */
 
-import type { Prng } from "../../../src/base/prng.ts";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { connect, CoordinationError } from "../../../src/index.ts";
 import type { Cleanups } from "../../kit/processes/cleanups.ts";
 import { freePorts } from "../../kit/processes/ports.ts";

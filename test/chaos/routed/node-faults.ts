@@ -1,6 +1,6 @@
 /** Reference storage nodes in processes of their own, and what can befall them, one thing each. */
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import { NodeProcess } from "../../integration/demo/node-process.ts";
 import type { Injected, OwnersField } from "../disturbance.ts";
 import type { Passage } from "../tcp-proxy.ts";

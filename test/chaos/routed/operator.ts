@@ -1,10 +1,10 @@
 /** Grants what nobody owns, and all the while moves, takes, splits and merges ranges. */
 
-import type { Prng } from "../../../src/base/prng.ts";
-import { asCoordinationError } from "../../../src/client/errors.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { Client, Descriptor } from "../../../src/client/index.ts";
-import { keyOfRank } from "../../../src/demo/load.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { asCoordinationError } from "../../../src/library/client/errors.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { Client, Descriptor } from "../../../src/library/client/index.ts";
+import { keyOfRank } from "../../../src/cli/demo/load.ts";
 import { delay } from "../../kit/processes/waiting.ts";
 import { type NodeFaults, KEYSPACE } from "./node-faults.ts";
 

@@ -1,7 +1,7 @@
 /** Tells the judges of pins.ts what happens in a run: who leads, what is hit, who calls whom. */
 
-import type { RouteCache } from "../../../src/client/index.ts";
-import type { NodeStub, NodeStubs } from "../../../src/demo/client.ts";
+import type { RouteCache } from "../../../src/library/client/index.ts";
+import type { NodeStub, NodeStubs } from "../../../src/cli/demo/client.ts";
 import { comesTrue, delay } from "../../kit/processes/waiting.ts";
 import type { ChaosCluster } from "../chaos-cluster.ts";
 import type { NodeFaults } from "./node-faults.ts";

@@ -3,7 +3,7 @@
  * against the product. Pure: all times are given, in ms of one clock.
  */
 
-import { GRACE_MS } from "../../../src/base/lease-timing.ts";
+import { GRACE_MS } from "../../../src/common/base/time/lease-timing.ts";
 import type { Injected } from "../disturbance.ts";
 import type { Violation } from "../violation.ts";
 

@@ -7,12 +7,12 @@
  */
 
 import path from "node:path";
-import { Prng } from "../../../src/base/prng.ts";
-import type { Client, RouteCache } from "../../../src/client/index.ts";
-import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
-import { FencedTable } from "../../../src/demo/fenced-table.ts";
-import { type HistoryEntry, keyOfRank, recorded, runLoad } from "../../../src/demo/load.ts";
-import { type KeyValueService, serveKeyValue } from "../../../src/demo/wire.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Client, RouteCache } from "../../../src/library/client/index.ts";
+import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
+import { FencedTable } from "../../../src/cli/demo/fenced-table.ts";
+import { type HistoryEntry, keyOfRank, recorded, runLoad } from "../../../src/cli/demo/load.ts";
+import { type KeyValueService, serveKeyValue } from "../../../src/cli/demo/wire.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { freeAddresses } from "../../kit/processes/ports.ts";

@@ -1,6 +1,6 @@
 /** Two routers in processes of their own, and what can befall them, one thing at a time. */
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import type { Cleanups } from "../../kit/processes/cleanups.ts";

@@ -1,8 +1,13 @@
 // Asking the owner of a range for other bounds, and what can come between.
 import { expect, test } from "vitest";
-import type { Revision } from "../../../src/base/brands.ts";
-import { changeBounds, type ChangedBounds } from "../../../src/cli/bounds/change-bounds.ts";
-import type { BoundsWish, Descriptor, GetRangeAnswer, RangeRecord } from "../../../src/wire/api.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { changeBounds, type ChangedBounds } from "../../../src/cli/verbs/bounds/change-bounds.ts";
+import type {
+  BoundsWish,
+  Descriptor,
+  GetRangeAnswer,
+  RangeRecord,
+} from "../../../src/common/wire/api.ts";
 import { record, type RecordFields } from "../../client/support.ts";
 
 const WAIT_MS = 500;

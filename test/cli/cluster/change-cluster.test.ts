@@ -1,10 +1,10 @@
 // `cadastre cluster add`, promote, remove and replace against servers that keep their members.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { failed, ok } from "../../../src/base/result.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";
 import { runVerb, type VerbRun } from "../commands/run-verb.ts";
 

@@ -1,8 +1,8 @@
 // `cadastre split` and `merge`, against whole servers on virtual time: the owner is asked first.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import { clusterWith, freshId, grant, join, ranges } from "../../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { FakeDirectory } from "./fake-directory.ts";

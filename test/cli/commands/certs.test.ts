@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { COMMANDS } from "../../../src/cli/command-table.ts";
-import { TlsFiles } from "../../../src/tls/tls-files.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { run } from "../run-cli.ts";
 

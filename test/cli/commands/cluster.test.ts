@@ -1,9 +1,9 @@
 // `cadastre cluster`: who is in the cluster, and moving a leadership.
 import { expect, test } from "vitest";
-import type { ServerId, Term } from "../../../src/base/brands.ts";
-import { failed, ok, type Result } from "../../../src/base/result.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
+import type { ServerId, Term } from "../../../src/common/base/brands.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

@@ -1,8 +1,8 @@
 // `cadastre explain error`, `explain route` and `explain range`.
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
-import { REASON_NAMES } from "../../../src/wire/errors.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
+import { REASON_NAMES } from "../../../src/common/wire/errors.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

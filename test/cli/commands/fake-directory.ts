@@ -8,14 +8,19 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../../src/base/brands.ts";
-import { type Bytes, compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { failed, ok, type Result } from "../../../src/base/result.ts";
-import { type Span, spanContains, spansOverlap } from "../../../src/base/span.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
-import type { Reason } from "../../../src/wire/errors.ts";
-import { byMethod } from "../../../src/wire/methods.ts";
+} from "../../../src/common/base/brands.ts";
+import {
+  type Bytes,
+  compareBytes,
+  EMPTY_BYTES,
+  utf8ToBytes,
+} from "../../../src/common/base/bytes.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import { type Span, spanContains, spansOverlap } from "../../../src/common/base/span.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import type { Reason } from "../../../src/common/wire/errors.ts";
+import { byMethod } from "../../../src/common/wire/methods.ts";
 
 const SHARD = 1 as GroupId;
 

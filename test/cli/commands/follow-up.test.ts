@@ -1,12 +1,12 @@
 // What verbs print after a change in a cluster with several shards, and when a later call fails.
 import { expect, test, vi } from "vitest";
-import type { GroupId } from "../../../src/base/brands.ts";
-import { failed } from "../../../src/base/result.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import type { AnyMethod } from "../../../src/wire/api-services.ts";
-import { byMethod } from "../../../src/wire/methods.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import type { AnyMethod } from "../../../src/common/wire/api-services.ts";
+import { byMethod } from "../../../src/common/wire/methods.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { startCommand } from "../../kit/virtual/cli.ts";
 import { clientOf, VirtualClients } from "../../kit/virtual/clients.ts";

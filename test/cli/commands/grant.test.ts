@@ -1,7 +1,7 @@
 // `cadastre grant`: spreading, successors, partial results, races.
 import { expect, test } from "vitest";
-import { failed } from "../../../src/base/result.ts";
-import type { ReceivedGrant } from "../../../src/wire/api.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import type { ReceivedGrant } from "../../../src/common/wire/api.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

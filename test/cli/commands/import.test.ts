@@ -1,6 +1,6 @@
 // `cadastre import`: the dry run, staging and commit, and what a failure leaves behind.
 import { expect, test } from "vitest";
-import { failed } from "../../../src/base/result.ts";
+import { failed } from "../../../src/common/base/result.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

@@ -6,19 +6,19 @@ import type {
   Incarnation,
   MonotonicMs,
   Revision,
-} from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { NodeData } from "../../../src/fence/stores/node-data.ts";
-import { NodeDataError } from "../../../src/fence/epochs/node-data-error.ts";
-import type { Seat } from "../../../src/fence/seat.ts";
-import type { SeatOptions } from "../../../src/fence/seat-options.ts";
-import type { SeatHold } from "../../../src/fence/seat-hold.ts";
+} from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { NodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { NodeDataError } from "../../../src/library/fence/epochs/node-data-error.ts";
+import type { Seat } from "../../../src/library/fence/seat.ts";
+import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
+import type { SeatHold } from "../../../src/library/fence/seat-hold.ts";
 import {
   type SeatEvent,
   SeatEventQueue,
   type TimelessSeatEvent,
-} from "../../../src/fence/seat-events.ts";
+} from "../../../src/library/fence/seat-events.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

@@ -1,7 +1,7 @@
 // `cadastre range list` and `cadastre range get`.
 import { expect, test } from "vitest";
-import { hexToBytes } from "../../../src/base/bytes.ts";
-import { tokenToKey } from "../../../src/keys/token.ts";
+import { hexToBytes } from "../../../src/common/base/bytes.ts";
+import { tokenToKey } from "../../../src/common/keys/token.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

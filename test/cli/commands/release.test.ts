@@ -1,6 +1,6 @@
 // `cadastre release`: only with the owner's name, only with consent while its session is open.
 import { expect, test } from "vitest";
-import type { Incarnation } from "../../../src/base/brands.ts";
+import type { Incarnation } from "../../../src/common/base/brands.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

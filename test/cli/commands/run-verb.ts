@@ -1,31 +1,31 @@
 // Runs one command line in this process, against fake directories behind the channel port, and
 // gives back what was printed and the exit code.
-import type { MonotonicMs } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { Client } from "../../../src/client/client.ts";
-import type { ChannelFactory } from "../../../src/client/channel.ts";
-import { clusterCommand } from "../../../src/cli/commands/cluster.ts";
-import { explainCommand } from "../../../src/cli/commands/explain.ts";
-import { grantCommand } from "../../../src/cli/commands/grant.ts";
-import { importCommand } from "../../../src/cli/commands/import.ts";
-import { keyspaceCommand } from "../../../src/cli/commands/keyspace.ts";
-import { nodeCommand } from "../../../src/cli/commands/node.ts";
-import { rangeCommand } from "../../../src/cli/commands/range.ts";
-import { releaseCommand } from "../../../src/cli/commands/release.ts";
-import { mergeCommand } from "../../../src/cli/commands/merge.ts";
-import { splitCommand } from "../../../src/cli/commands/split.ts";
-import { routeCommand } from "../../../src/cli/commands/route.ts";
-import { statusCommand } from "../../../src/cli/commands/status.ts";
-import { topCommand } from "../../../src/cli/commands/top.ts";
-import { watchCommand } from "../../../src/cli/commands/watch.ts";
-import { systemTimers } from "../../../src/server/transport/system.ts";
-import { usageError } from "../../../src/cli/failure.ts";
-import type { NodeWorld } from "../../../src/cli/node/run-node.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import type { ChannelFactory } from "../../../src/library/client/channel.ts";
+import { clusterCommand } from "../../../src/cli/verbs/cluster/cluster.ts";
+import { explainCommand } from "../../../src/cli/verbs/explain/explain.ts";
+import { grantCommand } from "../../../src/cli/verbs/grant/grant.ts";
+import { importCommand } from "../../../src/cli/verbs/import/import.ts";
+import { keyspaceCommand } from "../../../src/cli/verbs/keyspace/keyspace.ts";
+import { nodeCommand } from "../../../src/cli/verbs/node/node.ts";
+import { rangeCommand } from "../../../src/cli/verbs/range.ts";
+import { releaseCommand } from "../../../src/cli/verbs/release.ts";
+import { mergeCommand } from "../../../src/cli/verbs/bounds/merge.ts";
+import { splitCommand } from "../../../src/cli/verbs/bounds/split.ts";
+import { routeCommand } from "../../../src/cli/verbs/route.ts";
+import { statusCommand } from "../../../src/cli/verbs/status/status.ts";
+import { topCommand } from "../../../src/cli/verbs/top/top.ts";
+import { watchCommand } from "../../../src/cli/verbs/watch/watch.ts";
+import { systemTimers } from "../../../src/directory/server/transport/system.ts";
+import { usageError } from "../../../src/cli/messages/failure.ts";
+import type { NodeWorld } from "../../../src/cli/verbs/node/run-node.ts";
 import { runCli } from "../../../src/cli/program.ts";
 import type { VerbWorld } from "../../../src/cli/verb-world.ts";
-import type { OpenSender } from "../../../src/fence/renewal/renewal-sender.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
-import { failed } from "../../../src/base/result.ts";
+import type { OpenSender } from "../../../src/library/fence/renewal/renewal-sender.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { failed } from "../../../src/common/base/result.ts";
 import { type FakeDirectory, refusal } from "./fake-directory.ts";
 
 export interface VerbRun {

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { loadCommands } from "../../../src/cli/command-loaders.ts";
 import { PROCESS_WORLD } from "../../../src/cli/connect.ts";
 // The verbs load this on demand, which would count toward the first test's time.
-import "../../../src/cli/sidecar/run.ts";
+import "../../../src/cli/verbs/sidecar/run.ts";
 import { run } from "../run-cli.ts";
 
 const GATEWAY = "gateway --keyspace t --listen 127.0.0.1:8000";

@@ -1,6 +1,6 @@
 // `cadastre status` names the servers that hold the cluster version.
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
+import { ok } from "../../../src/common/base/result.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

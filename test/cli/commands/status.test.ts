@@ -1,8 +1,8 @@
 // `cadastre status`: one screen, also with dead servers.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { ok } from "../../../src/base/result.ts";
-import { problemsOf } from "../../../src/verdict/problems.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { problemsOf } from "../../../src/directory/verdict/problems.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

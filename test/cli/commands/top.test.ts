@@ -1,9 +1,9 @@
 // `cadastre top watchers`: who watches, the slow readers first.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { ok } from "../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import type { WatchStatus } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { WatchStatus } from "../../../src/common/wire/api.ts";
 import { FakeDirectory } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 

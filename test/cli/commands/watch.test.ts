@@ -1,9 +1,9 @@
 // `cadastre watch`: one line a change, tokens, snapshots.
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { failed } from "../../../src/base/result.ts";
-import type * as api from "../../../src/wire/api.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 

@@ -1,6 +1,6 @@
 // The check on which the exit code of `npm run demo` rests.
 import { expect, test } from "vitest";
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 
 test("a write that was acknowledged and dropped is lost; one that failed is only counted", async () => {
   const values = new Map<unknown, string>();

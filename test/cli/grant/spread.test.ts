@@ -1,7 +1,7 @@
 // How ranges are divided among nodes.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { spreadEvenly } from "../../../src/cli/grant/spread.ts";
+import { spreadEvenly } from "../../../src/cli/verbs/grant/spread.ts";
 
 const nodes = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 12 });
 

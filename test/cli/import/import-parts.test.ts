@@ -1,9 +1,13 @@
 // Parts of an import: bounded, complete, in order.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { importParts, PART_ROWS_MAX, rowBytesOf } from "../../../src/cli/import/import-parts.ts";
-import type { ImportedRange } from "../../../src/importers/imported-map.ts";
-import { BULK_BYTES_MAX } from "../../../src/wire/limits.ts";
+import {
+  importParts,
+  PART_ROWS_MAX,
+  rowBytesOf,
+} from "../../../src/cli/verbs/import/import-parts.ts";
+import type { ImportedRange } from "../../../src/cli/importers/imported-map.ts";
+import { BULK_BYTES_MAX } from "../../../src/common/wire/limits.ts";
 
 function rangeOf(keyBytes: number, owner: string | undefined): ImportedRange {
   const span = { startKey: new Uint8Array(keyBytes), endKey: undefined };

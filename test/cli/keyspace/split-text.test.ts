@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../../src/base/bytes.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";
 import { runVerb, type VerbRun } from "../commands/run-verb.ts";
 

@@ -1,9 +1,9 @@
 // Storage nodes that speak the cluster's side of the move protocol through real node handles. They
 // carry no data, only the record of which spans they would hold.
-import type { Epoch, GroupId, Revision } from "../../../src/base/brands.ts";
-import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
-import type { SeatOptions } from "../../../src/fence/seat-options.ts";
-import type * as api from "../../../src/wire/api.ts";
+import type { Epoch, GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { type Seat, takeSeat } from "../../../src/library/fence/seat.ts";
+import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { pass } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
 import { Operator } from "../placement/operator.ts";

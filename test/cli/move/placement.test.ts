@@ -1,6 +1,6 @@
 // The planner for local data, seen through the CLI: replicas, failover, drains, zones and balance.
 import { expect, test } from "vitest";
-import { DEFAULT_MOVE_OPTIONS } from "../../../src/machine/shard/moves/records.ts";
+import { DEFAULT_MOVE_OPTIONS } from "../../../src/directory/machine/shard/moves/records.ts";
 import { failureOf } from "../placement/operator.ts";
 import { Movers } from "./movers.ts";
 

@@ -1,8 +1,8 @@
 // A node of the CLI waits while its servers' SRV name has no records.
 import { expect, test, vi } from "vitest";
-import { localError } from "../../../src/api/errors.ts";
+import { localError } from "../../../src/library/errors.ts";
 import type { CliContext } from "../../../src/cli/context.ts";
-import { NodeStart } from "../../../src/cli/node/node-start.ts";
+import { NodeStart } from "../../../src/cli/verbs/node/node-start.ts";
 import type { VerbWorld } from "../../../src/cli/verb-world.ts";
 
 test.each([

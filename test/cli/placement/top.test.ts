@@ -1,7 +1,7 @@
 // `top keys` and `top tenants` in a hash keyspace, where a node names the keys that it has hashed.
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { keysView, readLoad, tenantsView } from "../../../src/cli/top/load.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { keysView, readLoad, tenantsView } from "../../../src/cli/verbs/top/load.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";

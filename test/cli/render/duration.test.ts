@@ -1,6 +1,6 @@
 // Durations and times of day.
 import { expect, test } from "vitest";
-import { parseDurationMs } from "../../../src/cli/arguments.ts";
+import { parseDurationMs } from "../../../src/cli/flags/arguments.ts";
 import { durationToText, wallTimeToText } from "../../../src/cli/render/duration.ts";
 
 test.each([

@@ -1,9 +1,9 @@
 // Keys and spans in the form of their keyspace.
 import { expect, test } from "vitest";
-import { hexToBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { hexToBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { keyJson, readKey, readSpan, spanJson, spanText } from "../../../src/cli/render/keys.ts";
-import { tokenToKey } from "../../../src/keys/token.ts";
+import { tokenToKey } from "../../../src/common/keys/token.ts";
 
 const tokens = { startKey: tokenToKey(-5n), endKey: tokenToKey(7n) };
 

@@ -1,7 +1,7 @@
 // Users' text on every path by which a verb prints.
 import { expect, test } from "vitest";
 import type { CliContext, CommandModule } from "../../../src/cli/context.ts";
-import { CliError } from "../../../src/cli/failure.ts";
+import { CliError } from "../../../src/cli/messages/failure.ts";
 import { fieldLines, tableLines } from "../../../src/cli/render/table.ts";
 import { run } from "../run-cli.ts";
 

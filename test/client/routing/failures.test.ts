@@ -1,6 +1,6 @@
 // Route cache failures that must neither spread to other operations nor hide their cause.
 import { expect, test } from "vitest";
-import type { RouteError } from "../../../src/client/index.ts";
+import type { RouteError } from "../../../src/library/client/index.ts";
 import { LEFT, MOVED, redirect, REFUSED_CONNECTION, RoutingBench, said } from "./routing-bench.ts";
 
 test("a key that is no token of a keyspace with given tokens fails alone", async () => {

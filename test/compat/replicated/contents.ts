@@ -1,7 +1,7 @@
 /** What the data recorded with release 0.2.0 hold, for both the recorder and the tests. */
 
 import { fileURLToPath } from "node:url";
-import type { Client } from "../../../src/client/index.ts";
+import type { Client } from "../../../src/library/client/index.ts";
 import { directoryContents } from "../stored-contents.ts";
 
 export const DATA: string = fileURLToPath(new URL("data", import.meta.url));

@@ -3,8 +3,8 @@
  * it. `cleanUp` ends them.
  */
 
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { Client, Descriptor } from "../../../src/client/index.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { Client, Descriptor } from "../../../src/library/client/index.ts";
 import { NodeGroup } from "../../kit/processes/nodes.ts";
 import { comesTrue, delay, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";

@@ -2,7 +2,7 @@
 
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { Client } from "../../../src/client/index.ts";
+import type { Client } from "../../../src/library/client/index.ts";
 import { isAlive } from "../../kit/processes/child.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import type { DevCluster } from "../dev-cluster.ts";

@@ -3,8 +3,8 @@
 import { cpSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../src/client/grpc/index.ts";
-import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
+import { connect } from "../../../src/library/client/grpc/index.ts";
+import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
 import { TODAY } from "../../kit/processes/builds.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";

@@ -3,14 +3,14 @@
  * found. A process of its own, because LevelDB may abort or spin on bytes that it did not write.
  */
 
-import { assert, defined } from "../../../src/base/assert.ts";
-import { inspectDataDir } from "../../../src/storage/data-dir.ts";
-import { isDistrust, StorageError } from "../../../src/storage/errors.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
+import { inspectDataDir } from "../../../src/directory/storage/data-dir.ts";
+import { isDistrust, StorageError } from "../../../src/common/disk/errors.ts";
 import {
   createLogStore,
   type OpenedLogStore,
   openLogStore,
-} from "../../../src/storage/log/log-store.ts";
+} from "../../../src/directory/storage/log/log-store.ts";
 import { entryOf, hardStateOf, stepOf } from "../../conformance/log-steps.ts";
 import type { Found } from "../judge.ts";
 import { digestOf, IDENTITY, REPLICAS } from "../script.ts";

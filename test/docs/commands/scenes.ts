@@ -1,7 +1,7 @@
 // The state that a documented command expects. Every command gets a new cluster, with the keyspace
 // and the storage nodes that it names. A command that needs more has a row in SCENES.
 
-import type { ServerId } from "../../../src/base/brands.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { Stage } from "./stage.ts";
 

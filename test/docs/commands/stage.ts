@@ -9,7 +9,7 @@ import {
   createServerCore,
   type ServerCore,
   type ServerCoreOptions,
-} from "../../../src/server/process/server-core.ts";
+} from "../../../src/directory/server/process/server-core.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import type { CliRun } from "../../cli/run-cli.ts";
 import { startCommand } from "../../kit/virtual/cli.ts";

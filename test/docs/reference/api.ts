@@ -8,11 +8,11 @@ const ROOT = new URL("../../../", import.meta.url);
 
 /** An export goes in the first section whose pattern matches its source file. */
 const SECTIONS: readonly (readonly [string, RegExp])[] = [
-  ["Connecting", /api\/(connect|cadastre|keyspace-terms|observe)|tls-files|rpcs\/keyspaces/],
-  ["Storage nodes", /api\/(node\/(?!moving)|http\/(answer|response))|fence\/guard/],
-  ["Routing", /api\/(routes|claim|http)|routing\/types/],
-  ["Workers", /api\/work/],
-  ["Moving data", /mover\/|moving\//],
+  ["Connecting", /library\/(connect|cadastre|keyspace-terms|observe)|tls-files|rpcs\/keyspaces/],
+  ["Storage nodes", /library\/(node\/(?!moving)|http\/(answer|response))|fence\/guard/],
+  ["Routing", /library\/(routes|claim|http)|routing\/types/],
+  ["Workers", /library\/work/],
+  ["Moving data", /replication\/|moving\//],
   ["Errors and other types", /./],
 ];
 /** Types that `cadastre` does not export, but that a reader of its signatures needs. */

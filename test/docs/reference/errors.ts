@@ -1,7 +1,7 @@
 // The table of error reasons, from errors.proto and the table of statuses.
 
-import { REASONS } from "../../../src/wire/errors.ts";
-import { readReasonTexts } from "../../../src/wire/errors/texts.ts";
+import { REASONS } from "../../../src/common/wire/errors.ts";
+import { readReasonTexts } from "../../../src/common/wire/errors/texts.ts";
 import { code, table } from "./table.ts";
 
 export function errorReference(): string {

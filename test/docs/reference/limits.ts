@@ -1,19 +1,19 @@
 // The limits of the public API, from the constants that enforce them.
 
-import { TRACKED_MAX } from "../../../src/balancer/load/windows.ts";
-import { EXAMINED_MAX } from "../../../src/server/features/problems/range-findings.ts";
-import { BUCKETS_MAX } from "../../../src/keys/composite/buckets.ts";
-import { DEPTH_MAX } from "../../../src/keys/composite/tuple.ts";
-import { PARTITIONS_MAX } from "../../../src/keys/partitions.ts";
+import { TRACKED_MAX } from "../../../src/directory/balancer/load/windows.ts";
+import { EXAMINED_MAX } from "../../../src/directory/server/features/problems/range-findings.ts";
+import { BUCKETS_MAX } from "../../../src/common/keys/composite/buckets.ts";
+import { DEPTH_MAX } from "../../../src/common/keys/composite/tuple.ts";
+import { PARTITIONS_MAX } from "../../../src/common/keys/partitions.ts";
 import {
   BACKUP_IDLE_MS,
   BACKUP_READERS_MAX,
-} from "../../../src/server/features/backups/readers.ts";
-import * as api from "../../../src/wire/limits.ts";
+} from "../../../src/directory/server/features/backups/readers.ts";
+import * as api from "../../../src/common/wire/limits.ts";
 import { bytes, count, duration, table } from "./table.ts";
-import { MOVE_LIMITS } from "../../../src/machine/shard/moves/records.ts";
-import { LEDGER_BYTES_MAX } from "../../../src/machine/shard/ledger/ledger.ts";
-import { SPLIT_RANGES_MAX } from "../../../src/machine/shard/split/seal.ts";
+import { MOVE_LIMITS } from "../../../src/directory/machine/shard/moves/records.ts";
+import { LEDGER_BYTES_MAX } from "../../../src/directory/machine/shard/ledger/ledger.ts";
+import { SPLIT_RANGES_MAX } from "../../../src/directory/machine/shard/split/seal.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 

@@ -1,9 +1,9 @@
 // The tables of metrics, from the text that /metrics serves.
 
-import { metricsText, seriesText } from "../../../src/admin/metrics.ts";
-import { type RouterFacts, routerSurface } from "../../../src/router/surface.ts";
-import { SECURITY_SERIES } from "../../../src/server/transport/auth/http-guard.ts";
-import { type FrontFacts, frontSurface } from "../../../src/sidecar/surface.ts";
+import { metricsText, seriesText } from "../../../src/directory/admin/metrics.ts";
+import { type RouterFacts, routerSurface } from "../../../src/directory/router/surface.ts";
+import { SECURITY_SERIES } from "../../../src/directory/server/transport/auth/http-guard.ts";
+import { type FrontFacts, frontSurface } from "../../../src/cli/sidecar/surface.ts";
 import { FakePort } from "../../admin/fake-port.ts";
 import { code, table } from "./table.ts";
 

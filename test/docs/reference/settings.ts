@@ -1,10 +1,10 @@
 // The table of settings, from the list of settings, their schema and their defaults.
 
 import { z } from "zod";
-import { CONFIG_DEFAULTS, schemaAt } from "../../../src/server/config/schema.ts";
-import { SETTINGS } from "../../../src/server/config/settings.ts";
-import { DEFAULT_LIMITS } from "../../../src/server/transport/grpc/admission.ts";
-import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/transport/grpc/client-connections.ts";
+import { CONFIG_DEFAULTS, schemaAt } from "../../../src/directory/server/config/schema.ts";
+import { SETTINGS } from "../../../src/directory/server/config/settings.ts";
+import { DEFAULT_LIMITS } from "../../../src/directory/server/transport/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../src/directory/server/transport/grpc/client-connections.ts";
 import { bytes, code, count, table } from "./table.ts";
 
 const DEFAULTS: Readonly<Record<string, unknown>> = {

@@ -1,8 +1,8 @@
 // A hold keeps its record in little memory, and gives all of it back.
 import { getHeapStatistics } from "node:v8";
 import { expect, test } from "vitest";
-import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import { change, changesFrame, snapshotFrame } from "../../client/support.ts";
 import { collectGarbage } from "../../collect-garbage.ts";
 import { there } from "../../there.ts";

@@ -1,12 +1,15 @@
 // What the sender tells its session of refusals that meet overlapping or earlier renewals.
 import { expect, test } from "vitest";
-import { failed } from "../../../src/base/result.ts";
-import { LEASE_CALL, type LeaseCallOptions } from "../../../src/client/calls/lease-call.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { CoordinationError, localRefusal } from "../../../src/client/errors.ts";
-import { DirectSender, type RenewedSession } from "../../../src/fence/renewal/renewal-sender.ts";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
-import type { Reason } from "../../../src/wire/errors.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import { LEASE_CALL, type LeaseCallOptions } from "../../../src/library/client/calls/lease-call.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError, localRefusal } from "../../../src/library/client/errors.ts";
+import {
+  DirectSender,
+  type RenewedSession,
+} from "../../../src/library/fence/renewal/renewal-sender.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { Reason } from "../../../src/common/wire/errors.ts";
 import { there } from "../../there.ts";
 import { revision } from "../support.ts";
 

@@ -3,10 +3,10 @@
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { bytesToHex, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { type EpochFile, openEpochFile } from "../../../src/fence/stores/epoch-file.ts";
-import { RecordWriter } from "../../../src/storage/binary.ts";
-import { NodeFileStore } from "../../../src/storage/node-files.ts";
+import { bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type EpochFile, openEpochFile } from "../../../src/library/fence/stores/epoch-file.ts";
+import { RecordWriter } from "../../../src/common/disk/binary.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 import { errorOf, span } from "../../client/support.ts";
 import {
   type EpochStorage,

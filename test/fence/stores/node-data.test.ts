@@ -16,9 +16,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { openNodeData } from "../../../src/fence/stores/node-data.ts";
-import { NodeDataError } from "../../../src/fence/epochs/node-data-error.ts";
-import type { ProcessStart } from "../../../src/fence/process/process-start.ts";
+import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
+import { NodeDataError } from "../../../src/library/fence/epochs/node-data-error.ts";
+import type { ProcessStart } from "../../../src/library/fence/process/process-start.ts";
 import { errorOf, span } from "../../client/support.ts";
 import {
   type Batch,
@@ -165,7 +165,7 @@ test("a second user of the directory is refused by name, and the first keeps the
 
 /** What a second process gets when it opens the directory: its start, or the error's code. */
 function openElsewhere(env: NodeJS.ProcessEnv = process.env): unknown {
-  const module = new URL("../../../src/fence/stores/node-data.ts", import.meta.url).href;
+  const module = new URL("../../../src/library/fence/stores/node-data.ts", import.meta.url).href;
   const script = `
     const { openNodeData } = await import(${JSON.stringify(module)});
     const got = await openNodeData(process.argv[1]).then((data) => data.start, (e) => e.code);

@@ -1,8 +1,8 @@
 // Maps as people capture them give the same ranges as the clean listing, in every format.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type ImportedMap, isImportable } from "../../../src/importers/imported-map.ts";
-import { decodeText, NotTextError } from "../../../src/importers/text/decode.ts";
+import { type ImportedMap, isImportable } from "../../../src/cli/importers/imported-map.ts";
+import { decodeText, NotTextError } from "../../../src/cli/importers/text/decode.ts";
 import { generateMap } from "../../fixtures/generate-map.ts";
 import { findingsOf, fixture, importDetected } from "../maps.ts";
 

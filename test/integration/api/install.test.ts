@@ -6,7 +6,7 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { readClusterFile } from "../../../src/cli/dev/cluster-file.ts";
+import { readClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { isAlive } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

@@ -1,7 +1,7 @@
 // A deployment as an orchestrator does it: each storage node gets SIGTERM and is started again.
 import { expect, onTestFinished, test } from "vitest";
-import { Fleet } from "../../../src/cli/demo/tour/fleet.ts";
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
+import { Fleet } from "../../../src/cli/verbs/demo/tour/fleet.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import { connect } from "../../../src/index.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -5,15 +5,19 @@ import { type AddressInfo, createServer } from "node:net";
 import path from "node:path";
 import { Client, status } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import { openChannel } from "../../../src/channel/channel.ts";
+import { openChannel } from "../../../src/common/channel/channel.ts";
 import { type Claim, connect, type StorageNode } from "../../../src/index.ts";
-import { openLevelStore } from "../../../src/level/index.ts";
-import { OldPeer } from "../../../src/mover/exchange.ts";
-import { dialOwners } from "../../../src/mover/grpc/dial-owners.ts";
-import { expectedNode, loadService, openTransfer } from "../../../src/mover/grpc/transfer.ts";
-import { TlsAcceptor } from "../../../src/tls/acceptor.ts";
-import { channelCredentials } from "../../../src/tls/dial.ts";
-import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
+import { openLevelStore } from "../../../src/library/level/index.ts";
+import { OldPeer } from "../../../src/library/replication/exchange.ts";
+import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts";
+import {
+  expectedNode,
+  loadService,
+  openTransfer,
+} from "../../../src/library/replication/grpc/transfer.ts";
+import { TlsAcceptor } from "../../../src/common/tls/acceptor.ts";
+import { channelCredentials } from "../../../src/common/tls/dial.ts";
+import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -5,10 +5,14 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { ensureServerCertificate, initFolder, issueInto } from "../../../src/cli/certs/folder.ts";
-import { LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/certs/folder.ts";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import { type KeyValues, Writers } from "../../../src/cli/demo/tour/writers.ts";
+import {
+  ensureServerCertificate,
+  initFolder,
+  issueInto,
+} from "../../../src/cli/verbs/certs/folder.ts";
+import { LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/verbs/certs/folder.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
+import { type KeyValues, Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import { type Cadastre, connect } from "../../../src/index.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";

@@ -1,8 +1,8 @@
 // Every grant that watches have shown, over all the clusters of a drill. A range's epoch must rise
 // with each new owner, and never name two owners or two clusters.
-import { REVISION_INDEX_LIMIT } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
+import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 
 interface Seen {
   readonly epoch: number;

@@ -1,6 +1,6 @@
 // A round may replace every server. Who makes a new client then must find those that are there.
 import { beforeAll, expect, test } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import { LoadWatcher } from "../../chaos/load-watcher.ts";
 import { Owners } from "../../chaos/owners.ts";
 import { KEYSPACE, prepareKeyspace, RECOVERY_MS } from "../../chaos/round.ts";

@@ -3,11 +3,11 @@
 import { Client as GrpcClient, credentials, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { COMMANDS } from "../../../src/cli/command-table.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { Refusal } from "../../../src/wire/api.ts";
-import { methodRows } from "../../../src/wire/methods.ts";
-import { serviceOf } from "../../../src/wire/public-protos.ts";
-import { fromGrpcError } from "../../../src/wire/status-details.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { Refusal } from "../../../src/common/wire/api.ts";
+import { methodRows } from "../../../src/common/wire/methods.ts";
+import { serviceOf } from "../../../src/common/wire/public-protos.ts";
+import { fromGrpcError } from "../../../src/common/wire/status-details.ts";
 import { run } from "../../cli/run-cli.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

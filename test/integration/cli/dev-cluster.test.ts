@@ -4,7 +4,10 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { readClusterFile, type ClusterServerEntry } from "../../../src/cli/dev/cluster-file.ts";
+import {
+  readClusterFile,
+  type ClusterServerEntry,
+} from "../../../src/cli/verbs/dev/cluster-file.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { isAlive, type Running, start, startProgram } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { createServer } from "node:net";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { readClusterFile, type ClusterFile } from "../../../src/cli/dev/cluster-file.ts";
-import { isPaused } from "../../../src/cli/dev/processes.ts";
+import { readClusterFile, type ClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
+import { isPaused } from "../../../src/cli/verbs/dev/processes.ts";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { isAlive, type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";

@@ -1,8 +1,8 @@
 // Real processes whose output fails: services keep serving and stop in order, other verbs end.
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
-import type { Client } from "../../../src/client/client.ts";
-import { connect } from "../../../src/client/grpc/process-client.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { connect } from "../../../src/library/client/grpc/process-client.ts";
 import { onCleanup } from "../grpc/harness.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";

@@ -1,7 +1,7 @@
 // Real servers and routers with few descriptors or a small heap, under clients that take too much.
 import { readdirSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { rawSession, rawStream, silentSocket, UNFINISHED_UPLOAD } from "../grpc/crowding.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";

@@ -1,6 +1,6 @@
 // `cadastre dev ...` with the stub server in the place of `cadastre serve`.
 import { fileURLToPath } from "node:url";
-import { devCommand } from "../../../dist/cli/commands/dev.js";
+import { devCommand } from "../../../dist/cli/verbs/dev/dev.js";
 import { runCli } from "../../../dist/cli/program.js";
 
 const stub = fileURLToPath(new URL("stub-server.mjs", import.meta.url));

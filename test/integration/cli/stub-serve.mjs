@@ -1,10 +1,10 @@
 // `cadastre serve` around a stand-in for the server: runServeProcess as it is, and a `startServer`
 // that does what the first argument says.
 import { pbkdf2 } from "node:crypto";
-import { InvariantError } from "../../../dist/base/assert.js";
+import { InvariantError } from "../../../dist/common/base/assert.js";
 import { runCli } from "../../../dist/cli/program.js";
-import { runServeProcess } from "../../../dist/cli/serve-process.js";
-import { loadConfig } from "../../../dist/server/config/load.js";
+import { runServeProcess } from "../../../dist/cli/process/serve-process.js";
+import { loadConfig } from "../../../dist/directory/server/config/load.js";
 
 const [mode, format] = process.argv.slice(2);
 const address = "127.0.0.1:0";

@@ -2,10 +2,10 @@
 // server's failover, a node's failover, a drain and the deletion of their keyspace. The tests are
 // the steps of one story, and the watch runs through all of them.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../src/client/grpc/index.ts";
-import type { Client, Descriptor } from "../../../src/client/index.ts";
-import type { DemoClient } from "../../../src/demo/client.ts";
-import type { WatchFrame } from "../../../src/wire/api.ts";
+import { connect } from "../../../src/library/client/grpc/index.ts";
+import type { Client, Descriptor } from "../../../src/library/client/index.ts";
+import type { DemoClient } from "../../../src/cli/demo/client.ts";
+import type { WatchFrame } from "../../../src/common/wire/api.ts";
 import {
   type Build,
   libraryOf,

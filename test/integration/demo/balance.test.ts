@@ -1,7 +1,7 @@
 // Balancing by load on real processes. It takes three minutes, because the planner waits for a
 // full load window before a split, and for another before a move.
 import { expect, onTestFinished, test } from "vitest";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import { connect } from "../../../src/index.ts";
 import { outputOf } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

@@ -2,9 +2,9 @@
 // something goes wrong at the worst moment: once the successor has served, nothing may be accepted
 // under the old epoch. DEMO_RUNS sets how often; the short form is a part of the suite.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client } from "../../../src/client/client.ts";
-import type { Epoch } from "../../../src/fence/index.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { Epoch } from "../../../src/library/fence/index.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -2,13 +2,13 @@
 // 12): its lease still runs, so its guard admits. The epoch alone stops it, at the store.
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { FencedTable } from "../../../src/demo/fenced-table.ts";
-import { type RunningNode, startNode } from "../../../src/demo/node.ts";
-import { KeyValueStub, serveKeyValue } from "../../../src/demo/wire.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { FencedTable } from "../../../src/cli/demo/fenced-table.ts";
+import { type RunningNode, startNode } from "../../../src/cli/demo/node.ts";
+import { KeyValueStub, serveKeyValue } from "../../../src/cli/demo/wire.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { ClientWays } from "../../chaos/client-ways.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { realClient } from "../../kit/processes/clients.ts";

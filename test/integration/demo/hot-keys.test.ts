@@ -1,7 +1,7 @@
 // Load reports on real processes: three servers, three demo nodes and the CLI.
 import { expect, onTestFinished, test } from "vitest";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import { keyOfRank } from "../../../src/demo/load.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
+import { keyOfRank } from "../../../src/cli/demo/load.ts";
 import { connect } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";

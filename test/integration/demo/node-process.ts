@@ -6,7 +6,7 @@
 
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import { ClientWays } from "../../chaos/client-ways.ts";
 import { TODAY } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";

@@ -3,10 +3,10 @@
  * was granted last: the requests of clients that never hear of another owner.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { type Claim, KeyValueStub } from "../../../src/demo/wire.ts";
-import type { Epoch } from "../../../src/fence/index.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { type Claim, KeyValueStub } from "../../../src/cli/demo/wire.ts";
+import type { Epoch } from "../../../src/library/fence/index.ts";
 import type { NodeProcess } from "./node-process.ts";
 
 /** Close enough to fall on both sides of a lease's end within 20 ms. */

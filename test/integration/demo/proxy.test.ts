@@ -1,9 +1,9 @@
 // The demo's stubs, which users copy, connect directly whatever proxy the environment names.
 import { afterEach, expect, test, vi } from "vitest";
-import { ok } from "../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { KeyValueStub, serveKeyValue } from "../../../src/demo/wire.ts";
-import type { Epoch } from "../../../src/fence/index.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { KeyValueStub, serveKeyValue } from "../../../src/cli/demo/wire.ts";
+import type { Epoch } from "../../../src/library/fence/index.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 
 afterEach(() => void vi.unstubAllEnvs());

@@ -1,12 +1,12 @@
 // The replicated key-value store on real processes, with LevelDB and the gRPC transfer port.
 import { rmSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
 import { type Cadastre, connect } from "../../../src/index.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

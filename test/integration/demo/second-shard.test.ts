@@ -1,6 +1,6 @@
 // A move with its data in a keyspace that is not in the first metadata shard.
 import { expect, onTestFinished, test } from "vitest";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import { there } from "../../there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

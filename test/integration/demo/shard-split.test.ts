@@ -1,7 +1,7 @@
 // A shard is split from the command line while storage nodes take writes, and then restarted.
 import { expect, onTestFinished, test } from "vitest";
-import { LocalFleet } from "../../../src/cli/demo/tour/local-fleet.ts";
-import { Writers } from "../../../src/cli/demo/tour/writers.ts";
+import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
+import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import { keyText } from "../../../src/cli/render/keys.ts";
 import { connect } from "../../../src/index.ts";
 import { there } from "../../there.ts";

@@ -3,8 +3,8 @@ import { promises as dns } from "node:dns";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
-import { TlsFiles } from "../../../src/tls/tls-files.ts";
+import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Pki } from "../../tls/pki.ts";
 import { until } from "../../kit/processes/waiting.ts";
 

@@ -1,10 +1,15 @@
 // The transfer port between storage nodes, with certificates from two authorities.
 import { expect, onTestFinished, test } from "vitest";
-import { initFolder, issueInto, LOOPBACK_HOSTS, pathsOf } from "../../../src/cli/certs/folder.ts";
-import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
-import type { ServeTransfer, TransferEndpoint } from "../../../src/mover/ports.ts";
-import type { Role } from "../../../src/tls/identity.ts";
-import { TlsFiles } from "../../../src/tls/tls-files.ts";
+import {
+  initFolder,
+  issueInto,
+  LOOPBACK_HOSTS,
+  pathsOf,
+} from "../../../src/cli/verbs/certs/folder.ts";
+import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
+import type { ServeTransfer, TransferEndpoint } from "../../../src/library/replication/ports.ts";
+import type { Role } from "../../../src/common/tls/identity.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };

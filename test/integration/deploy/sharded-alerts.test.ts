@@ -1,10 +1,10 @@
 // The alerts and panels in promtool, on what seven servers export in virtual time. Keyspace "wide"
 // is split: one range is in shard 1, on servers 4 to 6, and three are in shard 3, on 1 to 3.
 import { expect, test } from "vitest";
-import { metricsText } from "../../../src/admin/metrics.ts";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
-import { adminPort, readVerdict } from "../../../src/server/process/admin-port.ts";
+import { metricsText } from "../../../src/directory/admin/metrics.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { clusterStatus } from "../../../src/directory/server/features/cluster/status.ts";
+import { adminPort, readVerdict } from "../../../src/directory/server/process/admin-port.ts";
 import { dashboardQueries } from "../../deploy/monitoring.ts";
 import { VirtualCluster } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";

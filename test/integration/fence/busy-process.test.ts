@@ -2,7 +2,7 @@
 // itself. Another thread renews for it, and for half a lease only.
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client } from "../../../src/client/client.ts";
+import type { Client } from "../../../src/library/client/client.ts";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { cleanUp } from "../../kit/processes/cleanups.ts";

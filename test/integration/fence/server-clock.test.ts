@@ -1,7 +1,7 @@
 // A real server whose wall clock is set, while it runs and while it is down (law 7).
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { keyOf, killOwner, makeRanges, startOwner } from "../soak/owners.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

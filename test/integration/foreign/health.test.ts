@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from "vitest";
-import { publicServices } from "../../../src/wire/methods.ts";
+import { publicServices } from "../../../src/common/wire/methods.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { findPython, type Script, startScript } from "./python.ts";

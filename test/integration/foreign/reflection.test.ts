@@ -1,10 +1,13 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { publicServices } from "../../../src/wire/methods.ts";
-import { DescriptorSet } from "../../../src/wire/standard/descriptor-set.ts";
-import { parseProtoSource, readProtoSources } from "../../../src/wire/standard/proto-source.ts";
-import { publicDescriptors } from "../../../src/wire/standard/reflection.ts";
+import { publicServices } from "../../../src/common/wire/methods.ts";
+import { DescriptorSet } from "../../../src/common/wire/standard/descriptor-set.ts";
+import {
+  parseProtoSource,
+  readProtoSources,
+} from "../../../src/common/wire/standard/proto-source.ts";
+import { publicDescriptors } from "../../../src/common/wire/standard/reflection.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -2,17 +2,17 @@
 import { once } from "node:events";
 import type { ClientHttp2Session } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { MonotonicMs } from "../../../src/base/brands.ts";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
 import {
   BUSY_MS_MIN,
   LIMITED_MS_MAX,
   PACED_CALLS,
   PACED_MS,
   REVIEW_MS,
-} from "../../../src/server/transport/grpc/backpressure.ts";
-import { systemClock } from "../../../src/server/transport/system.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
+} from "../../../src/directory/server/transport/grpc/backpressure.ts";
+import { systemClock } from "../../../src/directory/server/transport/system.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
 import { framed, rawSession, rawStream } from "./crowding.ts";
 import { LOOKUP, startHarness, until } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
+import { ok } from "../../../src/common/base/result.ts";
 import { SAMPLES } from "../../wire/arbitraries.ts";
 import {
   COMMIT_IMPORT,

@@ -1,7 +1,7 @@
 // Clients that take more than their share: silent sockets, and many raw streams on one connection.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { createConnection, type Socket } from "node:net";
-import { splitAddress } from "../../../src/server/config/schema.ts";
+import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { onCleanup } from "./harness.ts";
 
 /** Resolves when it is connected. It reads, so that it notices when the server closes it. */

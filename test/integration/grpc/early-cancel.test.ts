@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
-import type { DirectoryService } from "../../../src/wire/api-services.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { DirectoryService } from "../../../src/common/wire/api-services.ts";
 import { frameOf, startHarness, WATCH } from "./harness.ts";
 
 const watch: DirectoryService["watch"] = async function* (_, { signal }) {

@@ -1,23 +1,26 @@
 // A real gRPC server on 127.0.0.1 with services that a test makes up, and channels to it.
 import * as fc from "fast-check";
 import { afterEach, expect } from "vitest";
-import type { InvariantError } from "../../../src/base/assert.ts";
-import type { GroupId, Revision, ServerId, Term } from "../../../src/base/brands.ts";
-import { failed, type Result } from "../../../src/base/result.ts";
-import { type GrpcChannelOptions, grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import type { Logger } from "../../../src/replica/ports.ts";
+import type { InvariantError } from "../../../src/common/base/assert.ts";
+import type { GroupId, Revision, ServerId, Term } from "../../../src/common/base/brands.ts";
+import { failed, type Result } from "../../../src/common/base/result.ts";
+import {
+  type GrpcChannelOptions,
+  grpcChannel,
+} from "../../../src/library/client/grpc/grpc-channel.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import type { Logger } from "../../../src/directory/replica/ports.ts";
 import {
   type GrpcServer,
   type GrpcServerOptions,
   startGrpcServer,
-} from "../../../src/server/transport/grpc/grpc-server.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
-import { HealthService } from "../../../src/server/features/cluster/health.ts";
-import { Drain } from "../../../src/server/features/watch/news.ts";
-import { methodRows, publicServices } from "../../../src/wire/methods.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+} from "../../../src/directory/server/transport/grpc/grpc-server.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import { HealthService } from "../../../src/directory/server/features/cluster/health.ts";
+import { Drain } from "../../../src/directory/server/features/watch/news.ts";
+import { methodRows, publicServices } from "../../../src/common/wire/methods.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 
 export interface Harness {
   readonly server: GrpcServer;

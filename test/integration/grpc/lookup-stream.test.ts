@@ -1,13 +1,13 @@
 // Look-ups over one stream: gathered by the client, answered one by one, and each caller's own.
 import { expect, test } from "vitest";
-import { failed, ok, type Result } from "../../../src/base/result.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { CallContext } from "../../../src/wire/api-services.ts";
-import type { GrpcLimits } from "../../../src/server/transport/grpc/admission.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { KEY_BYTES_MAX } from "../../../src/wire/limits.ts";
-import { LOOKUP_STREAM } from "../../../src/wire/lookup-stream.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import type { GrpcLimits } from "../../../src/directory/server/transport/grpc/admission.ts";
+import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
+import { KEY_BYTES_MAX } from "../../../src/common/wire/limits.ts";
+import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { SAMPLES } from "../../wire/arbitraries.ts";
 import { HEADER, type Harness, LOOKUP, pause, sample, startHarness, until } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";

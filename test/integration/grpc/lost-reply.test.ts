@@ -8,15 +8,15 @@ import {
   type Revision,
   ROOT_GROUP,
   type Term,
-} from "../../../src/base/brands.ts";
-import { ok } from "../../../src/base/result.ts";
-import type { CoordinationError } from "../../../src/client/errors.ts";
-import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
-import type * as api from "../../../src/wire/api.ts";
-import type { OwnershipService } from "../../../src/wire/api-services.ts";
+} from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+import type { OwnershipService } from "../../../src/common/wire/api-services.ts";
 import { GROUP } from "../../machine/shard/harness.ts";
 import { startProxy } from "../net/support.ts";
 import { realClient } from "../../kit/processes/clients.ts";

@@ -2,9 +2,9 @@
 // the connection with every other watch on it.
 import { once, setMaxListeners } from "node:events";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../src/base/result.ts";
-import type { CallContext } from "../../../src/wire/api-services.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { frameOf, LOOKUP, nextNumber, pause, startHarness, until, WATCH } from "./harness.ts";
 
 const MANY = 1_500;

@@ -12,14 +12,14 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { failed, ok } from "../../../src/base/result.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { bytesMethod } from "../../../src/server/transport/grpc/bytes-method.ts";
-import type { CallContext, KeyspacesService } from "../../../src/wire/api-services.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
-import { refusalToStatus } from "../../../src/wire/status-details.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { bytesMethod } from "../../../src/directory/server/transport/grpc/bytes-method.ts";
+import type { CallContext, KeyspacesService } from "../../../src/common/wire/api-services.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import { refusalToStatus } from "../../../src/common/wire/status-details.ts";
 import { GROUP, OWNER } from "../../fence/support.ts";
 import {
   COMMIT_IMPORT,

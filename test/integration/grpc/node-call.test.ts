@@ -8,11 +8,11 @@ import {
   type ServiceDefinition,
 } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { failed, ok, type Result } from "../../../src/base/result.ts";
-import { callNode } from "../../../src/client/grpc/node-call.ts";
-import type { Signal } from "../../../src/client/signals.ts";
-import { unary } from "../../../src/fence/grpc/unary.ts";
-import type { Refusal } from "../../../src/wire/api.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import { callNode } from "../../../src/library/client/grpc/node-call.ts";
+import type { Signal } from "../../../src/library/client/signals.ts";
+import { unary } from "../../../src/library/fence/grpc/unary.ts";
+import type { Refusal } from "../../../src/common/wire/api.ts";
 import { record, refusal } from "../../client/support.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 

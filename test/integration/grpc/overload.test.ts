@@ -1,14 +1,14 @@
 // Admission by queue delay on a real port: what is refused, how, and what still gets through.
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { failed } from "../../../src/base/result.ts";
-import { CROWDED_CALLS } from "../../../src/server/transport/grpc/admission.ts";
-import type { CallContext } from "../../../src/wire/api-services.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { MUTATION_STREAM } from "../../../src/wire/mutation-stream.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
-import type { MethodRow } from "../../../src/wire/rpc.ts";
-import type { OpenSessionRequest } from "../../../src/wire/api.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import { CROWDED_CALLS } from "../../../src/directory/server/transport/grpc/admission.ts";
+import type { CallContext } from "../../../src/common/wire/api-services.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
+import type { MethodRow } from "../../../src/common/wire/rpc.ts";
+import type { OpenSessionRequest } from "../../../src/common/wire/api.ts";
 import { framed, rawSession, rawStream } from "./crowding.ts";
 import { COMMIT_IMPORT, HEADER, LOOKUP, startHarness, until } from "./harness.ts";
 

@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, test } from "vitest";
-import { failed } from "../../../src/base/result.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { COMMIT_IMPORT, LOOKUP, onCleanup, openChannel, pause, startHarness } from "./harness.ts";
 
 const TIMEOUT_MS = 1_500;

@@ -1,10 +1,10 @@
 // Read masks as a caller with generated stubs meets them.
 import { expect, test } from "vitest";
-import { defined } from "../../../src/base/assert.ts";
-import { ok } from "../../../src/base/result.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../../src/wire/public-protos.ts";
+import { defined } from "../../../src/common/base/assert.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../../src/common/wire/public-protos.ts";
 import { record } from "../../client/support.ts";
 import { samplesOf } from "../../wire/arbitraries.ts";
 import { HEADER, sample, startHarness } from "./harness.ts";

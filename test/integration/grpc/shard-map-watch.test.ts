@@ -1,6 +1,6 @@
 // Node closes a connection after a burst of 1,000 stream resets.
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
+import { ok } from "../../../src/common/base/result.ts";
 import { HEADER, startHarness } from "./harness.ts";
 
 test("a channel opens no more watches of the shard map in a burst than it may cancel", async () => {

@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { HEALTH } from "../../../src/wire/standard/health.ts";
-import { REFLECTION_PATHS } from "../../../src/wire/standard/reflection.ts";
+import { HEALTH } from "../../../src/common/wire/standard/health.ts";
+import { REFLECTION_PATHS } from "../../../src/common/wire/standard/reflection.ts";
 import { type Harness, LOOKUP, pause, startHarness, until } from "./harness.ts";
 import { type RawCall, rawCall } from "./raw-call.ts";
 

@@ -1,9 +1,9 @@
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/base/assert.ts";
-import { failed, ok } from "../../../src/base/result.ts";
-import { METHODS, methodRows } from "../../../src/wire/methods.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { METHODS, methodRows } from "../../../src/common/wire/methods.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { record } from "../../client/support.ts";
 import { SAMPLES, samplesOf } from "../../wire/arbitraries.ts";
 import {

@@ -1,11 +1,11 @@
 // Several watches on one stream: each goes at its own pace and ends for itself (decision 0024).
 import { constants } from "node:http2";
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
-import type { GrpcLimits } from "../../../src/server/transport/grpc/admission.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { REQUEST_BYTES_MAX, STREAM_WATCHES_MAX } from "../../../src/wire/limits.ts";
-import { WATCH_MANY } from "../../../src/wire/watch-many.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import type { GrpcLimits } from "../../../src/directory/server/transport/grpc/admission.ts";
+import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
+import { REQUEST_BYTES_MAX, STREAM_WATCHES_MAX } from "../../../src/common/wire/limits.ts";
+import { WATCH_MANY } from "../../../src/common/wire/streams/watch-many.ts";
 import { frameOf, nextNumber, startHarness, until, WATCH } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 

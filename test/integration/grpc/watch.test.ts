@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/base/assert.ts";
-import { failed, ok, type Result } from "../../../src/base/result.ts";
-import type { Refusal, WatchFrame } from "../../../src/wire/api.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import { failed, ok, type Result } from "../../../src/common/base/result.ts";
+import type { Refusal, WatchFrame } from "../../../src/common/wire/api.ts";
+import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { frameOf, nextNumber, numberOf, pause, startHarness, until, WATCH } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 

@@ -3,18 +3,18 @@
  * a watch that notes what really happened.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Epoch, GroupId, Revision } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Epoch, GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type {
   Descriptor,
   GrantItem,
   Owner,
   RangeRecord,
   RevisionChanges,
-} from "../../../src/wire/api.ts";
+} from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { delay } from "../../kit/processes/waiting.ts";
 import { askGrant, ignoreFailure } from "../../history/ask-grant.ts";

@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { ROUTE_ROLES } from "../../../src/admin/server.ts";
-import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
+import { ROUTE_ROLES } from "../../../src/directory/admin/server.ts";
+import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
 import { there } from "../../there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { startProgram } from "../../kit/processes/child.ts";

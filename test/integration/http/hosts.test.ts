@@ -2,8 +2,8 @@
 // 127.0.0.1, and only its header has another name, as after DNS rebinding.
 import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { readClusterFile } from "../../../src/cli/dev/cluster-file.ts";
-import { startHttpNode } from "../../../src/demo/http-node.ts";
+import { readClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
+import { startHttpNode } from "../../../src/cli/demo/http-node.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { there } from "../../there.ts";
 import { BINARY } from "../../kit/processes/builds.ts";

@@ -6,9 +6,9 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Client } from "../../../src/client/client.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import { generateMapLines } from "../../fixtures/generate-map.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";

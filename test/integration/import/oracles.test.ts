@@ -5,8 +5,8 @@
 
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { bytesToHex } from "../../../src/base/bytes.ts";
-import { positionOf } from "../../../src/keys/index.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import { positionOf } from "../../../src/common/keys/index.ts";
 import { fixture } from "../../importers/maps.ts";
 import { CASSANDRA_KEYS, cassandraRing, REDIS_KEYS } from "../../importers/oracles.ts";
 import { BINARY } from "../../kit/processes/builds.ts";

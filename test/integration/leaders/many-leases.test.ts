@@ -3,8 +3,8 @@
 // them is counted in test/machine/shard/many-leases.test.ts.
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
 import { median, percentile } from "../../bench/statistics.ts";
 import { grantItem } from "../../kit/virtual/calls.ts";
 import { keyOf, killOwner, makeRanges, type SoakOwner, startOwner } from "../soak/owners.ts";

@@ -3,11 +3,11 @@
 // server answers from a timer of its own.
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import type { ReadOptions, RangeRecord } from "../../../src/wire/api.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import type { ReadOptions, RangeRecord } from "../../../src/common/wire/api.ts";
 import { killOwner, startOwner } from "../soak/owners.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { compareStrings } from "../../../src/base/ordered-map.ts";
+import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
 import type { StorageNode } from "../../../src/index.ts";
-import { type LevelStore, openLevelStore } from "../../../src/level/index.ts";
+import { type LevelStore, openLevelStore } from "../../../src/library/level/index.ts";
 import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
 import { there } from "../../there.ts";
 import { ALL, freshFolder } from "../../level/stores.ts";

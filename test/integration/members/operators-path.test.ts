@@ -7,7 +7,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { type ConfigOf, RealCluster } from "../../kit/processes/cluster.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";
 import { change, leaderships, learners, notReadyText, voters } from "./operator.ts";

@@ -1,6 +1,6 @@
 /** A client that writes all the time, and notes how long it went without an answer. */
 
-import type { Client } from "../../../src/client/client.ts";
+import type { Client } from "../../../src/library/client/client.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import type { RealCluster } from "../../kit/processes/cluster.ts";
 import { delay } from "../../kit/processes/waiting.ts";

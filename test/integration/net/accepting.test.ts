@@ -1,8 +1,8 @@
 // How many connections a listener accepts in each turn of a busy event loop.
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { LANES } from "../../../src/net/connect/accept-lanes.ts";
-import { listen } from "../../../src/net/connect/listener.ts";
+import { LANES } from "../../../src/directory/net/connect/accept-lanes.ts";
+import { listen } from "../../../src/directory/net/connect/listener.ts";
 
 const TURN_MS = 20;
 

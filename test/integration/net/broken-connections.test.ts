@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import {
   closeAll,
   closeWithin,

@@ -1,10 +1,10 @@
 // Connections that the network has forgotten, and slow ones, on real sockets with TLS (law 43).
 import { setTimeout as wait } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { openTransfer } from "../../../src/mover/grpc/transfer.ts";
-import { Revocations } from "../../../src/tls/revocations.ts";
-import { TlsFiles } from "../../../src/tls/tls-files.ts";
-import { Trust } from "../../../src/tls/trust.ts";
+import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
+import { Revocations } from "../../../src/common/tls/revocations.ts";
+import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
+import { Trust } from "../../../src/common/tls/trust.ts";
 import { Pki } from "../../tls/pki.ts";
 import { startRelay } from "./relay.ts";
 import { append, closeAll, connected, id, NOT_LEADER, startServer, until } from "./support.ts";

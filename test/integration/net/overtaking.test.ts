@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
-import type { PeerStats } from "../../../src/net/stream/peer-link.ts";
-import { DEFAULT_TUNING } from "../../../src/net/tuning.ts";
+import type { PeerStats } from "../../../src/directory/net/stream/peer-link.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
 import {
   append,
   closeAll,

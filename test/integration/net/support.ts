@@ -10,15 +10,15 @@ import type {
   LogTimeMs,
   MonotonicMs,
   ReplicaId,
-} from "../../../src/base/brands.ts";
-import type { ServerId, Term } from "../../../src/base/brands.ts";
-import { createPeerNetwork, type PeerNetwork } from "../../../src/net/peer-network.ts";
-import type { PeerNetworkOptions } from "../../../src/net/peer-network.ts";
-import { type Standing, volatileStanding } from "../../../src/net/connect/standing.ts";
-import { DEFAULT_TUNING } from "../../../src/net/tuning.ts";
-import type { AppendEntries, Envelope, Message } from "../../../src/raft/messages.ts";
-import type { Clock, ForwardAnswer, Logger, Timers } from "../../../src/replica/ports.ts";
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+} from "../../../src/common/base/brands.ts";
+import type { ServerId, Term } from "../../../src/common/base/brands.ts";
+import { createPeerNetwork, type PeerNetwork } from "../../../src/directory/net/peer-network.ts";
+import type { PeerNetworkOptions } from "../../../src/directory/net/peer-network.ts";
+import { type Standing, volatileStanding } from "../../../src/directory/net/connect/standing.ts";
+import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
+import type { AppendEntries, Envelope, Message } from "../../../src/directory/raft/messages.ts";
+import type { Clock, ForwardAnswer, Logger, Timers } from "../../../src/directory/replica/ports.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 export const CLUSTER = "cluster-a";
 

@@ -6,7 +6,7 @@ import grpc from "@grpc/grpc-js";
 import express from "express";
 import { onTestFinished } from "vitest";
 import type { JoinOptions, RequestContext } from "../../../src/index.ts";
-import { postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { listen, OPTIONS, send, withSockets } from "../../api/proxy/fleet.ts";
 import { freshFolder, open } from "../../level/stores.ts";

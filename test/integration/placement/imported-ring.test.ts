@@ -2,9 +2,9 @@
 // tests share one cluster and run in order.
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Client, RouteCache } from "../../../src/client/index.ts";
-import { DemoClient, NodeStubs } from "../../../src/demo/client.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import type { Client, RouteCache } from "../../../src/library/client/index.ts";
+import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { realClient } from "../../kit/processes/clients.ts";

@@ -4,7 +4,7 @@ import knex from "knex";
 import { Kysely, PostgresDialect, sql } from "kysely";
 import type pg from "pg";
 import { describe, expect, test } from "vitest";
-import { postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { admin, newPool, operation, outcome, range } from "./database.ts";
 
 type Run = (text: string) => PromiseLike<unknown>;

@@ -2,13 +2,13 @@
 import { randomUUID } from "node:crypto";
 import pg from "pg";
 import { afterAll, beforeEach, expect, onTestFinished } from "vitest";
-import type { Epoch } from "../../../src/base/brands.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
 import type { Rejection } from "../../../src/index.ts";
 import {
   type FencedContext,
   type PostgresFence,
   postgresFence,
-} from "../../../src/postgres/index.ts";
+} from "../../../src/library/postgres/index.ts";
 import { startPostgres } from "../../postgres/server.ts";
 import { until } from "../../kit/processes/waiting.ts";
 

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { codeBlocks } from "../../docs/markdown.ts";
 import { postgresProgram } from "../../postgres/server.ts";
 import { ROOT } from "../../kit/processes/builds.ts";

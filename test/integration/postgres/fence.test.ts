@@ -3,8 +3,8 @@
 import { randomBytes } from "node:crypto";
 import type pg from "pg";
 import { describe, expect, test } from "vitest";
-import { postgresFence } from "../../../src/postgres/index.ts";
-import { planOf } from "../../../src/postgres/options.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
+import { planOf } from "../../../src/library/postgres/options.ts";
 import {
   admin,
   countOf,

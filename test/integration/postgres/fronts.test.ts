@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from "node:http";
 import express from "express";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, type RequestContext } from "../../../src/index.ts";
-import { postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";

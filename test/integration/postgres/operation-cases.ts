@@ -2,8 +2,8 @@
 // schema, and on that of release 0.3.0.
 import type pg from "pg";
 import { expect, test } from "vitest";
-import { postgresFence } from "../../../src/postgres/index.ts";
-import { SWEEP } from "../../../src/postgres/sql/operations.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
+import { SWEEP } from "../../../src/library/postgres/sql/operations.ts";
 import {
   admin,
   countOf,

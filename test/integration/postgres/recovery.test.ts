@@ -1,7 +1,7 @@
 // The fence when its database changes under it: another cluster, a standby, or a dropped schema.
 import pg from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { postgresFence } from "../../../src/postgres/index.ts";
+import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { startPostgres } from "../../postgres/server.ts";
 import {
   admin,

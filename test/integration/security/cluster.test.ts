@@ -2,10 +2,10 @@
 // tokens, revocation and rotation. The tests share the cluster, and the last ones change its CA.
 import path from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { Client } from "../../../src/client/client.ts";
+import type { Client } from "../../../src/library/client/client.ts";
 import type * as library from "../../../src/index.ts";
-import { TlsFiles, type TlsOptions } from "../../../src/tls/tls-files.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
 import { ROOT } from "../../kit/processes/builds.ts";

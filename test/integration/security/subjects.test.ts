@@ -1,7 +1,7 @@
 // A pod joins real servers with nothing but its service-account token.
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { connect } from "../../../src/index.ts";
 import { podClaims } from "../../server/auth/pod-claims.ts";
 import { Pki } from "../../tls/pki.ts";

@@ -3,7 +3,10 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { ServiceHealth, type ServiceHealthOptions } from "../../../src/sidecar/service-health.ts";
+import {
+  ServiceHealth,
+  type ServiceHealthOptions,
+} from "../../../src/cli/sidecar/service-health.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 
 function watch({ address: upstream }: Service, options: Partial<ServiceHealthOptions> = {}) {

@@ -7,9 +7,9 @@
 import { readdir } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { ServerId } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { CLUSTER_ID, RealCluster } from "../../kit/processes/cluster.ts";
 import { type StoredGroup, storedGroups } from "../../kit/processes/stored-state.ts";

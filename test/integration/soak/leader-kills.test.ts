@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { RangeChange, RangeRecord } from "../../../src/wire/api.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { RangeChange, RangeRecord } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";

@@ -7,12 +7,12 @@
 import { readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Revision } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
-import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/wire/api.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CONFIG_DEFAULTS } from "../../../src/directory/server/config/schema.ts";
+import type { Descriptor, GrantItem, Owner, RenewRequest } from "../../../src/common/wire/api.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { residentBytes } from "../../kit/processes/usage.ts";

@@ -3,16 +3,16 @@
  * a live one keeps what it holds, a dead one loses it in time. And the ranges that they hold.
  */
 
-import { freshNonce } from "../../../src/fence/process/fresh-nonce.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Epoch } from "../../../src/base/brands.ts";
-import type { Span } from "../../../src/base/span.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
-import { type Seat, takeSeat } from "../../../src/fence/seat.ts";
-import type { SeatOptions } from "../../../src/fence/seat-options.ts";
-import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
+import { freshNonce } from "../../../src/library/fence/process/fresh-nonce.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import { type Seat, takeSeat } from "../../../src/library/fence/seat.ts";
+import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
+import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 
 export interface SoakOwner {

@@ -1,8 +1,8 @@
 // A server that is asked to stop (SIGTERM) lets others lead first: writers wait for no election.
 
 import { expect, test } from "vitest";
-import type { Client } from "../../../src/client/client.ts";
-import type { Owner } from "../../../src/wire/api.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import type { Owner } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 

@@ -1,10 +1,10 @@
 import { symlinkSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { DurableStep } from "../../../src/replica/ports.ts";
-import type { StorageError } from "../../../src/storage/errors.ts";
-import { openLogStore } from "../../../src/storage/log/log-store.ts";
-import { NodeFileStore } from "../../../src/storage/node-files.ts";
-import { SnapshotFiles } from "../../../src/storage/snapshots/snapshot-files.ts";
+import type { DurableStep } from "../../../src/directory/replica/ports.ts";
+import type { StorageError } from "../../../src/common/disk/errors.ts";
+import { openLogStore } from "../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { SnapshotFiles } from "../../../src/directory/storage/snapshots/snapshot-files.ts";
 import {
   entryOf,
   groupOf,

@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { codeOf } from "../../../src/storage/errors.ts";
+import { codeOf } from "../../../src/common/disk/errors.ts";
 
 export interface SmallDisk {
   readonly dir: string;

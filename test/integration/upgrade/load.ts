@@ -3,8 +3,8 @@
  * directory, each time under a new name, so that every acknowledged write can be looked for later.
  */
 
-import { listAllNodes } from "../../../src/cli/directory/nodes.ts";
-import type { Client } from "../../../src/client/index.ts";
+import { listAllNodes } from "../../../src/cli/verbs/directory/nodes.ts";
+import type { Client } from "../../../src/library/client/index.ts";
 import { type Build, libraryOf } from "../../kit/processes/builds.ts";
 import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 

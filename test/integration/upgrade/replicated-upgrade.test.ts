@@ -1,9 +1,9 @@
 // Servers and replicated storage nodes of 0.2.0 are upgraded one at a time, with their data, under
 // load from the library of 0.2.0. The tests are the steps of one upgrade and run in order.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type KeyValues, Writers } from "../../../src/cli/demo/tour/writers.ts";
-import type { Client } from "../../../src/client/index.ts";
-import type { NodeStubs } from "../../../src/demo/client.ts";
+import { type KeyValues, Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
+import type { Client } from "../../../src/library/client/index.ts";
+import type { NodeStubs } from "../../../src/cli/demo/client.ts";
 import { type Build, libraryOf, releasedBuild, TODAY } from "../../kit/processes/builds.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

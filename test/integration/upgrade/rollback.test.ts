@@ -2,7 +2,7 @@
 // rolled back, and upgraded for good, under load. The tests are these steps and run in order.
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { StatusJson } from "../../../src/admin/status-json.ts";
+import type { StatusJson } from "../../../src/directory/admin/status-json.ts";
 import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { demoNodeWithStore, NodeGroup } from "../../kit/processes/nodes.ts";

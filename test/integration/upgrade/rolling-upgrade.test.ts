@@ -1,7 +1,7 @@
 // A cluster of the released build is upgraded one server at a time, under load from the released
 // library. The tests are the steps of one upgrade and run in order.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { StatusJson } from "../../../src/admin/status-json.ts";
+import type { StatusJson } from "../../../src/directory/admin/status-json.ts";
 import { BINARY, type Build, releasedBuild } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -4,13 +4,13 @@
  */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { GroupId } from "../../../src/base/brands.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import { connect } from "../../../src/client/grpc/process-client.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
-import { GRPC_STATUS } from "../../../src/wire/errors.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { connect } from "../../../src/library/client/grpc/process-client.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
+import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

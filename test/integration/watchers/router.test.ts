@@ -1,8 +1,8 @@
 /** A real router that outlives all servers. */
 
 import { expect, test } from "vitest";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import { connect } from "../../../src/client/grpc/process-client.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { connect } from "../../../src/library/client/grpc/process-client.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

@@ -1,8 +1,8 @@
 /** A real router and its watcher over three metadata shards, while a leader is killed. */
 
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../src/base/brands.ts";
-import { connect } from "../../../src/client/grpc/process-client.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { connect } from "../../../src/library/client/grpc/process-client.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";

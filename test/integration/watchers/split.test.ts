@@ -1,9 +1,9 @@
 /** A real router, the CLI and the HTTP watch on a keyspace that is split while they follow it. */
 
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import { connect } from "../../../src/client/grpc/process-client.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { connect } from "../../../src/library/client/grpc/process-client.ts";
 import { LOCAL, SETTINGS } from "../../kit/virtual/calls.ts";
 import { follow, keyspace, scanned } from "../../spans/world.ts";
 import { there } from "../../there.ts";

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesToHex, compareBytes } from "../../../src/base/bytes.ts";
-import { spanContains } from "../../../src/base/span.ts";
+import { bytesToHex, compareBytes } from "../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
 import {
   bucketKey,
   bucketOf,
@@ -15,7 +15,7 @@ import {
   type Span,
   spansOf,
   tupleToKey,
-} from "../../../src/keys/index.ts";
+} from "../../../src/common/keys/index.ts";
 
 interface Row {
   readonly key: Bytes;

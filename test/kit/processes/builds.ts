@@ -10,10 +10,10 @@ import { createRequire } from "node:module";
 import { tmpdir, userInfo } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import type * as clientGrpc from "../../../src/client/grpc/index.ts";
-import type * as demoClient from "../../../src/demo/client.ts";
-import type * as demoNode from "../../../src/demo/node.ts";
-import type * as fence from "../../../src/fence/index.ts";
+import type * as clientGrpc from "../../../src/library/client/grpc/index.ts";
+import type * as demoClient from "../../../src/cli/demo/client.ts";
+import type * as demoNode from "../../../src/cli/demo/node.ts";
+import type * as fence from "../../../src/library/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
 import { modulePath } from "./module-path.ts";
 

@@ -1,10 +1,10 @@
 /** Clients over real gRPC for integration tests. */
 
-import { Prng } from "../../../src/base/prng.ts";
-import type { ChannelFactory } from "../../../src/client/channel.ts";
-import { Client } from "../../../src/client/client.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { systemClock, systemTimers } from "../../../src/server/transport/system.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { ChannelFactory } from "../../../src/library/client/channel.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
 
 /** `channels` may lead to a server by a way of its own. */
 export function realClient(

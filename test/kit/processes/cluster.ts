@@ -5,7 +5,7 @@
 
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { BINARY } from "./builds.ts";
 import { type Running, start } from "./child.ts";
 import { Cleanups, temporaryFolder } from "./cleanups.ts";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
-import type { TlsOptions } from "../../../src/tls/tls-files.ts";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 
 export function httpsGet(url: string, tls: TlsOptions): Promise<Response> {
   const [ca, cert, key, token] = [tls.ca, tls.cert, tls.key, tls.tokenFile].map((file) =>

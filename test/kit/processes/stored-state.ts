@@ -3,17 +3,17 @@
  * the entries of the log, as the server itself would be once it has applied them.
  */
 
-import type { GroupId, LogIndex } from "../../../src/base/brands.ts";
-import { ROOT_GROUP } from "../../../src/base/brands.ts";
-import type { GroupMachine } from "../../../src/machine/group.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { Entry } from "../../../src/raft/types.ts";
-import type { LoadedReplica } from "../../../src/replica/ports.ts";
-import { systemTimers } from "../../../src/server/transport/system.ts";
-import { openLogStore } from "../../../src/storage/log/log-store.ts";
-import { NodeFileStore } from "../../../src/storage/node-files.ts";
-import { SnapshotFiles } from "../../../src/storage/snapshots/snapshot-files.ts";
+import type { GroupId, LogIndex } from "../../../src/common/base/brands.ts";
+import { ROOT_GROUP } from "../../../src/common/base/brands.ts";
+import type { GroupMachine } from "../../../src/directory/machine/group.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import type { LoadedReplica } from "../../../src/directory/replica/ports.ts";
+import { systemTimers } from "../../../src/directory/server/transport/system.ts";
+import { openLogStore } from "../../../src/directory/storage/log/log-store.ts";
+import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
+import { SnapshotFiles } from "../../../src/directory/storage/snapshots/snapshot-files.ts";
 
 export interface StoredGroup {
   readonly group: GroupId;

@@ -1,9 +1,9 @@
 /** Calls straight to the services of a virtual cluster's servers, without a client. */
 
-import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { partitionBounds } from "../../../src/keys/partitions.ts";
+import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { partitionBounds } from "../../../src/common/keys/partitions.ts";
 import type {
   CreateKeyspaceRequest,
   Descriptor,
@@ -17,7 +17,7 @@ import type {
   ProcessStart,
   RangeRecord,
   RequestId,
-} from "../../../src/wire/api.ts";
+} from "../../../src/common/wire/api.ts";
 import {
   ROOT,
   SHARD,

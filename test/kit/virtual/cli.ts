@@ -2,7 +2,7 @@
 
 import { loadCommands } from "../../../src/cli/command-loaders.ts";
 import type { Connection, VerbWorld } from "../../../src/cli/verb-world.ts";
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { type CliRun, run } from "../../cli/run-cli.ts";
 import { latch, pass } from "./time.ts";
 

@@ -1,24 +1,24 @@
 // Clients of a virtual cluster for tests of single cases: real clients over channels onto whole
 // servers. A call takes 1 ms each way, ends with its server, and can be tampered with on its way
 // back, after it took effect. Watches are the server's own, with nothing in between.
-import { Cadastre } from "../../../src/api/cadastre.ts";
-import type { Host } from "../../../src/api/host.ts";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { failed, type Result } from "../../../src/base/result.ts";
-import type { ChannelFactory, ServerChannel } from "../../../src/client/channel.ts";
-import type { ClientOptions } from "../../../src/client/client-options.ts";
-import { Client } from "../../../src/client/client.ts";
-import { localRefusal } from "../../../src/client/errors.ts";
-import type { Clock, Timers } from "../../../src/replica/ports.ts";
-import { routerServices } from "../../../src/router/services.ts";
-import { RouterShards } from "../../../src/router/shards.ts";
+import { Cadastre } from "../../../src/library/cadastre.ts";
+import type { Host } from "../../../src/library/host.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { failed, type Result } from "../../../src/common/base/result.ts";
+import type { ChannelFactory, ServerChannel } from "../../../src/library/client/channel.ts";
+import type { ClientOptions } from "../../../src/library/client/options/client-options.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import type { Clock, Timers } from "../../../src/directory/replica/ports.ts";
+import { routerServices } from "../../../src/directory/router/services.ts";
+import { RouterShards } from "../../../src/directory/router/shards.ts";
 import { calledServices } from "../../../src/testing/called-services.ts";
-import { MemoryHttp } from "../../../src/testing/memory-http.ts";
-import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
-import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
-import type { Refusal } from "../../../src/wire/api.ts";
-import type { AnyStream, ApiServices, CallContext } from "../../../src/wire/api-services.ts";
+import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
+import type { Refusal } from "../../../src/common/wire/api.ts";
+import type { AnyStream, ApiServices, CallContext } from "../../../src/common/wire/api-services.ts";
 import type { VirtualCluster } from "./cluster.ts";
 
 const ONE_WAY_MS = 1;

@@ -3,34 +3,43 @@
  * and in-memory disks. Servers crash and restart from what their disks held.
  */
 
-import type { GroupId, Revision, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Result } from "../../../src/base/result.ts";
-import type { RootState } from "../../../src/machine/root/state.ts";
-import { replicaOf } from "../../../src/replica/host.ts";
-import type { Clock, LoadedReplica, Logger, LogStore, Timers } from "../../../src/replica/ports.ts";
+import type { GroupId, Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Result } from "../../../src/common/base/result.ts";
+import type { RootState } from "../../../src/directory/machine/root/state.ts";
+import { replicaOf } from "../../../src/directory/replica/host.ts";
+import type {
+  Clock,
+  LoadedReplica,
+  Logger,
+  LogStore,
+  Timers,
+} from "../../../src/directory/replica/ports.ts";
 import {
   type Configuration,
   configurationOf,
   NO_CONFIGURATION,
-} from "../../../src/raft/configuration.ts";
-import type { Envelope } from "../../../src/raft/messages.ts";
-import type { Entry } from "../../../src/raft/types.ts";
-import { startTicker, type Ticker } from "../../../src/replica/ticker.ts";
-import type { BackupPorts } from "../../../src/server/features/backups/duties.ts";
-import { PROBE } from "../../../src/server/features/problems/vitals.ts";
-import type { ServerConfig } from "../../../src/server/config/schema.ts";
-import type { HistoryBounds } from "../../../src/fanout/history.ts";
-import { createServerCore, type ServerCore } from "../../../src/server/process/server-core.ts";
-import { MemoryLogStore } from "../../../src/testing/memory-log-store.ts";
+} from "../../../src/directory/raft/configuration.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import { startTicker, type Ticker } from "../../../src/directory/replica/ticker.ts";
+import type { BackupPorts } from "../../../src/directory/server/features/backups/duties.ts";
+import { PROBE } from "../../../src/directory/server/features/problems/vitals.ts";
+import type { ServerConfig } from "../../../src/directory/server/config/schema.ts";
+import type { HistoryBounds } from "../../../src/directory/fanout/history.ts";
+import {
+  createServerCore,
+  type ServerCore,
+} from "../../../src/directory/server/process/server-core.ts";
+import { MemoryLogStore } from "../../../src/testing/memory/memory-log-store.ts";
 import {
   MemorySnapshotNetwork,
   MemorySnapshotStore,
-} from "../../../src/testing/memory-snapshots.ts";
-import { MemoryNetwork } from "../../../src/testing/memory-transport.ts";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
-import type { Refusal, RequestId } from "../../../src/wire/api.ts";
+} from "../../../src/testing/memory/memory-snapshots.ts";
+import { MemoryNetwork } from "../../../src/testing/memory/memory-transport.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
+import type { Refusal, RequestId } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { FINISH_WITHIN_MS, hasSettled } from "./time.ts";
 

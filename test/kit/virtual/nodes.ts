@@ -1,12 +1,12 @@
 // Real storage nodes on a virtual cluster, which places their ranges. The test moves the clock.
-import type { Cadastre } from "../../../src/api/cadastre.ts";
-import type { KeyspaceOptions } from "../../../src/api/keyspace-terms.ts";
-import type { JoinOptions } from "../../../src/api/node/join-options.ts";
-import type { StorageNode } from "../../../src/api/node/storage-node.ts";
-import type { Client } from "../../../src/client/client.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import { MemoryNodeData } from "../../../src/testing/memory-node-data.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
+import type { Cadastre } from "../../../src/library/cadastre.ts";
+import type { KeyspaceOptions } from "../../../src/library/keyspace-terms.ts";
+import type { JoinOptions } from "../../../src/library/node/join-options.ts";
+import type { StorageNode } from "../../../src/library/node/storage-node.ts";
+import type { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { listRequest } from "./calls.ts";
 import { cadastreOf, VirtualClients } from "./clients.ts";

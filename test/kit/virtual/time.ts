@@ -1,7 +1,7 @@
 /** Waiting in virtual time, and for the test's own signals. */
 
-import type { Timers } from "../../../src/replica/ports.ts";
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import type { Timers } from "../../../src/directory/replica/ports.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 export const FINISH_WITHIN_MS = 120_000;
 

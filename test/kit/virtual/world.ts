@@ -1,7 +1,7 @@
 // The public test cluster, with one server, on a clock that runs by itself: a test awaits the
 // library as an application does. Placement is manual by default, so tests decide who owns what.
 import { expect, onTestFinished } from "vitest";
-import { spanContains } from "../../../src/base/span.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
 import type {
   Cadastre,
   Claim,
@@ -9,9 +9,9 @@ import type {
   KeyspaceOptions,
   StorageNode,
 } from "../../../src/index.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
-import type { Descriptor, Move, StartMoveRequest } from "../../../src/wire/api.ts";
+import type { Descriptor, Move, StartMoveRequest } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { keepRunning, pass } from "./time.ts";
 

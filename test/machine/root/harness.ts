@@ -7,22 +7,26 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../../src/base/brands.ts";
+} from "../../../src/common/base/brands.ts";
 import type {
   RootAnswer,
   RootCommand,
   RootEvent,
   RootRequest,
   RootResult,
-} from "../../../src/machine/root/commands.ts";
-import { checkRoot, checkRootDelta, pictureOfRoot } from "../../../src/machine/root/invariants.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
+} from "../../../src/directory/machine/root/commands.ts";
+import {
+  checkRoot,
+  checkRootDelta,
+  pictureOfRoot,
+} from "../../../src/directory/machine/root/invariants.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import type {
   ClusterRecord,
   KeyspaceSettings,
   NodeRecord,
   ProcessStart,
-} from "../../../src/machine/root/types.ts";
+} from "../../../src/directory/machine/root/types.ts";
 
 export const CLUSTER: ClusterRecord = {
   clusterId: "c1",

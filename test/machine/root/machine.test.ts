@@ -1,12 +1,18 @@
 /** The root: the cluster's identity, keyspaces and the coarse map, storage nodes (laws 13, 27). */
 
 import { expect, test } from "vitest";
-import type { Incarnation, LogIndex, LogTimeMs, Revision, Term } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { RootCommand, RootRequest } from "../../../src/machine/root/commands.ts";
-import type { ProcessStart } from "../../../src/machine/root/types.ts";
-import { KEYSPACES_MAX } from "../../../src/machine/root/keyspaces.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
+import type {
+  Incarnation,
+  LogIndex,
+  LogTimeMs,
+  Revision,
+  Term,
+} from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { RootCommand, RootRequest } from "../../../src/directory/machine/root/commands.ts";
+import type { ProcessStart } from "../../../src/directory/machine/root/types.ts";
+import { KEYSPACES_MAX } from "../../../src/directory/machine/root/keyspaces.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import { CLUSTER, RootHarness, type RootStep } from "./harness.ts";
 import { randomCommand } from "./random-commands.ts";
 

@@ -3,11 +3,11 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import { ROOT } from "../../../src/machine/root/features.ts";
-import type { UpdateKeyspace } from "../../../src/machine/root/keyspaces.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
-import { replicaCount } from "../../../src/machine/root/state.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { ROOT } from "../../../src/directory/machine/root/features.ts";
+import type { UpdateKeyspace } from "../../../src/directory/machine/root/keyspaces.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import { replicaCount } from "../../../src/directory/machine/root/state.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";
 

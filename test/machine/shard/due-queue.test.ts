@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DueQueue, type Reminder } from "../../../src/machine/shard/leases/due-queue.ts";
+import { DueQueue, type Reminder } from "../../../src/directory/machine/shard/leases/due-queue.ts";
 
 type Step = { readonly id: number; readonly inMs: number } | { readonly passMs: number };
 

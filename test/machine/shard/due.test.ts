@@ -1,10 +1,10 @@
 /** What is due ends first, and who is next gets it then: laws 9, 11 and 12. */
 
 import { expect, test } from "vitest";
-import type { Incarnation, Revision } from "../../../src/base/brands.ts";
-import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
-import type { ShardEvent } from "../../../src/machine/shard/events.ts";
-import { STAGING_MS } from "../../../src/machine/shard/keyspaces/imports.ts";
+import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
+import type { ShardEvent } from "../../../src/directory/machine/shard/events.ts";
+import { STAGING_MS } from "../../../src/directory/machine/shard/keyspaces/imports.ts";
 import { excepted, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "./harness.ts";
 
 function causes(events: readonly ShardEvent[]): string[] {

@@ -1,8 +1,8 @@
 /** Epochs, descriptor revisions, preconditions, acceptances and releases: laws 3, 4, 5, 6, 17. */
 
 import { expect, test } from "vitest";
-import type { Epoch, Incarnation, Revision } from "../../../src/base/brands.ts";
-import type { GrantItem } from "../../../src/machine/shard/grants/grants.ts";
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
 import { NOT_ASKED, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "./harness.ts";
 
 test("a grant's epoch is the revision of its entry, and a renewal never changes it (law 3)", () => {

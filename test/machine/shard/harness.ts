@@ -10,29 +10,32 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Stamp } from "../../../src/machine/common/stamp.ts";
-import type { EntryMeta } from "../../../src/machine/group.ts";
-import type { ExceptedSpan, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
-import type { ShardAnswer, ShardResult } from "../../../src/machine/shard/answers.ts";
+} from "../../../src/common/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Stamp } from "../../../src/directory/machine/common/stamp.ts";
+import type { EntryMeta } from "../../../src/directory/machine/group.ts";
+import type {
+  ExceptedSpan,
+  RenewalAnswer,
+} from "../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer, ShardResult } from "../../../src/directory/machine/shard/answers.ts";
 import type {
   ExpectedRange,
   KeyspaceTerms,
   RangeRecord,
-} from "../../../src/machine/shard/types.ts";
-import type { GrantItem } from "../../../src/machine/shard/grants/grants.ts";
-import type { ShardCommand, ShardRequest } from "../../../src/machine/shard/commands.ts";
-import type { RecordChange, ShardEvent } from "../../../src/machine/shard/events.ts";
+} from "../../../src/directory/machine/shard/types.ts";
+import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
+import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
+import type { RecordChange, ShardEvent } from "../../../src/directory/machine/shard/events.ts";
 import {
   checkShard,
   checkShardDelta,
   type EntryFacts,
   pictureOfShard,
-} from "../../../src/machine/shard/invariants.ts";
-import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import { checkCopiesDelta } from "../../../src/machine/shard/moves/invariants.ts";
+} from "../../../src/directory/machine/shard/invariants.ts";
+import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import { checkCopiesDelta } from "../../../src/directory/machine/shard/moves/invariants.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 /** Of a plain release. */

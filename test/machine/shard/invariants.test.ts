@@ -1,9 +1,9 @@
 // The checks of splits and of the history must notice the faults that they are about.
 import { expect, test } from "vitest";
-import type { GroupId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Ledger } from "../../../src/machine/shard/ledger/ledger.ts";
-import type { ShardState } from "../../../src/machine/shard/state.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Ledger } from "../../../src/directory/machine/shard/ledger/ledger.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { there } from "../../there.ts";
 import { ShardHarness } from "./harness.ts";
 

@@ -1,13 +1,13 @@
 // Cluster version 2 in a shard: which node has a range's data, removed nodes, deleted keyspaces.
 import { expect, test } from "vitest";
-import { Observations } from "../../../src/balancer/observations.ts";
+import { Observations } from "../../../src/directory/balancer/observations.ts";
 import { grantsOf } from "../../balancer/model.ts";
-import { clusterView } from "../../../src/balancer/view.ts";
-import type { Incarnation, Revision } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { RootMachine } from "../../../src/machine/root/machine.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import { clusterView } from "../../../src/directory/balancer/view.ts";
+import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, reasonOf, ShardHarness } from "./harness.ts";
 import { NODES, randomCommand } from "./random-commands.ts";

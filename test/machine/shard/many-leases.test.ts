@@ -4,14 +4,20 @@
  */
 
 import { expect, test, vi } from "vitest";
-import type { Incarnation, LogIndex, LogTimeMs, Revision, Term } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { digestOfCut } from "../../../src/machine/common/snapshot/record-cut.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { DueQueue } from "../../../src/machine/shard/leases/due-queue.ts";
-import { checkShard } from "../../../src/machine/shard/invariants.ts";
-import { deadlineMs } from "../../../src/machine/shard/leases/leases.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import type {
+  Incarnation,
+  LogIndex,
+  LogTimeMs,
+  Revision,
+  Term,
+} from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { digestOfCut } from "../../../src/directory/machine/common/snapshot/record-cut.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import { DueQueue } from "../../../src/directory/machine/shard/leases/due-queue.ts";
+import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { grantItem, GROUP } from "./harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 

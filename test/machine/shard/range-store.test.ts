@@ -4,19 +4,24 @@
  */
 
 import { expect, test } from "vitest";
-import { type Bytes, compareBytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { spansOverlap } from "../../../src/base/span.ts";
-import { OrdinalRows } from "../../../src/machine/shard/ranges/store/ordinal-rows.ts";
-import type { RangeList } from "../../../src/machine/shard/ranges/store/range-list.ts";
-import { RangeIndex } from "../../../src/machine/shard/ranges/store/range-map.ts";
-import { RangeSet } from "../../../src/machine/shard/ranges/store/range-set.ts";
-import { FIRST_STATUS } from "../../../src/machine/shard/ranges/store/statuses.ts";
+import {
+  type Bytes,
+  compareBytes,
+  EMPTY_BYTES,
+  utf8ToBytes,
+} from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
+import { OrdinalRows } from "../../../src/directory/machine/shard/ranges/store/ordinal-rows.ts";
+import type { RangeList } from "../../../src/directory/machine/shard/ranges/store/range-list.ts";
+import { RangeIndex } from "../../../src/directory/machine/shard/ranges/store/range-map.ts";
+import { RangeSet } from "../../../src/directory/machine/shard/ranges/store/range-set.ts";
+import { FIRST_STATUS } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { collectGarbage } from "../../collect-garbage.ts";
 import { there } from "../../there.ts";
 
-import type { Incarnation } from "../../../src/base/brands.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
+import type { Incarnation } from "../../../src/common/base/brands.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import { grantItem, ShardHarness } from "./harness.ts";
 
 interface Row {

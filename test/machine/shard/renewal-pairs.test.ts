@@ -1,10 +1,16 @@
 /** Two processes of one incarnation, told apart by their renewals' pairs (law 13). */
 
 import { expect, test } from "vitest";
-import type { Revision } from "../../../src/base/brands.ts";
-import type { ExceptedSpan, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
-import type { RenewalPair } from "../../../src/machine/shard/types.ts";
-import { judgePair, type PairVerdict } from "../../../src/machine/shard/sessions/renewal-pairs.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import type {
+  ExceptedSpan,
+  RenewalAnswer,
+} from "../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { RenewalPair } from "../../../src/directory/machine/shard/types.ts";
+import {
+  judgePair,
+  type PairVerdict,
+} from "../../../src/directory/machine/shard/sessions/renewal-pairs.ts";
 import { excepted, reasonOf, renewalOf, type ShardHarness, shardWithOwner } from "./harness.ts";
 
 const pair = (sequence: number, nonce = sequence * 100): RenewalPair => ({ sequence, nonce });

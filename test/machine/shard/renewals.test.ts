@@ -1,7 +1,7 @@
 /** Renewals by session, exact by range: law 8 clause by clause. */
 
 import { expect, test } from "vitest";
-import type { Incarnation, Revision } from "../../../src/base/brands.ts";
+import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
 import { changesOf, excepted, renewalOf, ShardHarness, shardWithOwner } from "./harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 

@@ -8,14 +8,14 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/base/brands.ts";
-import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { failed, ok } from "../../../src/base/result.ts";
-import type { EntryMeta } from "../../../src/machine/group.ts";
-import type { GrantItem } from "../../../src/machine/shard/grants/grants.ts";
-import type { ShardRequest } from "../../../src/machine/shard/commands.ts";
-import { checkShard } from "../../../src/machine/shard/invariants.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+} from "../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import type { EntryMeta } from "../../../src/directory/machine/group.ts";
+import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
+import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
+import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import {
   expectOrderedRecords,
   expectTotalRestore,
@@ -27,7 +27,7 @@ import {
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random-run.ts";
-import type { RangeSlot } from "../../../src/machine/shard/types.ts";
+import type { RangeSlot } from "../../../src/directory/machine/shard/types.ts";
 
 const ids = (
   nodeId: string,

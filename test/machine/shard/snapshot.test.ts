@@ -1,12 +1,12 @@
 /** A shard's snapshots: fixed while entries go on, and the same machine when they are restored. */
 
 import { expect, test } from "vitest";
-import { defined } from "../../../src/base/assert.ts";
-import type { LogIndex, LogTimeMs, Revision, Term } from "../../../src/base/brands.ts";
-import { type Bytes, bytesToHex, concatBytes } from "../../../src/base/bytes.ts";
-import { ok } from "../../../src/base/result.ts";
-import { checkShard } from "../../../src/machine/shard/invariants.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import { defined } from "../../../src/common/base/assert.ts";
+import type { LogIndex, LogTimeMs, Revision, Term } from "../../../src/common/base/brands.ts";
+import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, listed, ShardHarness } from "./harness.ts";
 import { type RandomEntry, RandomRun } from "./random-run.ts";

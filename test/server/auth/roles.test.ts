@@ -6,22 +6,29 @@ import { connect, type IncomingHttpHeaders } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { ROUTE_ROLES, serveSurface } from "../../../src/admin/server.ts";
-import { failed, ok } from "../../../src/base/result.ts";
-import { grpcChannel } from "../../../src/client/grpc/grpc-channel.ts";
-import { httpGuard } from "../../../src/server/transport/auth/http-guard.ts";
-import { declaredRules, rulesByPath } from "../../../src/server/transport/auth/rpc-roles.ts";
-import { Security } from "../../../src/server/transport/auth/security.ts";
-import { startGrpcServer } from "../../../src/server/transport/grpc/grpc-server.ts";
-import { jsonApi } from "../../../src/server/transport/http/json-api.ts";
-import { apiRoutes } from "../../../src/server/transport/http/routes.ts";
-import { HealthService } from "../../../src/server/features/cluster/health.ts";
-import { Drain } from "../../../src/server/features/watch/news.ts";
-import type { TlsOptions } from "../../../src/tls/tls-files.ts";
-import type { Refusal } from "../../../src/wire/api.ts";
-import { type AnyStream, type ApiServices, methodOf } from "../../../src/wire/api-services.ts";
-import { byMethod, methodRows, type NamedRow } from "../../../src/wire/methods.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+import { ROUTE_ROLES, serveSurface } from "../../../src/directory/admin/server.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
+import { httpGuard } from "../../../src/directory/server/transport/auth/http-guard.ts";
+import {
+  declaredRules,
+  rulesByPath,
+} from "../../../src/directory/server/transport/auth/rpc-roles.ts";
+import { Security } from "../../../src/directory/server/transport/auth/security.ts";
+import { startGrpcServer } from "../../../src/directory/server/transport/grpc/grpc-server.ts";
+import { jsonApi } from "../../../src/directory/server/transport/http/json-api.ts";
+import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
+import { HealthService } from "../../../src/directory/server/features/cluster/health.ts";
+import { Drain } from "../../../src/directory/server/features/watch/news.ts";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import type { Refusal } from "../../../src/common/wire/api.ts";
+import {
+  type AnyStream,
+  type ApiServices,
+  methodOf,
+} from "../../../src/common/wire/api-services.ts";
+import { byMethod, methodRows, type NamedRow } from "../../../src/common/wire/methods.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { recordingLogger } from "../../integration/net/support.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { there } from "../../there.ts";

@@ -3,12 +3,12 @@ import { readFileSync } from "node:fs";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { decode, encode } from "../../../src/base/codec.ts";
-import { loadSecurity } from "../../../src/server/config/load.ts";
-import { WITH_CALLER } from "../../../src/server/peers/methods.ts";
-import { TokenVerifier } from "../../../src/server/transport/auth/tokens.ts";
-import type { Credential } from "../../../src/tls/presented.ts";
-import { Revocations } from "../../../src/tls/revocations.ts";
+import { decode, encode } from "../../../src/common/base/codec.ts";
+import { loadSecurity } from "../../../src/directory/server/config/load.ts";
+import { WITH_CALLER } from "../../../src/directory/server/peers/methods.ts";
+import { TokenVerifier } from "../../../src/directory/server/transport/auth/tokens.ts";
+import type { Credential } from "../../../src/common/tls/presented.ts";
+import { Revocations } from "../../../src/common/tls/revocations.ts";
 import { there } from "../../there.ts";
 import { podClaims } from "./pod-claims.ts";
 

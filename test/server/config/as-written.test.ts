@@ -3,8 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { CONFIG_BYTES_MAX, readConfigFile } from "../../../src/server/config/config-file.ts";
-import { type ConfigSources, loadConfig, loadLimits } from "../../../src/server/config/load.ts";
+import {
+  CONFIG_BYTES_MAX,
+  readConfigFile,
+} from "../../../src/directory/server/config/config-file.ts";
+import {
+  type ConfigSources,
+  loadConfig,
+  loadLimits,
+} from "../../../src/directory/server/config/load.ts";
 
 const LISTEN = 'listen: {grpc: "127.0.0.1:1", peer: "127.0.0.1:2", http: "127.0.0.1:3"}\n';
 const SERVER = "server: {id: 1, dataDir: /data}\n";

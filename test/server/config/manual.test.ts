@@ -1,10 +1,10 @@
 // docs/configuration.md and docs/limits.md against the code.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { loadConfig } from "../../../src/server/config/load.ts";
-import { SETTINGS } from "../../../src/server/config/settings.ts";
-import { DEFAULT_LIMITS } from "../../../src/server/transport/grpc/admission.ts";
-import { DEFAULT_CONNECTION_LIMITS } from "../../../src/server/transport/grpc/client-connections.ts";
+import { loadConfig } from "../../../src/directory/server/config/load.ts";
+import { SETTINGS } from "../../../src/directory/server/config/settings.ts";
+import { DEFAULT_LIMITS } from "../../../src/directory/server/transport/grpc/admission.ts";
+import { DEFAULT_CONNECTION_LIMITS } from "../../../src/directory/server/transport/grpc/client-connections.ts";
 
 const read = (page: string): string =>
   readFileSync(new URL(`../../../docs/${page}`, import.meta.url), "utf8");

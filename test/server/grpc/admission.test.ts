@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/base/assert.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
 import {
   Admission,
   CROWDED_CALLS,
   DEFAULT_LIMITS,
-} from "../../../src/server/transport/grpc/admission.ts";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+} from "../../../src/directory/server/transport/grpc/admission.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const LIMITS = {
   inFlightMax: 5,

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { Flow, review, REVIEW_MS } from "../../../src/server/transport/grpc/backpressure.ts";
+import {
+  Flow,
+  review,
+  REVIEW_MS,
+} from "../../../src/directory/server/transport/grpc/backpressure.ts";
 
 test.each([
   { connections: 3, calls: 30, refused: 0 },

@@ -1,7 +1,7 @@
 /** A cluster whose disks or links are all slow is slower, and nothing else (law 43). */
 
 import { describe, expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import { LINEARIZABLE, listRequest, others } from "../../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { type Delay, type SlowCluster, slowCluster } from "./slow-cluster.ts";

@@ -1,6 +1,6 @@
 // Hand-overs are asked for (law 40) and paced, with whole servers and real nodes on virtual time.
 import { expect, test, vi } from "vitest";
-import type { HandOverAsk, HandOverProgress } from "../../../src/wire/api.ts";
+import type { HandOverAsk, HandOverProgress } from "../../../src/common/wire/api.ts";
 import { followerAndLeader } from "../../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";

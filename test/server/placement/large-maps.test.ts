@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { SLICE_SIZE } from "../../../src/machine/shard/grants/pacing.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
-import { METHODS } from "../../../src/wire/methods.ts";
+import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { SLICE_SIZE } from "../../../src/directory/machine/shard/grants/pacing.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import { listRequest, tiles } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";

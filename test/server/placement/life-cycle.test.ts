@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { freshId, SETTINGS } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";

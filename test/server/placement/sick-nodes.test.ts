@@ -1,6 +1,6 @@
 // Placement follows readiness (law 39), with whole servers and real nodes on virtual time.
 import { describe, expect, test } from "vitest";
-import { takeSeat } from "../../../src/fence/seat.ts";
+import { takeSeat } from "../../../src/library/fence/seat.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { MemoryEpochs } from "../../../test/fence/support.ts";

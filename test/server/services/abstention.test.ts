@@ -1,10 +1,13 @@
 import { expect, test } from "vitest";
-import { ok } from "../../../src/base/result.ts";
-import { endWhileInactive, refuseWhileInactive } from "../../../src/server/calls/abstention.ts";
-import type { Abstention } from "../../../src/wire/api.ts";
-import { type ApiServices, methodOf } from "../../../src/wire/api-services.ts";
-import { reasonRow } from "../../../src/wire/errors.ts";
-import { byMethod, methodRows } from "../../../src/wire/methods.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import {
+  endWhileInactive,
+  refuseWhileInactive,
+} from "../../../src/directory/server/calls/abstention.ts";
+import type { Abstention } from "../../../src/common/wire/api.ts";
+import { type ApiServices, methodOf } from "../../../src/common/wire/api-services.ts";
+import { reasonRow } from "../../../src/common/wire/errors.ts";
+import { byMethod, methodRows } from "../../../src/common/wire/methods.ts";
 
 type Loose = Record<string, Record<string, (request: unknown, context: object) => unknown>>;
 

@@ -4,11 +4,11 @@
  */
 
 import { expect, test } from "vitest";
-import { livenessChecks, readinessChecks } from "../../../src/admin/checks.ts";
-import type { AdminPort } from "../../../src/admin/port.ts";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { type AdminFacts, adminPort } from "../../../src/server/process/admin-port.ts";
-import { clusterStatus } from "../../../src/server/features/cluster/status.ts";
+import { livenessChecks, readinessChecks } from "../../../src/directory/admin/checks.ts";
+import type { AdminPort } from "../../../src/directory/admin/port.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { type AdminFacts, adminPort } from "../../../src/directory/server/process/admin-port.ts";
+import { clusterStatus } from "../../../src/directory/server/features/cluster/status.ts";
 import {
   clusterWith,
   followerAndLeader,

@@ -4,10 +4,14 @@
  */
 
 import { expect, test } from "vitest";
-import { REVISION_INDEX_LIMIT, type Revision, type ServerId } from "../../../src/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { LookupAnswer, ReadOptions } from "../../../src/wire/api.ts";
-import type { ApiServices } from "../../../src/wire/api-services.ts";
+import {
+  REVISION_INDEX_LIMIT,
+  type Revision,
+  type ServerId,
+} from "../../../src/common/base/brands.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { LookupAnswer, ReadOptions } from "../../../src/common/wire/api.ts";
+import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import {
   addKeyspace,
   clusterWith,

@@ -1,9 +1,9 @@
 // Ownership history on virtual time: three servers, real storage nodes and the client library.
 import { expect, test } from "vitest";
-import type { Revision } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { GetHistoryRequest, HistoryEvent } from "../../../src/wire/api.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { GetHistoryRequest, HistoryEvent } from "../../../src/common/wire/api.ts";
 import { backupOf, restore } from "../../backup/support.ts";
 import { grantOf } from "../../kit/virtual/calls.ts";
 import {

@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import type { Revision, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { KeyspaceTerms } from "../../../src/machine/shard/types.ts";
-import type { ImportRow, RequestId } from "../../../src/wire/api.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { KeyspaceTerms } from "../../../src/directory/machine/shard/types.ts";
+import type { ImportRow, RequestId } from "../../../src/common/wire/api.ts";
 import { grant, join } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 

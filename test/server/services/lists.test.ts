@@ -4,10 +4,10 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { base64ToBytes, bytesToBase64 } from "../../../src/base/base64.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { ListRangesRequest, RangeRecord } from "../../../src/wire/api.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { base64ToBytes, bytesToBase64 } from "../../../src/common/base/base64.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { ListRangesRequest, RangeRecord } from "../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,

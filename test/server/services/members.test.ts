@@ -1,9 +1,9 @@
 /** Operators change who takes part, on whole servers in virtual time (Raft §6, laws 27, 30). */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import type { Result } from "../../../src/base/result.ts";
-import type * as api from "../../../src/wire/api.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { Result } from "../../../src/common/base/result.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,

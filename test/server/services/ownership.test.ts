@@ -4,9 +4,9 @@
  */
 
 import { expect, test, vi } from "vitest";
-import type { Epoch, Incarnation, Revision, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { RenewalBatcher } from "../../../src/server/features/leases/renewal-batcher.ts";
+import type { Epoch, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { RenewalBatcher } from "../../../src/directory/server/features/leases/renewal-batcher.ts";
 import type {
   GrantRequest,
   Owner,
@@ -16,7 +16,7 @@ import type {
   ReleaseItem,
   RenewAnswer,
   RenewRequest,
-} from "../../../src/wire/api.ts";
+} from "../../../src/common/wire/api.ts";
 import {
   clusterWith,
   followerAndLeader,

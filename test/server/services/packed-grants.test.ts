@@ -13,7 +13,7 @@ import {
   ranges,
 } from "../../kit/virtual/calls.ts";
 import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
-import type { GrantRequest } from "../../../src/wire/api.ts";
+import type { GrantRequest } from "../../../src/common/wire/api.ts";
 
 async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const keys = Array.from({ length: count - 1 }, (_, at) => String(10_000 + at));

@@ -1,7 +1,11 @@
 /** Reads in slices: what was read from the sockets meanwhile comes between them. */
 
 import { expect, test } from "vitest";
-import { costOfRecords, ReadSlices, SLICE_COST } from "../../../src/server/groups/read-slices.ts";
+import {
+  costOfRecords,
+  ReadSlices,
+  SLICE_COST,
+} from "../../../src/directory/server/groups/read-slices.ts";
 
 /** Turns of an event loop that go on by hand. */
 class Loop {

@@ -7,20 +7,26 @@ import type {
   Incarnation,
   MonotonicMs,
   Revision,
-} from "../../../src/base/brands.ts";
-import type { HoldChange, RangeRecord } from "../../../src/machine/shard/types.ts";
-import type { Renewal, RenewalAnswer } from "../../../src/machine/shard/sessions/renewals.ts";
-import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
-import type { ShardRequest } from "../../../src/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { SubmitOutcome } from "../../../src/replica/requests/group-access.ts";
-import { forwardedHandler } from "../../../src/server/features/leases/forwarded.ts";
-import type { ClusterGroups, ShardAccess } from "../../../src/server/groups/cluster-groups.ts";
+} from "../../../src/common/base/brands.ts";
+import type { HoldChange, RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type {
+  Renewal,
+  RenewalAnswer,
+} from "../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
+import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import type { SubmitOutcome } from "../../../src/directory/replica/requests/group-access.ts";
+import { forwardedHandler } from "../../../src/directory/server/features/leases/forwarded.ts";
+import type {
+  ClusterGroups,
+  ShardAccess,
+} from "../../../src/directory/server/groups/cluster-groups.ts";
 import {
   RenewalBatcher,
   type RenewalOutcome,
-} from "../../../src/server/features/leases/renewal-batcher.ts";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+} from "../../../src/directory/server/features/leases/renewal-batcher.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
 const INTERVAL_MS = 100;

@@ -4,9 +4,9 @@
  */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Replica } from "../../../src/directory/replica/replica.ts";
 import {
   addKeyspace,
   clusterWith,

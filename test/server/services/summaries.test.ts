@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { type Span, WHOLE_SPAN } from "../../../src/base/span.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type Span, WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { clusterWith, LINEARIZABLE } from "../../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 

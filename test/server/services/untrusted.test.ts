@@ -1,7 +1,7 @@
 /** What an owner must hold, and what becomes of ranges whose owner does not (law 17). */
 
 import { expect, test } from "vitest";
-import type { Owner, RangeRecord } from "../../../src/wire/api.ts";
+import type { Owner, RangeRecord } from "../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,

@@ -1,14 +1,14 @@
 /** A server that holds no shard answers every call. */
 
 import { expect, test } from "vitest";
-import type { Epoch, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { Epoch, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { backupOf, imageIn, restore, untilServed } from "../../backup/support.ts";
 import { grantItem, LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
 import { requestId, ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 
 const EMPTY = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };

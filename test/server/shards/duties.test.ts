@@ -1,9 +1,9 @@
 /** Background work for a shard without a quorum holds up no work for another shard (law 41). */
 
 import { describe, expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import type { RootCommand } from "../../../src/machine/root/commands.ts";
-import { replicaOf } from "../../../src/replica/host.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
+import { replicaOf } from "../../../src/directory/replica/host.ts";
 import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
 

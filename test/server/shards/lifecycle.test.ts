@@ -1,7 +1,7 @@
 /** Replicas that are created and deleted while their servers run (law 30). */
 
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/base/brands.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import { VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 const THIRD = 3 as ServerId;

@@ -1,8 +1,8 @@
 /** Placing shards on some of the servers, and moving them, in virtual time. */
 
 import { expect, test } from "vitest";
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import { ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";

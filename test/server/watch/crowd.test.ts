@@ -4,19 +4,19 @@
  */
 
 import { expect, test } from "vitest";
-import type { GroupId, Revision } from "../../../src/base/brands.ts";
-import { ok } from "../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import type { Watched } from "../../../src/fanout/filter.ts";
-import { EventHistory, HISTORY } from "../../../src/fanout/history.ts";
-import type { Feed } from "../../../src/server/features/watch/feed.ts";
-import { Drain } from "../../../src/server/features/watch/news.ts";
-import { watchService } from "../../../src/server/features/watch/stream.ts";
-import { AddressLog } from "../../../src/server/groups/address-log.ts";
-import { Beats } from "../../../src/server/groups/beats.ts";
-import { ReadSlices } from "../../../src/server/groups/read-slices.ts";
-import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
-import type { Header, RangeRecord } from "../../../src/wire/api.ts";
+import type { GroupId, Revision } from "../../../src/common/base/brands.ts";
+import { ok } from "../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type { Watched } from "../../../src/directory/fanout/filter.ts";
+import { EventHistory, HISTORY } from "../../../src/directory/fanout/history.ts";
+import type { Feed } from "../../../src/directory/server/features/watch/feed.ts";
+import { Drain } from "../../../src/directory/server/features/watch/news.ts";
+import { watchService } from "../../../src/directory/server/features/watch/stream.ts";
+import { AddressLog } from "../../../src/directory/server/groups/address-log.ts";
+import { Beats } from "../../../src/directory/server/groups/beats.ts";
+import { ReadSlices } from "../../../src/directory/server/groups/read-slices.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import type { Header, RangeRecord } from "../../../src/common/wire/api.ts";
 import { watchRequest } from "./watch-table.ts";
 
 const WATCHERS = 300;

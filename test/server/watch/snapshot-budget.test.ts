@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Drain } from "../../../src/server/features/watch/news.ts";
-import { shardFeeds } from "../../../src/server/features/watch/shard-feed.ts";
-import { watchService } from "../../../src/server/features/watch/stream.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Drain } from "../../../src/directory/server/features/watch/news.ts";
+import { shardFeeds } from "../../../src/directory/server/features/watch/shard-feed.ts";
+import { watchService } from "../../../src/directory/server/features/watch/stream.ts";
 import { clusterWith } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { pull, watchRequest } from "./watch-table.ts";

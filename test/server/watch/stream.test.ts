@@ -4,10 +4,10 @@
  */
 
 import { expect, test, vi } from "vitest";
-import type { Revision, ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { decodeToken, encodeToken, type WatchToken } from "../../../src/fanout/tokens.ts";
-import type { RangeRecord } from "../../../src/wire/api.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { decodeToken, encodeToken, type WatchToken } from "../../../src/directory/fanout/tokens.ts";
+import type { RangeRecord } from "../../../src/common/wire/api.ts";
 import { collectGarbage } from "../../collect-garbage.ts";
 import {
   addKeyspace,

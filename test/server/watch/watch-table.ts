@@ -3,11 +3,16 @@
  * and a table of ranges that follows from them. Resumes on another server with its last token.
  */
 
-import { assert, defined } from "../../../src/base/assert.ts";
-import type { Revision, ServerId } from "../../../src/base/brands.ts";
-import type { Result } from "../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import type { RangeRecord, Refusal, WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
+import { assert, defined } from "../../../src/common/base/assert.ts";
+import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
+import type { Result } from "../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import type {
+  RangeRecord,
+  Refusal,
+  WatchFrame,
+  WatchRequest,
+} from "../../../src/common/wire/api.ts";
 import type { VirtualCluster } from "../../kit/virtual/cluster.ts";
 
 type Stream = AsyncIterator<Result<WatchFrame, Refusal>>;

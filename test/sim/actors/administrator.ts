@@ -2,7 +2,7 @@
  * What those have in common who make keyspaces and say which storage nodes their ranges go to.
  */
 
-import type { CreateKeyspaceRequest } from "../../../src/wire/api.ts";
+import type { CreateKeyspaceRequest } from "../../../src/common/wire/api.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 import { type ActorWorld, Party } from "./party.ts";
 

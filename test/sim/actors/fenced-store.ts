@@ -4,12 +4,12 @@
  * and what it had not made durable when it crashes.
  */
 
-import type { Epoch } from "../../../src/base/brands.ts";
-import type { Prng } from "../../../src/base/prng.ts";
-import type { Span } from "../../../src/base/span.ts";
-import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
-import type { RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { Party } from "./party.ts";
 
 /** What a write carries beside its data. */

@@ -3,8 +3,8 @@
  * their ranges go to the storage nodes that they are intended for.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { ImportRow } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { ImportRow } from "../../../src/common/wire/api.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
 
 const STARTS = ["", "b", "e", "k", "t", "x"];

@@ -3,8 +3,8 @@
  * there is at first, and some at which ranges are split.
  */
 
-import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { type Span, spanContains } from "../../../src/base/span.ts";
+import { type Bytes, bytesToHex, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { type Span, spanContains } from "../../../src/common/base/span.ts";
 
 /** Ranges begin at the empty key and at these. */
 export const SPLIT_KEYS = ["d", "h", "m", "r"] as const;

@@ -4,18 +4,18 @@
  * others. It asks for nonsense as well, which must be refused.
  */
 
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import {
   addServer,
   promoteServer,
   removeServer,
   replaceServer,
-} from "../../../src/cli/cluster/change-cluster.ts";
-import type { GroupView } from "../../../src/cli/cluster/cluster-view.ts";
-import { OperatedCluster } from "../../../src/cli/cluster/operated-cluster.ts";
-import { CliError } from "../../../src/cli/failure.ts";
-import type { ClusterService } from "../../../src/wire/api-services.ts";
+} from "../../../src/cli/verbs/cluster/change-cluster.ts";
+import type { GroupView } from "../../../src/cli/verbs/cluster/cluster-view.ts";
+import { OperatedCluster } from "../../../src/cli/verbs/cluster/operated-cluster.ts";
+import { CliError } from "../../../src/cli/messages/failure.ts";
+import type { ClusterService } from "../../../src/common/wire/api-services.ts";
 import type { ClusterProperties } from "../cluster-properties.ts";
 import type { Margins } from "../margins.ts";
 import type { SimServers } from "../servers.ts";

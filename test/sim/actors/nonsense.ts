@@ -1,10 +1,10 @@
 /** What an operator may ask for by mistake, and no server may do. */
 
-import type { ServerId } from "../../../src/base/brands.ts";
-import type { Prng } from "../../../src/base/prng.ts";
-import type { GroupView } from "../../../src/cli/cluster/cluster-view.ts";
-import type { ClusterService } from "../../../src/wire/api-services.ts";
-import type { ChangeMembersRequest } from "../../../src/wire/api.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import type { GroupView } from "../../../src/cli/verbs/cluster/cluster-view.ts";
+import type { ClusterService } from "../../../src/common/wire/api-services.ts";
+import type { ChangeMembersRequest } from "../../../src/common/wire/api.ts";
 import type { ClusterProperties } from "../cluster-properties.ts";
 import { must } from "../must.ts";
 import type { SimServers } from "../servers.ts";

@@ -3,10 +3,10 @@
  * and nothing that would leave a group without a quorum of servers that can come back.
  */
 
-import { failed, type Result } from "../../../src/base/result.ts";
-import type { ChannelFactory, ServerChannel } from "../../../src/client/channel.ts";
-import { localRefusal } from "../../../src/client/errors.ts";
-import type { ChangeMembersRequest, Refusal } from "../../../src/wire/api.ts";
+import { failed, type Result } from "../../../src/common/base/result.ts";
+import type { ChannelFactory, ServerChannel } from "../../../src/library/client/channel.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import type { ChangeMembersRequest, Refusal } from "../../../src/common/wire/api.ts";
 import type { Covered } from "../coverage.ts";
 
 export interface OperatingOptions {

@@ -3,9 +3,9 @@
  * ask again under the same request id when they were not told what became of a grant.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { GrantItem, RangeRecord } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { GrantItem, RangeRecord } from "../../../src/common/wire/api.ts";
 import { askGrant } from "../../history/ask-grant.ts";
 import type { GrantOutcome, Operation } from "../../history/judge.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";

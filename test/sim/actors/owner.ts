@@ -5,21 +5,21 @@
  * before an epoch is first used (law 17).
  */
 
-import type { Epoch } from "../../../src/base/brands.ts";
-import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import type { Span } from "../../../src/base/span.ts";
-import type { ClientOwnership } from "../../../src/client/requests.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
-import type { EpochMemory, RememberedEpoch } from "../../../src/fence/epochs/epochs.ts";
-import type { ProcessStart } from "../../../src/fence/process/process-start.ts";
-import type { BoundsDecision, WishedBounds } from "../../../src/fence/group/wishes.ts";
-import { Seat, takeSeat } from "../../../src/fence/seat.ts";
-import type { SeatOptions } from "../../../src/fence/seat-options.ts";
-import type { SeatEvent } from "../../../src/fence/seat-events.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { bytesToHex, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import type { ClientOwnership } from "../../../src/library/client/requests.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { EpochMemory, RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
+import type { ProcessStart } from "../../../src/library/fence/process/process-start.ts";
+import type { BoundsDecision, WishedBounds } from "../../../src/library/fence/group/wishes.ts";
+import { Seat, takeSeat } from "../../../src/library/fence/seat.ts";
+import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
+import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
 import type { Admitted, Guarding } from "../checkers/p16-one-owner.ts";
 import type { Covered } from "../coverage.ts";
-import type { RegisterAnswer } from "../../../src/wire/api.ts";
+import type { RegisterAnswer } from "../../../src/common/wire/api.ts";
 import { must } from "../must.ts";
 import type { FencedStore } from "./fenced-store.ts";
 import { type ActorWorld, Party } from "./party.ts";

@@ -3,13 +3,13 @@
  * channels, and chance of its own.
  */
 
-import { Prng } from "../../../src/base/prng.ts";
-import type { ChannelFactory } from "../../../src/client/channel.ts";
-import { Client } from "../../../src/client/client.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { ChannelFactory } from "../../../src/library/client/channel.ts";
+import { Client } from "../../../src/library/client/client.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { ChannelParty, FaultyChannels } from "../../../src/testing/faulty-channels.ts";
-import { ProcessClock } from "../../../src/testing/process-clock.ts";
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
 import type { Operations } from "../operations.ts";
 import type { ShardOracle } from "../oracle.ts";

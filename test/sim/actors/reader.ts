@@ -4,8 +4,8 @@
  * given (p14-reads.ts); what is linearizable goes to the judge of histories as well.
  */
 
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import type { ReadOptions, Route } from "../../../src/wire/api.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import type { ReadOptions, Route } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 import { type ActorWorld, Party } from "./party.ts";

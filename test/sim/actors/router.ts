@@ -1,9 +1,9 @@
 /** A router: a real relay over faulty channels, whose watchers sit beside it. */
 
-import type { ChannelFactory } from "../../../src/client/channel.ts";
-import type { HistoryBounds } from "../../../src/fanout/history.ts";
-import { routerServices } from "../../../src/router/services.ts";
-import { RouterShards } from "../../../src/router/shards.ts";
+import type { ChannelFactory } from "../../../src/library/client/channel.ts";
+import type { HistoryBounds } from "../../../src/directory/fanout/history.ts";
+import { routerServices } from "../../../src/directory/router/services.ts";
+import { RouterShards } from "../../../src/directory/router/shards.ts";
 import { type ActorWorld, Party } from "./party.ts";
 
 export class Router extends Party {

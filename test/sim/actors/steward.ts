@@ -3,8 +3,8 @@
  * nodes, changes the rules, and deletes keyspaces while they are in use.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
 import { AUTO, AUTO_LOCAL, SPLIT_KEYS } from "./keyspaces.ts";
 

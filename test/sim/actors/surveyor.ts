@@ -3,9 +3,9 @@
  * everybody else goes on.
  */
 
-import { concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import { concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Administrator } from "./administrator.ts";
 

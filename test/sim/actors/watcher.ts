@@ -3,10 +3,10 @@
  * slowly, now and then anew from its last token; the frames are judged by p20-watch.ts.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { WatchInput } from "../../../src/client/requests.ts";
-import { PROGRESS_MS } from "../../../src/server/features/watch/stream.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { WatchInput } from "../../../src/library/client/requests.ts";
+import { PROGRESS_MS } from "../../../src/directory/server/features/watch/stream.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
 import { type ActorWorld, Party, type PartyOptions } from "./party.ts";
 

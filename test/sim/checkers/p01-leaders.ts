@@ -3,8 +3,8 @@
  * restart either; one vote per term, for ever.
  */
 
-import type { ServerId } from "../../../src/base/brands.ts";
-import type { Outbound } from "../../../src/raft/output.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Outbound } from "../../../src/directory/raft/output.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

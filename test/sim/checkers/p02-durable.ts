@@ -3,7 +3,7 @@
  * sender's disk.
  */
 
-import type { Outbound } from "../../../src/raft/output.ts";
+import type { Outbound } from "../../../src/directory/raft/output.ts";
 import { must } from "../must.ts";
 import type { DurableLog } from "../store-model.ts";
 

@@ -3,7 +3,7 @@
  * and neither terms nor log times that go back along a log.
  */
 
-import type { LogIndex } from "../../../src/base/brands.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
 import { sameEntry } from "../entries.ts";
 import type { GroupHistory, Step } from "../group-history.ts";
 import { must } from "../must.ts";

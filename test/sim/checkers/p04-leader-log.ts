@@ -3,7 +3,7 @@
  * earlier one. One entry is enough to look at: property 3 vouches for those before it.
  */
 
-import type { LogIndex } from "../../../src/base/brands.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
 import { sameEntry } from "../entries.ts";
 import type { GroupHistory, Step } from "../group-history.ts";
 import { must } from "../must.ts";

@@ -4,10 +4,10 @@
  * Property 7, its first half: only a leader is the first to commit, by an entry of its own term.
  */
 
-import type { LogIndex, ReplicaId, ServerId } from "../../../src/base/brands.ts";
-import { type Configuration, votersOf } from "../../../src/raft/configuration.ts";
-import { isQuorum } from "../../../src/raft/quorum.ts";
-import type { Entry } from "../../../src/raft/types.ts";
+import type { LogIndex, ReplicaId, ServerId } from "../../../src/common/base/brands.ts";
+import { type Configuration, votersOf } from "../../../src/directory/raft/configuration.ts";
+import { isQuorum } from "../../../src/directory/raft/quorum.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
 import { sameEntry } from "../entries.ts";
 import type { GroupHistory, Step } from "../group-history.ts";
 import { must } from "../must.ts";

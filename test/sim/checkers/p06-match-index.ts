@@ -4,7 +4,7 @@
  * raft/inspect/invariants.ts.)
  */
 
-import type { LogIndex, ReplicaId } from "../../../src/base/brands.ts";
+import type { LogIndex, ReplicaId } from "../../../src/common/base/brands.ts";
 import { sameEntry } from "../entries.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";

@@ -5,15 +5,15 @@
  * checked at every step: raft/inspect/invariants.ts. What is committed by which one: property 5.)
  */
 
-import type { ReplicaId } from "../../../src/base/brands.ts";
+import type { ReplicaId } from "../../../src/common/base/brands.ts";
 import {
   bytesToConfiguration,
   type Configuration,
   isStep,
-} from "../../../src/raft/configuration.ts";
-import type { Outbound } from "../../../src/raft/output.ts";
-import { isQuorum } from "../../../src/raft/quorum.ts";
-import type { Entry } from "../../../src/raft/types.ts";
+} from "../../../src/directory/raft/configuration.ts";
+import type { Outbound } from "../../../src/directory/raft/output.ts";
+import { isQuorum } from "../../../src/directory/raft/quorum.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
 import type { GroupHistory, Step } from "../group-history.ts";
 import { must } from "../must.ts";
 import type { DurableLog } from "../store-model.ts";

@@ -5,9 +5,9 @@
  * invariants.)
  */
 
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import { type Configuration, membersOf } from "../../../src/raft/configuration.ts";
-import { serverOf } from "../../../src/replica/host.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { type Configuration, membersOf } from "../../../src/directory/raft/configuration.ts";
+import { serverOf } from "../../../src/directory/replica/host.ts";
 import { must } from "../must.ts";
 
 export class RemovedChecker {

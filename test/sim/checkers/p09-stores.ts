@@ -3,9 +3,9 @@
  * (lost, rolled back, another's) votes, acknowledges and leads no more.
  */
 
-import type { GroupId, ServerId } from "../../../src/base/brands.ts";
-import type { Envelope, Message } from "../../../src/raft/messages.ts";
-import type { LoadedReplica } from "../../../src/replica/ports.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { Envelope, Message } from "../../../src/directory/raft/messages.ts";
+import type { LoadedReplica } from "../../../src/directory/replica/ports.ts";
 import { must } from "../must.ts";
 
 /** In the newest term that the server has spoken in, in one group. */

@@ -4,8 +4,8 @@
  * back. (That its state is the model's is property 11, at every cut and every restored machine.)
  */
 
-import type { Outbound } from "../../../src/raft/output.ts";
-import type { LogPosition } from "../../../src/raft/types.ts";
+import type { Outbound } from "../../../src/directory/raft/output.ts";
+import type { LogPosition } from "../../../src/directory/raft/types.ts";
 import type { GroupHistory, Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

@@ -6,10 +6,10 @@
  * Judged when a service answers, whether or not the answer reaches anybody.
  */
 
-import type { Bytes } from "../../../src/base/bytes.ts";
-import { spanContains } from "../../../src/base/span.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../src/common/base/span.ts";
 import type { ServedAnswer, ServedCall } from "../../../src/testing/faulty-channels.ts";
-import type * as api from "../../../src/wire/api.ts";
+import type * as api from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import type { Covered } from "../coverage.ts";
 import { hashOf } from "../hash.ts";

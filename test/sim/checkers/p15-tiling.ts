@@ -2,9 +2,9 @@
  * Property 15: the ranges of a keyspace tile -inf to +inf at every position.
  */
 
-import { bytesEqual, type Bytes, EMPTY_BYTES } from "../../../src/base/bytes.ts";
-import { isValidSpan } from "../../../src/base/span.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import { bytesEqual, type Bytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
+import { isValidSpan } from "../../../src/common/base/span.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { must } from "../must.ts";
 import type { RevisionSeen } from "../range-versions.ts";
 

@@ -8,9 +8,9 @@
  * to no: so a process is looked at after each of its events.
  */
 
-import type { Epoch } from "../../../src/base/brands.ts";
-import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../src/base/lease-timing.ts";
-import type { Owner } from "../../../src/machine/shard/types.ts";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
+import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import { BrokenProperty, must } from "../must.ts";
 import type { RevisionSeen } from "../range-versions.ts";
 

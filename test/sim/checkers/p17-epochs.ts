@@ -4,10 +4,10 @@
  * take no key from its owner, and give it no epoch that its range's parts did not have.
  */
 
-import type { Bytes } from "../../../src/base/bytes.ts";
-import type { Span } from "../../../src/base/span.ts";
-import { spanContains, spansEqual, spansOverlap } from "../../../src/base/span.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import type { Bytes } from "../../../src/common/base/bytes.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import { spanContains, spansEqual, spansOverlap } from "../../../src/common/base/span.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { must } from "../must.ts";
 import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";
 

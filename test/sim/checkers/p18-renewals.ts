@@ -5,9 +5,9 @@
  * Judged when a service answers, whether or not the answer reaches anybody.
  */
 
-import type { ShardMachine } from "../../../src/machine/shard/machine.ts";
+import type { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { ServedAnswer } from "../../../src/testing/faulty-channels.ts";
-import type { Owner } from "../../../src/wire/api.ts";
+import type { Owner } from "../../../src/common/wire/api.ts";
 import { must } from "../must.ts";
 
 /** To be called when the renewal begins; `committed` has every entry as soon as it is that. */

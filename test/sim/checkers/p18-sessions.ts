@@ -6,11 +6,11 @@
  * machine's standings and extensions. A lease may last longer.
  */
 
-import type { ShardAnswer } from "../../../src/machine/shard/answers.ts";
-import type { Renewal } from "../../../src/machine/shard/sessions/renewals.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import type { Owner } from "../../../src/machine/shard/types.ts";
-import { spansOverlap } from "../../../src/base/span.ts";
+import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
+import type { Renewal } from "../../../src/directory/machine/shard/sessions/renewals.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import type { Owner } from "../../../src/directory/machine/shard/types.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
 import { must } from "../must.ts";
 import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";
 

@@ -3,7 +3,7 @@
  * between the stampings.
  */
 
-import { CLOCK_RATE_ERROR } from "../../../src/base/lease-timing.ts";
+import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts";
 import type { MadeEntry } from "../group-history.ts";
 import { must } from "../must.ts";
 

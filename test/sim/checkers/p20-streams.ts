@@ -3,9 +3,9 @@
  * resumes elsewhere without a word, and never reads the end of most: what it hands out shows less.
  */
 
-import { FrameAssembler } from "../../../src/client/watch-assembler.ts";
-import { decodeToken } from "../../../src/fanout/tokens.ts";
-import type { WatchFrame, WatchRequest } from "../../../src/wire/api.ts";
+import { FrameAssembler } from "../../../src/library/client/watch/watch-assembler.ts";
+import { decodeToken } from "../../../src/directory/fanout/tokens.ts";
+import type { WatchFrame, WatchRequest } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { BrokenProperty, must } from "../must.ts";
 import type { MapHistory } from "../range-versions.ts";

@@ -3,15 +3,15 @@
  * is the map at its revision, and what follows is what the log did, up to each frame's revision.
  */
 
-import { spansOverlap } from "../../../src/base/span.ts";
-import type { WatchInput } from "../../../src/client/requests.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import { spansOverlap } from "../../../src/common/base/span.ts";
+import type { WatchInput } from "../../../src/library/client/requests.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import type {
   RangeChange,
   RangeRecord as WireRange,
   RevisionChanges,
   WatchFrame,
-} from "../../../src/wire/api.ts";
+} from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { hashOf } from "../hash.ts";
 import { must } from "../must.ts";

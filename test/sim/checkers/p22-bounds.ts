@@ -4,8 +4,8 @@
  * raft/inspect/invariants.ts, R19.)
  */
 
-import type { EventHistory, HistoryBounds } from "../../../src/fanout/history.ts";
-import type { RaftBounds } from "../../../src/server/groups/groups.ts";
+import type { EventHistory, HistoryBounds } from "../../../src/directory/fanout/history.ts";
+import type { RaftBounds } from "../../../src/directory/server/groups/groups.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

@@ -3,7 +3,7 @@
  * in its own ticks. (Whose loop stands still has none: convergence.ts sees that nobody follows it.)
  */
 
-import type { LogIndex, ServerId } from "../../../src/base/brands.ts";
+import type { LogIndex, ServerId } from "../../../src/common/base/brands.ts";
 import type { Step } from "../group-history.ts";
 import { must } from "../must.ts";
 

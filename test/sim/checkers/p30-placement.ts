@@ -4,8 +4,8 @@
  * it reaches even counts and comes to rest. That every range gets an owner is property 24.
  */
 
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import type { ShardState } from "../../../src/machine/shard/state.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { must } from "../must.ts";
 import type { RevisionSeen } from "../range-versions.ts";
 

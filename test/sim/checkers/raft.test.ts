@@ -8,20 +8,20 @@ import type {
   Revision,
   ServerId,
   Term,
-} from "../../../src/base/brands.ts";
-import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
-import { EventHistory } from "../../../src/fanout/history.ts";
+} from "../../../src/common/base/brands.ts";
+import { EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
+import { EventHistory } from "../../../src/directory/fanout/history.ts";
 import {
   type Configuration,
   configurationOf,
   configurationToBytes,
   NO_CONFIGURATION,
-} from "../../../src/raft/configuration.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { Output } from "../../../src/raft/output.ts";
-import type { RaftStatus } from "../../../src/raft/inspect/status.ts";
-import type { Entry, HardState } from "../../../src/raft/types.ts";
-import { RAFT_BOUNDS } from "../../../src/server/groups/groups.ts";
+} from "../../../src/directory/raft/configuration.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Output } from "../../../src/directory/raft/output.ts";
+import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
+import type { Entry, HardState } from "../../../src/directory/raft/types.ts";
+import { RAFT_BOUNDS } from "../../../src/directory/server/groups/groups.ts";
 import { GroupHistory, type Step } from "../group-history.ts";
 import { DurableLog } from "../store-model.ts";
 import { broken } from "./broken.ts";

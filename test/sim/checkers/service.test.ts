@@ -8,21 +8,21 @@ import type {
   LogTimeMs,
   Revision,
   Term,
-} from "../../../src/base/brands.ts";
-import { EMPTY_BYTES, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { failed, ok } from "../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/base/span.ts";
-import { encodeToken } from "../../../src/fanout/tokens.ts";
-import type { ShardCommand } from "../../../src/machine/shard/commands.ts";
-import { ShardMachine } from "../../../src/machine/shard/machine.ts";
-import type { Owner, RangeRecord } from "../../../src/machine/shard/types.ts";
-import { configurationOf } from "../../../src/raft/configuration.ts";
-import type { Entry } from "../../../src/raft/types.ts";
-import type { DurableStep, LoadedReplica, LogStore } from "../../../src/replica/ports.ts";
-import { LOG_START } from "../../../src/raft/types.ts";
-import { INITIAL_HARD_STATE } from "../../../src/raft/types.ts";
-import type { Header, WatchFrame } from "../../../src/wire/api.ts";
-import { refusal } from "../../../src/wire/refusal.ts";
+} from "../../../src/common/base/brands.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { failed, ok } from "../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { encodeToken } from "../../../src/directory/fanout/tokens.ts";
+import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
+import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
+import type { Owner, RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import { configurationOf } from "../../../src/directory/raft/configuration.ts";
+import type { Entry } from "../../../src/directory/raft/types.ts";
+import type { DurableStep, LoadedReplica, LogStore } from "../../../src/directory/replica/ports.ts";
+import { LOG_START } from "../../../src/directory/raft/types.ts";
+import { INITIAL_HARD_STATE } from "../../../src/directory/raft/types.ts";
+import type { Header, WatchFrame } from "../../../src/common/wire/api.ts";
+import { refusal } from "../../../src/common/wire/refusal.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { ShardOracle } from "../oracle.ts";
 import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";

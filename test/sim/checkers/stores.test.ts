@@ -1,8 +1,14 @@
 // The checker of stores can fail: it is shown servers whose stores hold less than they promised.
 import { expect, test } from "vitest";
-import type { GroupId, LogIndex, ReplicaId, ServerId, Term } from "../../../src/base/brands.ts";
-import type { Envelope } from "../../../src/raft/messages.ts";
-import type { LoadedReplica } from "../../../src/replica/ports.ts";
+import type {
+  GroupId,
+  LogIndex,
+  ReplicaId,
+  ServerId,
+  Term,
+} from "../../../src/common/base/brands.ts";
+import type { Envelope } from "../../../src/directory/raft/messages.ts";
+import type { LoadedReplica } from "../../../src/directory/replica/ports.ts";
 import { broken } from "./broken.ts";
 import { StoresChecker } from "./p09-stores.ts";
 

@@ -1,9 +1,9 @@
 /** Comparisons of the nodes' disks with the map, with each other, and with what clients saw. */
 
-import { type Span, spanContains } from "../../../src/base/span.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
-import type { Entry } from "../../../src/mover/range-mover.ts";
-import { findReceipt } from "../../../src/mover/store/reading.ts";
+import { type Span, spanContains } from "../../../src/common/base/span.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type { Entry } from "../../../src/library/replication/range-mover.ts";
+import { findReceipt } from "../../../src/library/replication/store/reading.ts";
 import { hashOf } from "../hash.ts";
 import { must } from "../must.ts";
 import { show } from "./events.ts";

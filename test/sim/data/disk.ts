@@ -3,12 +3,16 @@
  * processes, can fail or be slow, and keeps a journal so that it can be rolled back.
  */
 
-import type { Prng } from "../../../src/base/prng.ts";
-import { EpochMap } from "../../../src/fence/epochs/epoch-map.ts";
-import type { NodeData } from "../../../src/fence/stores/node-data.ts";
-import type { Change, DataRange, RangeMover } from "../../../src/mover/range-mover.ts";
-import { MemoryStore } from "../../../src/testing/mover/memory-store.ts";
-import type { ProcessClock } from "../../../src/testing/process-clock.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
+import type { NodeData } from "../../../src/library/fence/stores/node-data.ts";
+import type {
+  Change,
+  DataRange,
+  RangeMover,
+} from "../../../src/library/replication/range-mover.ts";
+import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
+import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import { TabledStore } from "../../mover/tabled-store.ts";
 import { type Events, show } from "./events.ts";
 

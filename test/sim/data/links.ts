@@ -1,8 +1,8 @@
 /** The network between storage nodes, and its faults. It treats all kinds of frame alike. */
 
-import type { Prng } from "../../../src/base/prng.ts";
-import { type Frame, fromFrame, REPLY } from "../../../src/mover/messages.ts";
-import type { Delivery } from "../../../src/testing/mover/memory-transfers.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
+import { type Frame, fromFrame, REPLY } from "../../../src/library/replication/messages.ts";
+import type { Delivery } from "../../../src/testing/replication/memory-transfers.ts";
 import { type Events, show } from "./events.ts";
 
 /** Stands for all servers, as one end of a cut. */

@@ -1,8 +1,13 @@
 /** The clients of one keyspace, and the handler that serves them on the storage nodes. */
 
-import { type Bytes, bytesToUtf8, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { type Span, spanContains, WHOLE_SPAN } from "../../../src/base/span.ts";
-import { localRefusal } from "../../../src/client/errors.ts";
+import {
+  type Bytes,
+  bytesToUtf8,
+  concatBytes,
+  utf8ToBytes,
+} from "../../../src/common/base/bytes.ts";
+import { type Span, spanContains, WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
 import {
   type Claim,
   failed,
@@ -14,9 +19,9 @@ import {
   RouteError,
   type Routes,
 } from "../../../src/index.ts";
-import { positionOf } from "../../../src/keys/position.ts";
-import type { Receipt } from "../../../src/mover/range-mover.ts";
-import type { KeyspaceRecord } from "../../../src/wire/api.ts";
+import { positionOf } from "../../../src/common/keys/position.ts";
+import type { Receipt } from "../../../src/library/replication/range-mover.ts";
+import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { must } from "../must.ts";
 import { DiskError } from "./disk.ts";

@@ -3,12 +3,12 @@
  * from the storage nodes' guards, and the events from an ordinary client's watch.
  */
 
-import type { GroupId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { Cadastre, StorageNode } from "../../../src/index.ts";
-import type { ShardState } from "../../../src/machine/shard/state.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import type { VirtualCluster } from "../../kit/virtual/cluster.ts";
 import { must } from "../must.ts";
 import { type Events, show } from "./events.ts";

@@ -4,7 +4,7 @@
  * disk, and the next round then waits until every copy is whole again.
  */
 
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import { there } from "../../there.ts";
 import { checkAtRest, checkMembers, notPurged, notWhole, orphanOf } from "./copy-checks.ts";
 import { cut, DISK_FAULTS, type Fault, FAULT_MS, FAULTS } from "./faults.ts";

@@ -4,9 +4,9 @@
  * copies, how long the fault lasts, all delays) is drawn from the seed.
  */
 
-import { Prng } from "../../../src/base/prng.ts";
-import type { MoveRecord } from "../../../src/machine/shard/moves/records.ts";
-import type { RangeRecord } from "../../../src/machine/shard/types.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { MoveRecord } from "../../../src/directory/machine/shard/moves/records.ts";
+import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
 import { must } from "../must.ts";

@@ -1,8 +1,8 @@
 /** What operators do in the data simulation. The cluster may reject any of it. */
 
-import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/base/bytes.ts";
-import { expectedOf } from "../../../src/client/expected-range.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import { type Bytes, concatBytes, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { CALL, ONE, restore } from "../../backup/support.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, PLAIN } from "./layout.ts";
 import { SERVERS } from "./links.ts";

@@ -1,6 +1,6 @@
 /** Moves virtual time on until something is so, and fails as soon as a background actor has. */
 
-import type { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { there } from "../../there.ts";
 import { must } from "../must.ts";
 import { HEALS } from "./properties.ts";

@@ -1,6 +1,6 @@
 /** Tells the errors that faults and races explain from those that are bugs. */
 
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 
 /** Resolves with the cluster's rejection, or with undefined if the call succeeded. */
 export async function rejectionOf(call: Promise<unknown>): Promise<CoordinationError | undefined> {

@@ -4,10 +4,10 @@
  * split is abandoned. Every fourth seed has no fault, and then nothing may fail or expire.
  */
 
-import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { ShardState } from "../../../src/machine/shard/state.ts";
+import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { must } from "../must.ts";
 import { checkAtRest } from "./copy-checks.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, PLAIN } from "./layout.ts";

@@ -4,22 +4,26 @@
  * passes that clock's gate. So a process can be killed or frozen between any two of its steps.
  */
 
-import type { Cadastre } from "../../../src/api/cadastre.ts";
-import type { KeyspaceOptions } from "../../../src/api/keyspace-terms.ts";
-import type { JoinOptions } from "../../../src/api/node/join-options.ts";
-import type { StorageNode } from "../../../src/api/node/storage-node.ts";
-import type { ServerId } from "../../../src/base/brands.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import { failed } from "../../../src/base/result.ts";
-import type { ServerChannel } from "../../../src/client/channel.ts";
-import { localRefusal } from "../../../src/client/errors.ts";
-import type { MoverLimits } from "../../../src/mover/limits.ts";
-import type { OpenTransfer } from "../../../src/mover/ports.ts";
-import { MemoryTransfers } from "../../../src/testing/mover/memory-transfers.ts";
-import { ProcessClock } from "../../../src/testing/process-clock.ts";
-import type { KeyspaceRecord } from "../../../src/wire/api.ts";
-import { type AnyStream, type CallContext, methodOf } from "../../../src/wire/api-services.ts";
-import { byMethod } from "../../../src/wire/methods.ts";
+import type { Cadastre } from "../../../src/library/cadastre.ts";
+import type { KeyspaceOptions } from "../../../src/library/keyspace-terms.ts";
+import type { JoinOptions } from "../../../src/library/node/join-options.ts";
+import type { StorageNode } from "../../../src/library/node/storage-node.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { failed } from "../../../src/common/base/result.ts";
+import type { ServerChannel } from "../../../src/library/client/channel.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import type { MoverLimits } from "../../../src/library/replication/limits.ts";
+import type { OpenTransfer } from "../../../src/library/replication/ports.ts";
+import { MemoryTransfers } from "../../../src/testing/replication/memory-transfers.ts";
+import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
+import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
+import {
+  type AnyStream,
+  type CallContext,
+  methodOf,
+} from "../../../src/common/wire/api-services.ts";
+import { byMethod } from "../../../src/common/wire/methods.ts";
 import { clientOf, cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { pass } from "../../kit/virtual/time.ts";

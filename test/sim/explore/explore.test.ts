@@ -1,7 +1,7 @@
 /** The short form of `npm run explore`. */
 
 import { expect, test } from "vitest";
-import { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
 import type { Group } from "./groups.ts";
 import { SCOPES } from "./scopes.ts";
 import { search } from "./search.ts";

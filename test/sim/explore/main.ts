@@ -36,8 +36,8 @@ for (const [name, scope] of Object.entries(SCOPES)) {
 
 function parseMutant(text: string): Mutant {
   const mutant = readMutants().find(({ id }) => id === wholeNumber(text));
-  if (mutant?.hunks.some(({ file }) => file.startsWith("src/raft/"))) return mutant;
-  throw new InvalidArgumentError("It is no patch of src/raft; see test/sim/mutants.");
+  if (mutant?.hunks.some(({ file }) => file.startsWith("src/directory/raft/"))) return mutant;
+  throw new InvalidArgumentError("It is no patch of src/directory/raft; see test/sim/mutants.");
 }
 
 function say(line: string): void {

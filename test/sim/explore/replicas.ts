@@ -4,13 +4,17 @@
  * a group are made of far fewer of them.
  */
 
-import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/base/brands.ts";
-import { bytesToHex } from "../../../src/base/bytes.ts";
-import { RaftCore } from "../../../src/raft/core.ts";
-import { checkStep } from "../../../src/raft/inspect/invariants.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { Outbound, Output, Persist, ReadReady } from "../../../src/raft/output.ts";
-import type { RaftConfig, RestoredState, SnapshotPoint } from "../../../src/raft/types.ts";
+import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
+import { bytesToHex } from "../../../src/common/base/bytes.ts";
+import { RaftCore } from "../../../src/directory/raft/core.ts";
+import { checkStep } from "../../../src/directory/raft/inspect/invariants.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
+import type { Outbound, Output, Persist, ReadReady } from "../../../src/directory/raft/output.ts";
+import type {
+  RaftConfig,
+  RestoredState,
+  SnapshotPoint,
+} from "../../../src/directory/raft/types.ts";
 import type { Given } from "../../raft/checked-core.ts";
 import { firstConfiguration, raftConfig } from "../../raft/raft-config.ts";
 import { SimDisk } from "../raft-disk.ts";

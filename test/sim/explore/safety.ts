@@ -3,8 +3,8 @@
  * speak of harm that was done, not of the rules that prevent it, and count no quorums.
  */
 
-import { assert } from "../../../src/base/assert.ts";
-import type { LogIndex } from "../../../src/base/brands.ts";
+import { assert } from "../../../src/common/base/assert.ts";
+import type { LogIndex } from "../../../src/common/base/brands.ts";
 import type { Effect, Replica } from "./replicas.ts";
 
 export interface Past {

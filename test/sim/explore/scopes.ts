@@ -3,7 +3,7 @@
  * stimulus may happen from there, to any replica at any moment. Letters and syncs have no bound.
  */
 
-import type { Message } from "../../../src/raft/messages.ts";
+import type { Message } from "../../../src/directory/raft/messages.ts";
 import { type Group, type Groups, lettersTo } from "./groups.ts";
 import type { Event, Stimulus } from "./replicas.ts";
 import { checkGroup } from "./safety.ts";

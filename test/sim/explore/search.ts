@@ -1,6 +1,6 @@
 /** Breadth first through every state of a scope, so what is found is found by a shortest way. */
 
-import { InvariantError } from "../../../src/base/assert.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
 import { type Group, Groups, idsOf, lettersTo } from "./groups.ts";
 import { type Event, Pool, STIMULI } from "./replicas.ts";
 import { checkGroup } from "./safety.ts";

@@ -3,7 +3,7 @@
  * time by themselves, so every process is given the speed of a small machine.
  */
 
-import { CoordinationError } from "../../../src/client/errors.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { ignoreFailure } from "../../history/ask-grant.ts";
 import type { Party } from "../actors/party.ts";
 import { must } from "../must.ts";

@@ -1,9 +1,9 @@
 /** The ways in which disks, links and processes of a simulated world are made slow, for good. */
 
-import type { ServerId } from "../../../src/base/brands.ts";
-import type { Prng } from "../../../src/base/prng.ts";
+import type { ServerId } from "../../../src/common/base/brands.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import type { SlowChannels } from "../../../src/testing/channel-ways.ts";
-import type { ProcessClock } from "../../../src/testing/process-clock.ts";
+import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import type { Party } from "../actors/party.ts";
 import type { SimServer } from "../sim-server.ts";
 import type { SimWorld } from "../world.ts";

@@ -3,8 +3,8 @@
  * judged at once, and the rest at the end of the run.
  */
 
-import type { SeatEvent } from "../../../src/fence/seat-events.ts";
-import type { Problem } from "../../../src/wire/api.ts";
+import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
+import type { Problem } from "../../../src/common/wire/api.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import { must } from "../must.ts";
 import { type Act, ACTS, type Probe, type Sample } from "./probe.ts";

@@ -3,9 +3,9 @@
  * pace, with default options, and note how long each took.
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { CoordinationError } from "../../../src/client/errors.ts";
-import type { Descriptor } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { CoordinationError } from "../../../src/library/client/errors.ts";
+import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { AUTO } from "../actors/keyspaces.ts";
 import type { OwnerProcess } from "../actors/owner.ts";

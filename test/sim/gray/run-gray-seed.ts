@@ -6,9 +6,9 @@
  *   npm run sim -- --gray --fault leader-disk --seeds 8 one scenario, at eight severities
  */
 
-import { utf8ToBytes } from "../../../src/base/bytes.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { Problem } from "../../../src/wire/api.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import type { Problem } from "../../../src/common/wire/api.ts";
 import { keyspaceNamed } from "../actors/administrator.ts";
 import { AUTO, SPLIT_KEYS } from "../actors/keyspaces.ts";
 import type { DataRun } from "../data/run-data-seed.ts";

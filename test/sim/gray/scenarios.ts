@@ -3,7 +3,7 @@
  * logarithm of the scale, because the bugs lie between two timeouts.
  */
 
-import type { Prng } from "../../../src/base/prng.ts";
+import type { Prng } from "../../../src/common/base/prng.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Party } from "../actors/party.ts";
 import type { SimServer } from "../sim-server.ts";

@@ -1,9 +1,9 @@
 /** The world of the gray-failure simulation: every setting is the product's default. */
 
-import { HISTORY } from "../../../src/fanout/history.ts";
-import { DRAIN_MS } from "../../../src/fence/seat.ts";
-import { CONFIG_DEFAULTS } from "../../../src/server/config/schema.ts";
-import { RAFT_BOUNDS } from "../../../src/server/groups/groups.ts";
+import { HISTORY } from "../../../src/directory/fanout/history.ts";
+import { DRAIN_MS } from "../../../src/library/fence/seat.ts";
+import { CONFIG_DEFAULTS } from "../../../src/directory/server/config/schema.ts";
+import { RAFT_BOUNDS } from "../../../src/directory/server/groups/groups.ts";
 import { PERFECT_CHANNELS } from "../../../src/testing/faulty-channels.ts";
 import { PERFECT_LINKS } from "../../../src/testing/faulty-network.ts";
 import type { Shape } from "../shape.ts";

@@ -39,7 +39,7 @@ async function main({ rows = mutants, seeds, seed, only, json }: Options): Promi
   const report = [];
   for (const mutant of rows) {
     const { id, source, lacks, hunks } = mutant;
-    const isOfCore = hunks.some(({ file }) => file.startsWith("src/raft/"));
+    const isOfCore = hunks.some(({ file }) => file.startsWith("src/directory/raft/"));
     const general = SIMULATIONS.filter((one) => isOfCore || one === "whole");
     const fitting = mutant.simulation === undefined ? general : [mutant.simulation];
     const simulations = fitting.filter((one) => one === (only ?? one));

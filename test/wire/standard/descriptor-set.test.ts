@@ -1,11 +1,14 @@
 // Whether the bytes of descriptors are right is judged with protoc (test/integration/foreign).
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import { expect, test } from "vitest";
-import { InvariantError } from "../../../src/base/assert.ts";
-import { methodRows } from "../../../src/wire/methods.ts";
-import { DescriptorSet } from "../../../src/wire/standard/descriptor-set.ts";
-import { parseProtoSource, readProtoSources } from "../../../src/wire/standard/proto-source.ts";
-import { publicDescriptors } from "../../../src/wire/standard/reflection.ts";
+import { InvariantError } from "../../../src/common/base/assert.ts";
+import { methodRows } from "../../../src/common/wire/methods.ts";
+import { DescriptorSet } from "../../../src/common/wire/standard/descriptor-set.ts";
+import {
+  parseProtoSource,
+  readProtoSources,
+} from "../../../src/common/wire/standard/proto-source.ts";
+import { publicDescriptors } from "../../../src/common/wire/standard/reflection.ts";
 
 const HEAD = 'syntax = "proto3";\npackage p.q;\n';
 

@@ -3,15 +3,15 @@ import { expect, test } from "vitest";
 import type {
   ServerReflectionRequest,
   ServerReflectionResponse__Output,
-} from "../../../src/wire/generated/reflection.ts";
-import { loadProto } from "../../../src/wire/load.ts";
-import { messageIn } from "../../../src/wire/public-protos.ts";
+} from "../../../src/common/wire/generated/reflection.ts";
+import { loadProto } from "../../../src/common/wire/load.ts";
+import { messageIn } from "../../../src/common/wire/public-protos.ts";
 import {
   publicDescriptors,
   REFLECTION_PATHS,
   REFLECTION_REQUEST_BYTES_MAX,
   Reflector,
-} from "../../../src/wire/standard/reflection.ts";
+} from "../../../src/common/wire/standard/reflection.ts";
 
 const NOT_FOUND = 5;
 const INVALID_ARGUMENT = 3;

@@ -1,7 +1,7 @@
 // Copies of empty ranges: they start together, take no slots, and need the owner's word twice.
 import { expect, test } from "vitest";
-import { ShardMachine } from "../../../../src/machine/shard/machine.ts";
-import { MOVE_LIMITS } from "../../../../src/machine/shard/moves/records.ts";
+import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
+import { MOVE_LIMITS } from "../../../../src/directory/machine/shard/moves/records.ts";
 import { there } from "../../../there.ts";
 import { restore, snapshotOf } from "../../snapshots.ts";
 import { expectedOf, GROUP, reasonOf } from "../harness.ts";

@@ -1,14 +1,17 @@
 /** A shard with storage nodes that have movers, driven the way their library drives it. */
 
-import type { Epoch, Incarnation, Revision } from "../../../../src/base/brands.ts";
-import type { CopyReport, StartMove } from "../../../../src/machine/shard/moves/commands.ts";
-import { copyOf } from "../../../../src/machine/shard/moves/copies.ts";
+import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
+import type {
+  CopyReport,
+  StartMove,
+} from "../../../../src/directory/machine/shard/moves/commands.ts";
+import { copyOf } from "../../../../src/directory/machine/shard/moves/copies.ts";
 import {
   DEFAULT_MOVE_OPTIONS,
   type MoveRecord,
   type MoverStatus,
-} from "../../../../src/machine/shard/moves/records.ts";
-import type { MoveTables } from "../../../../src/machine/shard/moves/tables.ts";
+} from "../../../../src/directory/machine/shard/moves/records.ts";
+import type { MoveTables } from "../../../../src/directory/machine/shard/moves/tables.ts";
 import { there } from "../../../there.ts";
 import { expectedOf, reasonOf, ShardHarness, type Step } from "../harness.ts";
 

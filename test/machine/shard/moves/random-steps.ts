@@ -1,7 +1,7 @@
 /** Random steps of storage nodes and operators on a shard with moves and replicas. */
 
-import type { Prng } from "../../../../src/base/prng.ts";
-import { COPY_EVENTS } from "../../../../src/machine/shard/moves/commands.ts";
+import type { Prng } from "../../../../src/common/base/prng.ts";
+import { COPY_EVENTS } from "../../../../src/directory/machine/shard/moves/commands.ts";
 import { there } from "../../../there.ts";
 import type { MoveHarness } from "./harness.ts";
 

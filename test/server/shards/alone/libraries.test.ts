@@ -1,14 +1,17 @@
 /** Storage nodes, workers, route caches, routers and readiness while a shard is dead (law 41). */
 
 import { expect, test, vi } from "vitest";
-import { isReady } from "../../../../src/admin/checks.ts";
-import type { ServerId } from "../../../../src/base/brands.ts";
-import { ok } from "../../../../src/base/result.ts";
-import { expectedOf } from "../../../../src/client/expected-range.ts";
-import { RouterShards } from "../../../../src/router/shards.ts";
-import { routerSurface } from "../../../../src/router/surface.ts";
-import { adminPort, type AdminPortOptions } from "../../../../src/server/process/admin-port.ts";
-import { servingGroups } from "../../../../src/server/process/serving.ts";
+import { isReady } from "../../../../src/directory/admin/checks.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { ok } from "../../../../src/common/base/result.ts";
+import { expectedOf } from "../../../../src/library/client/expected-range.ts";
+import { RouterShards } from "../../../../src/directory/router/shards.ts";
+import { routerSurface } from "../../../../src/directory/router/surface.ts";
+import {
+  adminPort,
+  type AdminPortOptions,
+} from "../../../../src/directory/server/process/admin-port.ts";
+import { servingGroups } from "../../../../src/directory/server/process/serving.ts";
 import { MemoryStore } from "../../../../src/testing/index.ts";
 import { grantItem } from "../../../kit/virtual/calls.ts";
 import { requestId, SHARD, SHORT_LEASES, WAIT } from "../../../kit/virtual/cluster.ts";

@@ -5,11 +5,15 @@
  * below "m". Shard 2 has "kv" and "map", shard 3 has the rest of "wide", and both are on 1 to 3.
  */
 
-import { GENERATION_LIMIT, type GroupId, type ServerId } from "../../../../src/base/brands.ts";
-import { utf8ToBytes } from "../../../../src/base/bytes.ts";
-import type { ServerChannel } from "../../../../src/client/channel.ts";
-import type { Client } from "../../../../src/client/client.ts";
-import type { Descriptor } from "../../../../src/wire/api.ts";
+import {
+  GENERATION_LIMIT,
+  type GroupId,
+  type ServerId,
+} from "../../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { ServerChannel } from "../../../../src/library/client/channel.ts";
+import type { Client } from "../../../../src/library/client/client.ts";
+import type { Descriptor } from "../../../../src/common/wire/api.ts";
 import { backupOf, restore } from "../../../backup/support.ts";
 import { clientOf, VirtualClients } from "../../../kit/virtual/clients.ts";
 import { ROOT, VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";

@@ -1,12 +1,12 @@
 /** Every RPC against a dead shard and against a frozen holder (law 41). */
 
 import { expect, test } from "vitest";
-import { EMPTY_BYTES, utf8ToBytes } from "../../../../src/base/bytes.ts";
-import type { Result } from "../../../../src/base/result.ts";
-import { WHOLE_SPAN } from "../../../../src/base/span.ts";
-import type { CoordinationError } from "../../../../src/client/errors.ts";
-import type { Descriptor, Owner, Refusal } from "../../../../src/wire/api.ts";
-import { methodRows } from "../../../../src/wire/methods.ts";
+import { EMPTY_BYTES, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import type { Result } from "../../../../src/common/base/result.ts";
+import { WHOLE_SPAN } from "../../../../src/common/base/span.ts";
+import type { CoordinationError } from "../../../../src/library/client/errors.ts";
+import type { Descriptor, Owner, Refusal } from "../../../../src/common/wire/api.ts";
+import { methodRows } from "../../../../src/common/wire/methods.ts";
 import { ROOT } from "../../../kit/virtual/cluster.ts";
 import { there } from "../../../there.ts";
 import { FAULTS, HEALTHY as group, NAMES_DEAD_SHARD, Outage } from "./outage.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { expect, onTestFinished, test } from "vitest";
-import type { ServerId } from "../../../../src/base/brands.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
 import { loadCommands } from "../../../../src/cli/command-loaders.ts";
 import type { CliContext } from "../../../../src/cli/context.ts";
 import type { CliRun } from "../../../cli/run-cli.ts";

@@ -3,7 +3,7 @@
  * Any twelve seeds in a row play each of the four scenarios on each of the three kinds of data.
  */
 
-import { Prng } from "../../../../src/base/prng.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
 import { there } from "../../../there.ts";
 import { must } from "../../must.ts";
 import { show } from "../events.ts";

@@ -3,9 +3,9 @@
  * health check, and a worker beside it. They take their time, and they fail while they are sick.
  */
 
-import { utf8ToBytes } from "../../../../src/base/bytes.ts";
-import { spanContains } from "../../../../src/base/span.ts";
-import { Waker } from "../../../../src/client/wait.ts";
+import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { spanContains } from "../../../../src/common/base/span.ts";
+import { Waker } from "../../../../src/library/client/wait.ts";
 import type {
   Cadastre,
   JoinOptions,

@@ -3,10 +3,10 @@
  * for one key may overlap. With local data, a write appends its operation's number to the key.
  */
 
-import { bytesToUtf8, utf8ToBytes } from "../../../../src/base/bytes.ts";
-import { localRefusal } from "../../../../src/client/errors.ts";
-import type { Signal } from "../../../../src/client/signals.ts";
-import { limited } from "../../../../src/client/wait.ts";
+import { bytesToUtf8, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { localRefusal } from "../../../../src/library/client/errors.ts";
+import type { Signal } from "../../../../src/library/client/signals.ts";
+import { limited } from "../../../../src/library/client/wait.ts";
 import {
   failed,
   type ForwardTarget,

@@ -3,9 +3,9 @@
  * judged while it does.
  */
 
-import { Prng } from "../../../../src/base/prng.ts";
-import { liveMover } from "../../../../src/machine/shard/moves/in-sync.ts";
-import { LEASE_MS_DEFAULT } from "../../../../src/wire/limits.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { liveMover } from "../../../../src/directory/machine/shard/moves/in-sync.ts";
+import { LEASE_MS_DEFAULT } from "../../../../src/common/wire/limits.ts";
 import { there } from "../../../there.ts";
 import { must } from "../../must.ts";
 import { checkAtRest, checkMembers, notWhole } from "../copy-checks.ts";

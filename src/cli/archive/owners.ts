@@ -1,0 +1,245 @@
+/**
+ * How an export or import reaches the owners of a keyspace: it looks a range up, gets a pass for
+ * its owner, and starts over at the next owner if anything fails. Data never passes the servers.
+ */
+
+import { defined } from "../../common/base/assert.ts";
+import type { Bytes } from "../../common/base/bytes.ts";
+import { compareEndKeys, type Span, spansEqual } from "../../common/base/span.ts";
+import { CoordinationError } from "../../library/client/errors.ts";
+import { linkAborts, sleep } from "../../library/client/wait.ts";
+import type {
+  ArchiveReply,
+  Exported,
+  ExportPage,
+  ImportBatch,
+} from "../../library/replication/archive/messages.ts";
+import { exchange, expectReply, OldPeer } from "../../library/replication/exchange.ts";
+import type { Reply } from "../../library/replication/messages.ts";
+import { messageOf, type Peer } from "../../library/replication/ports.ts";
+import type { Descriptor } from "../../common/wire/api.ts";
+import { KEY_BYTES_MAX } from "../../common/wire/limits.ts";
+import { type ArchiveContext, ArchiveError, checkRunning } from "./ports.ts";
+
+const LINEARIZABLE = { kind: "linearizable" } as const;
+const LANES = 4;
+const CALL_MS = 15_000;
+/** Beside two leases, which a failover may take. */
+const PATIENCE_MS = 30_000;
+/** An attempt at a large range may outlast the patience by itself. */
+const SHOWN_BYTES = 64;
+const MANUAL = ", and the keyspace's placement is manual";
+const ATTEMPTS_MIN = 5;
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 1_000;
+
+type Question =
+  | Pick<ExportPage, "kind" | "span" | "readerId" | "cursor">
+  | Pick<ImportBatch, "kind" | "span" | "entries">;
+
+/** The keys of a span that lie in one range. */
+export interface Piece {
+  readonly range: Descriptor;
+  readonly span: Span;
+}
+
+/** A failure that another attempt may not meet. */
+class Setback extends Error {
+  override readonly name = "Setback";
+}
+
+export class Owners {
+  readonly #with: ArchiveContext;
+  readonly #mayImport: boolean;
+  /** By shard and node. */
+  readonly #peers = new Map<string, Peer & { readonly renewAtMs: number }>();
+
+  /** Throws unless the keyspace has local data. */
+  constructor(context: ArchiveContext, { mayImport }: { readonly mayImport: boolean }) {
+    const { dataKind, name } = context.keyspace;
+    if (dataKind !== "local") {
+      const message = `keyspace ${name} has no local data, because its data is "${dataKind}"`;
+      throw new ArchiveError("unsupported", message, "name a keyspace with `--data local`");
+    }
+    this.#with = context;
+    this.#mayImport = mayImport;
+  }
+
+  /** Calls `work` for each range's share of the span, in key order, and again after a setback. */
+  async each(span: Span, work: (piece: Piece) => Promise<void>): Promise<void> {
+    for (let startKey: Bytes | undefined = span.startKey; startKey !== undefined;) {
+      const done: Span = await this.#first({ startKey, endKey: span.endKey }, work);
+      startKey = compareEndKeys(done.endKey, span.endKey) < 0 ? done.endKey : undefined;
+    }
+  }
+
+  async *pages({ range, span }: Piece, readerId: string): AsyncGenerator<Exported> {
+    let cursor: string | undefined;
+    do {
+      const reply = await this.ask(range, { kind: "exportPage", span, readerId, cursor });
+      const page = expectReply("exported", reply);
+      yield page;
+      ({ cursor } = page);
+    } while (cursor !== undefined);
+  }
+
+  /** A second try, with a new pass, saves the work on a range from a passing fault. */
+  async ask(range: Descriptor, question: Question): Promise<Reply> {
+    try {
+      return await this.#askOnce(range, question);
+    } catch (error) {
+      if (!(error instanceof Setback)) throw error;
+      const now = await this.#lookUp(question.span.startKey);
+      if (now.epoch !== range.epoch || !spansEqual(now.span, range.span)) throw error;
+      // The first failure is the cause, and may have ended the export at the node.
+      return await this.#askOnce(now, question).catch((second: unknown) => {
+        throw second instanceof Setback ? error : second;
+      });
+    }
+  }
+
+  /** The keyspace's name may have passed to another one. */
+  async checkKeyspace(): Promise<void> {
+    const { client, keyspace, stopped: signal } = this.#with;
+    let pageToken = "";
+    do {
+      const page = await client.keyspaces.listKeyspaces(
+        { pageToken, skipCounts: true },
+        { signal },
+      );
+      if (page.keyspaces.some((one) => one.keyspaceId === keyspace.keyspaceId && !one.deleting))
+        return;
+      pageToken = page.nextPageToken;
+    } while (pageToken !== "");
+    const message = `keyspace ${keyspace.name} was deleted meanwhile`;
+    throw new ArchiveError("mismatch", message, "check with `cadastre keyspace list`");
+  }
+
+  async #first(wanted: Span, work: (piece: Piece) => Promise<void>): Promise<Span> {
+    const { clock, keyspace, onRetry, spanText, stopped, timers } = this.#with;
+    let giveUpAtMs: number | undefined;
+    let span = wanted;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        if (attempt > 1) await this.checkKeyspace();
+        const range = await this.#lookUp(wanted.startKey);
+        const isCut = compareEndKeys(range.span.endKey, wanted.endKey) < 0;
+        span = isCut ? { ...wanted, endKey: range.span.endKey } : wanted;
+        await work({ range, span });
+        return span;
+      } catch (error) {
+        checkRunning(stopped);
+        const mayPass = error instanceof CoordinationError && error.retry !== "never";
+        if (!(error instanceof Setback) && !mayPass) throw error;
+        const why = `the keys ${spanText(shortened(span))} are not available: ${error.message}`;
+        giveUpAtMs ??= clock.nowMs() + PATIENCE_MS + 2 * keyspace.leaseDurationMs;
+        if (attempt >= ATTEMPTS_MIN && clock.nowMs() >= giveUpAtMs) {
+          throw new ArchiveError("unavailable", why, remedyOf(error));
+        }
+        onRetry(why);
+      }
+      await sleep(timers, Math.min(RETRY_MS_MIN * 2 ** attempt, RETRY_MS_MAX), stopped);
+    }
+  }
+
+  /** A lookup would refuse a stored key of a hash keyspace, which is more than a position. */
+  async #lookUp(key: Bytes): Promise<Descriptor> {
+    const { client, keyspace, stopped: signal } = this.#with;
+    // No boundary is longer, so the shortened key lies in the same range.
+    const span = { startKey: key.subarray(0, KEY_BYTES_MAX), endKey: undefined };
+    const request = { keyspace: keyspace.name, span, pageSize: 1, read: LINEARIZABLE };
+    const { ranges } = await client.directory.listRanges(request, { signal });
+    return defined(ranges[0], "ranges tile the keyspace").descriptor;
+  }
+
+  async #askOnce(range: Descriptor, question: Question): Promise<Reply> {
+    const { epoch, group, keyspace, owner, rangeId } = range;
+    if (owner === undefined) {
+      const isManual = this.#with.keyspace.placement === "manual";
+      throw new Setback(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
+    }
+    const { nodeId } = owner;
+    const name = `${group}/${nodeId}`;
+    const known = this.#peers.get(name);
+    const isFresh = known !== undefined && known.renewAtMs > this.#with.clock.nowMs();
+    const peer = isFresh ? known : await this.#getPass(range, nodeId);
+    this.#peers.set(name, peer);
+    const request = { ...question, pass: peer.pass ?? "", keyspace, epoch };
+    const reply = await exchange(this.#with, peer, request, CALL_MS).catch((error: unknown) => {
+      this.#peers.delete(name);
+      if (!(error instanceof OldPeer)) throw new Setback(`node ${nodeId} at ${messageOf(error)}`);
+      const message = `node ${nodeId} runs a release before 0.4.0, and cannot export or import`;
+      throw new ArchiveError("unsupported", message, "upgrade the owners of the keyspace");
+    });
+    if (reply.kind === "impossible") throw this.#toError(reply, nodeId, question.span);
+    return reply;
+  }
+
+  async #getPass(
+    { group, keyspace }: Descriptor,
+    nodeId: string,
+  ): Promise<Peer & { readonly renewAtMs: number }> {
+    const { client, clock, stopped: signal } = this.#with;
+    const request = { group, nodeId, keyspace, mayImport: this.#mayImport };
+    const { address, pass, validMs } = await client.cluster.issueDataPass(request, { signal });
+    if (address === "") throw new Setback(`node ${nodeId} is down, or has joined without a mover`);
+    return { nodeId, address, pass, renewAtMs: clock.nowMs() + validMs / 2 };
+  }
+
+  #toError(
+    { cause }: Extract<ArchiveReply, { kind: "impossible" }>,
+    nodeId: string,
+    span: Span,
+  ): ArchiveError {
+    if (cause === "notEmpty") return notEmpty(this.#with, span);
+    const message = `the store of node ${nodeId} replicates by itself, and shows Cadastre no data`;
+    return new ArchiveError("unsupported", message, "use that store's own backups");
+  }
+}
+
+function remedyOf({ message }: Error): string {
+  return message.endsWith(MANUAL)
+    ? "grant its ranges, or run `cadastre keyspace update` with --placement auto"
+    : "resolve what `cadastre status` shows, and then run it again";
+}
+
+/** A batch's span is made of users' keys, which may be long. */
+function shortened({ endKey, startKey }: Span): Span {
+  return { startKey: startKey.subarray(0, SHOWN_BYTES), endKey: endKey?.subarray(0, SHOWN_BYTES) };
+}
+
+export function notEmpty({ keyspace, spanText }: ArchiveContext, span: Span): ArchiveError {
+  const message =
+    `keyspace ${keyspace.name} is not empty: among the keys ${spanText(shortened(span))}, ` +
+    "it has an entry that is not in this export";
+  return new ArchiveError("notEmpty", message, "import into a new keyspace that nobody writes yet");
+}
+
+/**
+ * Works on a few items at a time. The first failure stops the other lanes through their context,
+ * and is thrown when they have ended.
+ */
+export async function inLanes<Item>(
+  context: ArchiveContext,
+  items: readonly Item[],
+  openLane: (context: ArchiveContext, lane: number) => (item: Item) => Promise<void>,
+): Promise<void> {
+  const linked = linkAborts(context.stopped);
+  const queue = items.values();
+  const failures: unknown[] = [];
+  const run = async (lane: number): Promise<void> => {
+    try {
+      const work = openLane({ ...context, stopped: linked.signal }, lane);
+      for (const item of queue) {
+        checkRunning(linked.signal);
+        await work(item);
+      }
+    } catch (error) {
+      failures.push(error);
+      linked.abort();
+    }
+  };
+  await Promise.all(Array.from({ length: LANES }, (_, lane) => run(lane)));
+  linked.release();
+  if (failures.length > 0) throw failures[0];
+}

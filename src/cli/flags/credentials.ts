@@ -1,0 +1,55 @@
+// The credentials of a command: --tls-ca, --tls-cert, --tls-key and --token-file, or else their
+// variables. The files are checked before anything is sent, so that a mistake is reported at once.
+import path from "node:path";
+import { expandHome, variableOf } from "../../directory/server/config/expand.ts";
+import { expiryMsOf, periodOf } from "../../common/tls/chain.ts";
+import type { TlsOptions } from "../../common/tls/tls-files.ts";
+import { EXIT } from "../../common/wire/errors.ts";
+import type { CliContext } from "../context.ts";
+import { CliError, usageError } from "../messages/failure.ts";
+import { numberOf, parseJson } from "../json-fields.ts";
+
+/** Undefined if no credential option is given: the command then connects without TLS. */
+export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | undefined {
+  const fileOf = (flag: string | undefined, variable: string): string | undefined => {
+    const given = flag ?? variableOf(env, variable);
+    if (given === undefined) return undefined;
+    const expanded = expandHome(given, env);
+    return path.resolve(cwd, expanded.ok ? expanded.value : given);
+  };
+  const ca = fileOf(options.tlsCa, "CADASTRE_TLS_CA");
+  const cert = fileOf(options.tlsCert, "CADASTRE_TLS_CERT");
+  const key = fileOf(options.tlsKey, "CADASTRE_TLS_KEY");
+  const tokenFile = fileOf(options.tokenFile, "CADASTRE_TOKEN_FILE");
+  if ((cert === undefined) !== (key === undefined)) {
+    throw usageError("--tls-cert and --tls-key belong together", "give both");
+  }
+  if (ca !== undefined) return { ca, cert, key, tokenFile };
+  if (cert === undefined && tokenFile === undefined) return undefined;
+  throw usageError("a certificate or token is only sent over TLS", "give --tls-ca too");
+}
+
+/** Throws a TlsError for a file that cannot be used, and exits 6 for an expired credential. */
+export async function checkCredentials(tls: TlsOptions): Promise<void> {
+  const { ownPath, TlsFiles } = await import("../../common/tls/tls-files.ts");
+  const { readTextSync, tokenIn } = await import("../../common/tls/read-text.ts");
+  const { current } = new TlsFiles(tls);
+  if (tls.tokenFile !== undefined) {
+    checkExpiry(tls.tokenFile, tokenExpiryMs(tokenIn(readTextSync(tls.tokenFile), tls.tokenFile)));
+  } else if (current.certificate !== undefined) {
+    checkExpiry(tls.cert ?? "", expiryMsOf(current.certificate));
+    checkExpiry(`an issuer of ${tls.cert}`, periodOf(ownPath(current, Date.now())).expiryMs);
+  }
+}
+
+function checkExpiry(file: string, expiryMs: number): void {
+  if (!(expiryMs >= 0 && expiryMs < Date.now())) return;
+  const message = `${file} expired at ${new Date(expiryMs).toISOString()}`;
+  throw new CliError({ message, remedy: "renew it", exit: EXIT.denied });
+}
+
+/** NaN if the token does not say. The server decides whether it is valid. */
+function tokenExpiryMs(token: string): number {
+  const claims = Buffer.from(token.split(".")[1] ?? "", "base64url").toString();
+  return (numberOf(parseJson(claims), "exp") ?? Number.NaN) * 1_000;
+}

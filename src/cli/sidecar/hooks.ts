@@ -1,0 +1,250 @@
+/**
+ * Hooks: a node's events, as POST requests to its service. The service and the sidecar can each
+ * restart alone, so whenever they meet anew the service hears `reset`, and then `acquired` for
+ * every range. A service that was only frozen keeps its state, and hears what it has missed.
+ */
+
+import { toError } from "../../library/errors.ts";
+import { bytesToHex } from "../../common/base/bytes.ts";
+import { joinSpans, spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
+import { DELAYS, Retry } from "../../library/client/retry.ts";
+import { limited, linkAborts, onAbort } from "../../library/client/wait.ts";
+import type {
+  OwnedRange,
+  ParticipantEntry,
+  RangeLookup,
+  RangeParticipant,
+  Reshaped,
+} from "../../library/fence/participant.ts";
+import { systemTimers } from "../../directory/server/transport/system.ts";
+import { callService } from "./call-service.ts";
+import { HOOKS_AT_ONCE } from "./limits.ts";
+import type { ServiceHealth, ServiceState } from "./service-health.ts";
+import { SpanQueue } from "./span-queue.ts";
+
+/** A service that does not know an event must not hold up the later ones for ever. */
+const NOTICE_ATTEMPTS = 3;
+
+/** The events that only inform: nothing depends on the service's success. */
+type Notice = "reset" | "lost" | "reshaped";
+type HookEvent = Notice | "acquired" | "releasing";
+
+/** What a hook's body says of a range. */
+export interface RangeFields extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
+  readonly epoch: number;
+  readonly fenceToken?: Pick<OwnedRange["fenceToken"], "clusterId">;
+}
+
+/** A range's `application` state, once `acquired` has succeeded for it at some time. */
+interface Told {
+  readonly range: OwnedRange;
+  /** The service's process that has loaded the range. undefined: it has yet to hear of it. */
+  process: AbortSignal | undefined;
+}
+
+const EVERYTHING: RangeFields = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epochFloor: 0 };
+
+export interface HooksOptions {
+  readonly id: string;
+  readonly keyspace: string;
+  readonly upstream: string;
+  readonly hooksPath: string;
+  readonly hookTimeoutMs: number;
+  readonly drainMs: number;
+  readonly hookConcurrency?: number | undefined;
+  readonly health: Pick<ServiceHealth, "onAnswer" | "onError">;
+  /** Gets the failures that are not thrown to the node. */
+  readonly warn: (error: unknown) => void;
+}
+
+export class Hooks implements RangeParticipant {
+  readonly flushes: { readonly limitMs: number; readonly atOnce: number };
+  readonly counts: Record<"ok" | "failed", number> = { ok: 0, failed: 0 };
+  /** The `releasing` hooks that the service has been sent and has not answered. */
+  flushCount = 0;
+  readonly #options: HooksOptions;
+  readonly #queue: SpanQueue;
+  readonly #ranges: Pick<RangeLookup, "all" | "get">;
+  /** Lasts from the first time that a process of the service is ready until it is gone. */
+  #process = abortedController();
+  /** Lasts while that process answers. */
+  #contact = abortedController();
+
+  constructor(options: HooksOptions, ranges: Pick<RangeLookup, "all" | "get">) {
+    this.#options = options;
+    this.#ranges = ranges;
+    this.flushes = { limitMs: options.drainMs, atOnce: options.hookConcurrency ?? HOOKS_AT_ONCE };
+    this.#queue = new SpanQueue(this.flushes.atOnce);
+  }
+
+  /** Whether the range's requests must wait, because a restarted service has not loaded it. */
+  isUnheard(rangeId: string): boolean {
+    const told = toldOf(this.#ranges.get(rangeId));
+    return told !== undefined && !isLoaded(told);
+  }
+
+  onService(state: ServiceState): void {
+    if (state === "gone" || state === "silent") this.#contact.abort();
+    if (state === "gone") this.#process.abort();
+    const isKnownToAnswer = state === "unready" && !this.#process.signal.aborted;
+    if (state !== "ready" && !isKnownToAnswer) return;
+    if (this.#contact.signal.aborted) this.#contact = new AbortController();
+    if (!this.#process.signal.aborted) return;
+    this.#process = new AbortController();
+    void this.#notify("reset", EVERYTHING);
+    for (const entry of this.#ranges.all()) void this.#remind(entry);
+  }
+
+  /** Rejects unless the service succeeds. The node then calls it again. */
+  async acquired(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
+    const { signal } = this.#contact;
+    const checkContact = (): void => {
+      if (signal.aborted) throw new Error("the service does not answer");
+    };
+    checkContact();
+    await this.#queue.run(range.span, async () => {
+      checkContact();
+      const process = this.#process.signal;
+      await this.#post("acquired", range);
+      entry.application = { range, process } satisfies Told;
+    });
+  }
+
+  /** Rejects if the service fails, but does not wait for one that is dead or frozen. */
+  async releasing(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
+    const { signal } = this.#contact;
+    const flush = async (): Promise<void> => {
+      // Once the range is lost, a flush could overwrite the next owner's data.
+      const told = toldOf(entry);
+      if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
+      this.flushCount++;
+      await this.#post("releasing", range).finally(() => this.flushCount--);
+    };
+    // Only a flush has a deadline, after which state is lost.
+    await this.#whileInContact(this.#queue.run(range.span, flush, true));
+    if (!signal.aborted || this.#process.signal.aborted) return;
+    const what = `range ${range.rangeId} is handed over without a finished releasing hook`;
+    const remedy = "if it is only busy, raise --health-timeout";
+    this.#options.warn(new Error(`${what}, because the service does not answer; ${remedy}`));
+  }
+
+  lost(range: OwnedRange, entry: ParticipantEntry): Promise<void> {
+    // If only a part of the range is lost, `reshaped` follows for the rest.
+    if (spansEqual(toldOf(entry)?.range.span ?? range.span, range.span))
+      entry.application = undefined;
+    return this.#notify("lost", range);
+  }
+
+  async reshaped(
+    { after, before }: Reshaped<OwnedRange>,
+    entries: Reshaped<ParticipantEntry>,
+  ): Promise<void> {
+    const parts = entries.before.flatMap((entry) => toldOf(entry) ?? []);
+    if (parts.length === 0) return;
+    const process = parts.every(isLoaded) ? this.#process.signal : undefined;
+    for (const entry of entries.before) entry.application = undefined;
+    const spans = joinSpans(after.map(({ span }) => span));
+    const span = { ...WHOLE_SPAN, ...spans[0], endKey: spans.at(-1)?.endKey };
+    const lists = { before: before.map(rangeToJson), after: after.map(rangeToJson) };
+    const notified = this.#notify("reshaped", { ...EVERYTHING, span }, lists);
+    entries.after.forEach((entry, at) => {
+      entry.application = { range: after[at] ?? entry.range, process } satisfies Told;
+      void this.#remind(entry);
+    });
+    return notified;
+  }
+
+  /** Repeats `acquired` for a restarted service, until it succeeds or the range has left. */
+  async #remind(entry: ParticipantEntry): Promise<void> {
+    const [told, { signal }] = [toldOf(entry), this.#process];
+    if (told === undefined) return;
+    const isDue = (): boolean => !signal.aborted && toldOf(entry) === told && !isLoaded(told);
+    const attempt = async (): Promise<void> => {
+      if (!isDue() || this.#contact.signal.aborted) return;
+      await this.#post("acquired", told.range);
+      if (isDue()) told.process = signal;
+    };
+    await new Retry(DELAYS.patient, { timers: systemTimers }, signal).until(async () => {
+      if (isDue()) await this.#queue.run(told.range.span, attempt).catch(this.#options.warn);
+      return isDue() ? undefined : told;
+    });
+  }
+
+  /** The notice keeps its place in the queue while the service is frozen. Never rejects. */
+  #notify(event: Notice, range: RangeFields, more?: object): Promise<void> {
+    const { signal } = this.#process;
+    const deliver = async (): Promise<void> => {
+      const retry = new Retry(DELAYS.urgent, { timers: systemTimers }, signal);
+      for (let failures = 0; !signal.aborted;) {
+        try {
+          if (!this.#contact.signal.aborted) return await this.#post(event, range, more);
+        } catch (error) {
+          if (++failures === NOTICE_ATTEMPTS) return this.#options.warn(error);
+        }
+        await retry.wait();
+      }
+    };
+    return this.#whileInContact(this.#queue.run(range.span, deliver));
+  }
+
+  #whileInContact(work: Promise<void>): Promise<void> {
+    const { signal } = this.#contact;
+    return new Promise((resolve, reject) => {
+      void work.then(resolve, reject).then(onAbort(signal, resolve));
+      if (signal.aborted) resolve();
+    });
+  }
+
+  async #post(event: HookEvent, range: RangeFields, more?: object): Promise<void> {
+    const { health, hooksPath: path, hookTimeoutMs, id, keyspace, upstream } = this.#options;
+    const body = JSON.stringify({ event, node: id, keyspace, ...rangeToJson(range), ...more });
+    const headers = { "content-type": "application/json", "cadastre-event": event };
+    const call = linkAborts(this.#process.signal);
+    try {
+      const options = { method: "POST", path, headers, signal: call.signal };
+      const ended = await limited(
+        callService(upstream, options, body),
+        systemTimers,
+        hookTimeoutMs,
+      );
+      if (ended.kind !== "answered") throw new Error(`no answer within ${hookTimeoutMs} ms`);
+      health.onAnswer();
+      const { statusCode = 0 } = ended.value;
+      if (statusCode >= 300) throw new Error(`it answered ${statusCode} and not 2xx`);
+      this.counts.ok++;
+    } catch (error) {
+      this.counts.failed++;
+      health.onError(error);
+      throw new Error(`the ${event} hook at ${path} failed: ${toError(error).message}`);
+    } finally {
+      call.abort();
+      call.release();
+    }
+  }
+}
+
+/** The span and the epochs are spelt as in the headers of a request. */
+export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: RangeFields): object {
+  const end = span.endKey === undefined ? "" : bytesToHex(span.endKey);
+  return {
+    range: rangeId,
+    span: `${bytesToHex(span.startKey)}-${end}`,
+    epoch: String(epoch),
+    epochFloor: String(epochFloor),
+    cluster: fenceToken?.clusterId,
+  };
+}
+
+function toldOf(entry: ParticipantEntry | undefined): Told | undefined {
+  return entry?.application as Told | undefined;
+}
+
+function isLoaded({ process }: Told): boolean {
+  return process?.aborted === false;
+}
+
+function abortedController(): AbortController {
+  const controller = new AbortController();
+  controller.abort();
+  return controller;
+}

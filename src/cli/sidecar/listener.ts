@@ -1,0 +1,174 @@
+/**
+ * The HTTP port of a sidecar or gateway: its limits, and a way to close it that fails no request.
+ * Only the headers of a request have a timeout, because an upload may take any time.
+ */
+
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { Server as NetServer, type Socket } from "node:net";
+import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { listenErrorOf } from "../../directory/admin/listen-error.ts";
+import { ProxyRequest } from "../../library/proxy/upgrade.ts";
+import type { ProxyListener } from "../../index.ts";
+import { splitAddress } from "../../directory/server/config/schema.ts";
+import { connectionCounts } from "../../directory/server/transport/descriptor-limit.ts";
+import { within } from "../../directory/server/transport/system.ts";
+import {
+  HEADER_BYTES_MAX,
+  HEADER_COUNT_MAX,
+  ROUTED_HEADER_BYTES_MAX,
+  ROUTED_HEADER_COUNT_MAX,
+} from "./limits.ts";
+import type { PortTls } from "./port-tls.ts";
+import { refuse } from "./refuse.ts";
+
+/** After so long without a request, callers are taken to have moved on. */
+const QUIET_MS = 1_000;
+const LOOK_MS = 20;
+/** Node's default listen backlog. */
+const BACKLOG = 511;
+const TOO_LARGE = {
+  reason: "INVALID",
+  message:
+    "the request has too many or too large headers; " +
+    `send at most ${HEADER_COUNT_MAX}, and ${HEADER_BYTES_MAX} bytes with the URL`,
+} as const;
+
+export interface ListenerOptions {
+  /** host:port. */
+  readonly listen: string;
+  readonly maxConnections: number;
+  readonly headerTimeoutMs: number;
+  readonly keepAliveMs: number;
+  readonly drainMs: number;
+}
+
+export class Listener {
+  droppedCount = 0;
+  readonly proxy: ProxyListener;
+  readonly #options: ListenerOptions;
+  readonly #server: Server;
+  readonly #sockets = new Set<Socket>();
+  #acceptedCount = 0;
+  #requestCount = 0;
+
+  constructor(proxy: ProxyListener, options: ListenerOptions, tls: PortTls | undefined) {
+    this.proxy = proxy;
+    this.#options = options;
+    const server = createServer({
+      IncomingMessage: ProxyRequest,
+      maxHeaderSize: ROUTED_HEADER_BYTES_MAX,
+      headersTimeout: options.headerTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(options.headerTimeoutMs / 10),
+      requestTimeout: 0,
+      keepAliveTimeout: options.keepAliveMs,
+      keepAlive: true,
+      keepAliveInitialDelay: 60_000,
+    }) as Server;
+    // Node silently drops the headers beyond its own limit, so `#admit` counts them instead.
+    server.maxHeadersCount = 0;
+    // A connection in use takes a second descriptor, for the next hop.
+    server.maxConnections = Math.ceil(connectionCounts(2 * options.maxConnections).grpc / 2);
+    tls?.secure(server, { hasProbes: false });
+    server.on("connection", (socket) => {
+      this.#acceptedCount++;
+      this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
+    });
+    server.on("request", (request, response) => {
+      if (this.#admit(request, response)) proxy(request, response);
+    });
+    // No listener can keep an upgrade from another, so the proxy listens on a second server.
+    const upgrades = createServer();
+    proxy.attach(upgrades);
+    server.on("upgrade", (request, socket, head) => {
+      if (this.#admit(request, request.socket)) upgrades.emit("upgrade", request, socket, head);
+    });
+    this.#server = server;
+  }
+
+  get connectionCount(): number {
+    return this.#sockets.size;
+  }
+
+  /** Rejects with a ListenError. `onRefused` hears why a connection was not accepted. */
+  async open(onRefused: (why: string) => void): Promise<void> {
+    const server = this.#server;
+    await listenOn(server, this.#options.listen);
+    server.on("error", ({ message }) => onRefused(message));
+    server.on("drop", () => {
+      this.droppedCount++;
+      onRefused(`${server.maxConnections} are open; raise --max-connections and \`ulimit -n\``);
+    });
+  }
+
+  /**
+   * Closes the port, and returns the number of requests that had to be cut off. Closing an idle
+   * connection could cross its next request, so each response says `connection: close` instead, and
+   * we close the remaining connections only when requests have stopped coming.
+   */
+  async drain(): Promise<number> {
+    const { drainMs } = this.#options;
+    void this.proxy.drain();
+    // A load balancer takes a while to notice that this process is not ready.
+    await this.#untilQuiet(performance.now() + drainMs / 2, () => false);
+    await this.#stopAccepting();
+    const untilMs = performance.now() + drainMs;
+    await this.#untilQuiet(untilMs, () => this.#sockets.size === 0);
+    await within(Math.max(0, untilMs - performance.now()), this.proxy.drain());
+    const { open } = this.proxy.stats();
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+    return open;
+  }
+
+  #admit(request: IncomingMessage, reply: ServerResponse | Socket): boolean {
+    this.#requestCount++;
+    if (isWithinLimits(request)) return true;
+    refuse(reply, 431, TOO_LARGE);
+    return false;
+  }
+
+  /** Quiet is counted in looks, so that a stall of this process does not pass for it. */
+  async #untilQuiet(untilMs: number, isDone: () => boolean): Promise<void> {
+    for (let quietMs = 0; quietMs < QUIET_MS && !isDone() && performance.now() < untilMs;) {
+      const count = this.#requestCount;
+      await delay(LOOK_MS);
+      quietMs = count === this.#requestCount ? quietMs + LOOK_MS : 0;
+    }
+  }
+
+  /** The kernel resets what is in the backlog, of which Node accepts one connection each turn. */
+  async #stopAccepting(): Promise<void> {
+    for (let [turns, count] = [0, -1]; count !== this.#acceptedCount && turns < BACKLOG; turns++) {
+      count = this.#acceptedCount;
+      await nextTurn();
+    }
+    // The HTTP server's own `close` would end the idle connections too.
+    NetServer.prototype.close.call(this.#server);
+  }
+}
+
+/** Rejects with a ListenError if the port cannot be opened. Leaves it closed. */
+export async function checkPort(address: string): Promise<void> {
+  const server = new NetServer((socket) => socket.destroy());
+  await listenOn(server, address);
+  await once(server.close(), "close");
+}
+
+async function listenOn(server: NetServer, address: string): Promise<void> {
+  try {
+    await once(server.listen(splitAddress(address)), "listening");
+  } catch (error) {
+    throw listenErrorOf(address, "--listen", error);
+  }
+}
+
+function isWithinLimits({ headers, rawHeaders, url = "" }: IncomingMessage): boolean {
+  const count = rawHeaders.length / 2;
+  // A routed request is never forwarded, and the parser has checked its size.
+  const isRouted = "cadastre-node" in headers && "cadastre-keyspace" in headers;
+  if (isRouted) return count <= ROUTED_HEADER_COUNT_MAX;
+  let bytes = url.length;
+  for (const text of rawHeaders) bytes += text.length;
+  return count <= HEADER_COUNT_MAX && bytes <= HEADER_BYTES_MAX;
+}

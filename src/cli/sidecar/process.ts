@@ -1,0 +1,124 @@
+/**
+ * The life of a sidecar or gateway process. Probes answer from the start. The port opens only when
+ * requests can be routed: until then callers are refused a connection, which they can safely retry
+ * elsewhere. At a stop the port stays open until the node has left.
+ */
+
+import { type AdminServer, serveSurface } from "../../directory/admin/server.ts";
+import { onAbort } from "../../library/client/wait.ts";
+import type { ProxyListener } from "../../index.ts";
+import { LogLimit } from "../../directory/net/log-limit.ts";
+import type { Logger } from "../../directory/replica/ports.ts";
+import { isLoopback } from "../../directory/server/config/complete.ts";
+import { splitAddress } from "../../directory/server/config/schema.ts";
+import { limitHttpConnections } from "../../directory/server/transport/connection-limit.ts";
+import { systemClock } from "../../directory/server/transport/system.ts";
+import { checkPort, Listener, type ListenerOptions } from "./listener.ts";
+import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
+import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
+
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+
+export interface FrontOptions extends ListenerOptions {
+  readonly keyspace: string;
+  /** host:port of probes and metrics. */
+  readonly http?: string | undefined;
+  readonly allowedHosts?: readonly string[] | undefined;
+  readonly tls?: Pick<PortTlsOptions, "files" | "mode"> | undefined;
+  readonly logger: Logger;
+  /** Asks for a graceful stop. */
+  readonly signal: AbortSignal;
+}
+
+/** What stands behind the port. A gateway has no service. */
+export interface Backend {
+  /** Resolves to undefined if the process was asked to stop first. */
+  start(): Promise<ProxyListener | undefined>;
+  facts?(): ServiceFacts;
+  /** Resolves if the cluster stops the node, or has been replaced. */
+  readonly failed?: Promise<Error | undefined>;
+  leave?(): Promise<void>;
+}
+
+/** Serves until the signal. Throws a ListenError, and the backend's failure. */
+export async function runFront(options: FrontOptions, backend: Backend): Promise<void> {
+  const { keyspace, listen, logger, signal } = options;
+  const log = new LogLimit(logger, systemClock);
+  const onClosed = (identity: string, why: string): void =>
+    log.warn("connectionClosed", identity, { identity, why });
+  const tls = options.tls && new PortTls({ ...options.tls, keyspace, onClosed });
+  let listener: Listener | undefined;
+  let admin: Pick<AdminServer, "close"> | undefined;
+  let failure: Error | undefined;
+  try {
+    admin = await openAdmin(options, tls, () => ({
+      keyspace,
+      stats: listener?.proxy.stats(),
+      connectionCount: listener?.connectionCount ?? 0,
+      droppedCount: listener?.droppedCount ?? 0,
+      isStopping: signal.aborted || failure !== undefined,
+      service: backend.facts?.(),
+    }));
+    await checkPort(listen);
+    const proxy = await backend.start();
+    if (proxy === undefined) return;
+    listener = new Listener(proxy, options, tls);
+    await listener.open((why) => log.warn("connectionRefused", why, { why }));
+    for (const warning of openPortWarnings(options, options.tls?.mode)) {
+      logger.warn("configWarning", { warning });
+    }
+    if (options.tls?.files.current.certificate?.keyUsage?.includes(SERVER_AUTH) === false) {
+      const warning = "TLS callers will reject this certificate; issue one with --host";
+      logger.warn("configWarning", { warning });
+    }
+    logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });
+    failure = await untilStop(signal, backend);
+    logger.info("stopping");
+    await backend.leave?.();
+    const count = await listener.drain();
+    if (count > 0) logger.warn("requestsCutOff", { count, remedy: "raise --drain" });
+    if (failure !== undefined) throw failure;
+    logger.info("stopped");
+  } finally {
+    await backend.leave?.();
+    tls?.close();
+    await admin?.close();
+  }
+}
+
+async function openAdmin(
+  { allowedHosts, http, logger }: FrontOptions,
+  tls: PortTls | undefined,
+  read: () => FrontFacts,
+): Promise<Pick<AdminServer, "close"> | undefined> {
+  if (http === undefined) return undefined;
+  const admin = await serveSurface(frontSurface(read), {
+    listen: splitAddress(http),
+    setting: "--http",
+    allowedHosts,
+    guard: tls?.guard,
+    onError: (error) => logger.error("adminRequestFailed", { error }),
+  });
+  const endLimit = limitHttpConnections(admin.address, logger);
+  return { close: () => admin.close().finally(endLimit) };
+}
+
+/** One warning for each port that accepts plain HTTP from beyond this machine (law 32). */
+export function openPortWarnings(
+  { http, listen }: Pick<FrontOptions, "http" | "listen">,
+  mode: TlsMode | undefined,
+): string[] {
+  if (mode === "required" || mode === "mutual") return [];
+  const remedy = "give --listen-tls required, or keep it on a network that you trust";
+  return [listen, http]
+    .filter((address) => address !== undefined && !isLoopback(splitAddress(address).host))
+    .map((address) => `${address}: open to the network without TLS; ${remedy}`);
+}
+
+function untilStop(signal: AbortSignal, { failed }: Backend): Promise<Error | undefined> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve(undefined);
+    onAbort(signal, () => resolve(undefined));
+    void failed?.then(resolve);
+  });
+}

@@ -1,0 +1,154 @@
+/**
+ * Health of the service behind a sidecar (law 39). The port says whether the service's process
+ * exists, and the health path whether it works. A service that is slow to accept connections, or
+ * that answers other requests while a health check waits, is healthy (law 40).
+ */
+
+import { EventEmitter } from "node:events";
+import { connect } from "node:net";
+import { toError } from "../../library/errors.ts";
+import { limited, linkAborts, sleep, Waker } from "../../library/client/wait.ts";
+import { splitAddress } from "../../directory/server/config/schema.ts";
+import { systemTimers } from "../../directory/server/transport/system.ts";
+import { callService } from "./call-service.ts";
+
+const PROBE_EVERY_MS = 1_000;
+const PROBE_UNREADY_EVERY_MS = 250;
+/** The least time between two probes, however many requests fail. */
+const PROBE_GAP_MS = 50;
+const PORT_PATIENCE_MS = 5_000;
+const ABSENT: readonly unknown[] = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND"];
+
+/** "unready": its health path reports a failure. "silent": that path gives no answer. */
+export type ServiceState = "ready" | "unready" | "silent" | "gone";
+
+export interface ServiceHealthOptions {
+  readonly upstream: string;
+  readonly healthPath?: string | undefined;
+  readonly healthTimeoutMs: number;
+  /** A longer timeout for the moment. A single-threaded service is silent while it flushes. */
+  readonly patienceMs?: () => number;
+  /** Probes the port as often as it may, so that even a quick restart is noticed. */
+  readonly watchesRestarts: boolean;
+  readonly signal: AbortSignal;
+}
+
+export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] }> {
+  /** Undefined until the first probe has ended. */
+  state: ServiceState | undefined;
+  /** Undefined while the service is ready. */
+  problem: string | undefined = "the service has not answered yet";
+  readonly #options: ServiceHealthOptions;
+  readonly #portWaker = new Waker();
+  readonly #pathWaker = new Waker();
+  #answeredAtMs = 0;
+  #instance: string | undefined;
+
+  constructor(options: ServiceHealthOptions) {
+    super();
+    this.#options = options;
+  }
+
+  /** Probes until the signal aborts. */
+  async run(): Promise<void> {
+    const { healthPath, watchesRestarts } = this.#options;
+    const portEveryMs = watchesRestarts ? 0 : PROBE_EVERY_MS;
+    await Promise.all([
+      this.#repeat(this.#portWaker, portEveryMs, () => this.#probePort()),
+      healthPath === undefined
+        ? undefined
+        : this.#repeat(this.#pathWaker, PROBE_EVERY_MS, () => this.#probePath(healthPath)),
+    ]);
+  }
+
+  /** The service has answered a request or a hook. */
+  readonly onAnswer = (): void => {
+    this.#answeredAtMs = performance.now();
+  };
+
+  /** A request or a hook has failed. One broken connection proves nothing, so probes decide. */
+  readonly onError = (error: unknown): void => {
+    this.#noteAbsence(error);
+    this.#portWaker.wake();
+    this.#pathWaker.wake();
+  };
+
+  async #repeat(waker: Waker, everyMs: number, probe: () => Promise<void>): Promise<void> {
+    const { signal } = this.#options;
+    while (!signal.aborted) {
+      await probe();
+      await sleep(systemTimers, PROBE_GAP_MS, signal);
+      const delayMs = this.state === "ready" ? everyMs : Math.min(everyMs, PROBE_UNREADY_EVERY_MS);
+      await waker.pause(systemTimers, delayMs, signal);
+    }
+  }
+
+  /** Waits for the service to close too, so that probes do not fill a busy service's backlog. */
+  async #probePort(): Promise<void> {
+    const { healthPath, signal, upstream } = this.#options;
+    const socket = connect(splitAddress(upstream), () => {
+      socket.resume().end();
+      if (healthPath === undefined) this.#become("ready");
+    });
+    socket.on("error", (error) => this.#noteAbsence(error));
+    const closed = new Promise((resolve) => socket.once("close", resolve));
+    await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
+    socket.destroy();
+  }
+
+  async #probePath(path: string): Promise<void> {
+    const { healthTimeoutMs, signal, upstream } = this.#options;
+    const probe = linkAborts(signal);
+    try {
+      const answer = callService(upstream, { path, signal: probe.signal });
+      for (let restMs = healthTimeoutMs; restMs > 0;) {
+        const ended = await limited(answer, systemTimers, restMs);
+        if (ended.kind === "answered") {
+          const { headers, statusCode = 0 } = ended.value;
+          return this.#judge(statusCode, headers["cadastre-instance"]?.toString());
+        }
+        const timeoutMs = Math.max(healthTimeoutMs, this.#options.patienceMs?.() ?? 0);
+        restMs = this.#answeredAtMs + timeoutMs - performance.now();
+      }
+      this.#become("silent", `the service has answered nothing for ${healthTimeoutMs} ms`);
+    } catch (error) {
+      if (this.#noteAbsence(error)) return;
+      // Some servers close the connection when a handler throws. They can still flush.
+      const isSilent = performance.now() - this.#answeredAtMs >= healthTimeoutMs;
+      this.#become(
+        isSilent ? "silent" : "unready",
+        `GET ${path} failed: ${toError(error).message}`,
+      );
+    } finally {
+      probe.abort();
+      probe.release();
+    }
+  }
+
+  #judge(status: number, instance: string | undefined = this.#instance): void {
+    if ((this.#instance ?? instance) !== instance) this.#become("gone", "the service restarted");
+    this.#instance = instance;
+    this.onAnswer();
+    if (status < 400) this.#become("ready");
+    else this.#become("unready", `GET ${this.#options.healthPath} answered ${status}`);
+  }
+
+  /** Returns whether the error shows that nothing listens at the service's address. */
+  #noteAbsence(error: unknown): boolean {
+    // A host name with several addresses fails with one error for each.
+    const errors = error instanceof AggregateError ? (error.errors as unknown[]) : [error];
+    const codes = errors.map((one) => (one as NodeJS.ErrnoException).code);
+    const code = codes.find((one) => ABSENT.includes(one));
+    if (code === undefined) return false;
+    this.#become("gone", `nothing listens at ${this.#options.upstream} (${code})`);
+    return true;
+  }
+
+  #become(state: ServiceState, problem?: string): void {
+    if (this.#options.signal.aborted) return;
+    this.problem = problem;
+    if (state === this.state) return;
+    this.state = state;
+    this.emit("change", state);
+  }
+}

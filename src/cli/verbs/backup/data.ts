@@ -1,0 +1,169 @@
+// `cadastre data export` and `cadastre data import`: connects src/cli/archive to the process, and
+// shows its progress and its result.
+import { randomUUID } from "node:crypto";
+import path from "node:path";
+import { diskFolder } from "../../archive/disk-folder.ts";
+import { exportData } from "../../archive/export.ts";
+import { importData } from "../../archive/import.ts";
+import { type Manifest, totalOf } from "../../archive/manifest.ts";
+import {
+  type ArchiveContext,
+  ArchiveError,
+  type ArchiveFault,
+  checkRunning,
+} from "../../archive/ports.ts";
+import { dialOwners } from "../../../library/replication/grpc/dial-owners.ts";
+import { systemClock, systemTimers } from "../../../directory/server/transport/system.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import type { CliContext, JsonValue } from "../../context.ts";
+import { findKeyspace } from "../directory/keyspaces.ts";
+import { CliError, EXIT_BUG, failureOf, usageError } from "../../messages/failure.ts";
+import { spanText } from "../../render/keys.ts";
+import { countText } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { sizeText } from "./describe.ts";
+
+const REDRAW_MS = 200;
+/** Without a terminal, every report is a line of its own. */
+const LINE_MS = 2_000;
+const RETRY_LINE_MS = 5_000;
+
+const EXITS: Readonly<Record<ArchiveFault, number>> = {
+  damaged: EXIT.failed,
+  disk: EXIT.failed,
+  interrupted: EXIT.failed,
+  mismatch: EXIT.conflict,
+  notEmpty: EXIT.conflict,
+  unavailable: EXIT.unavailable,
+  unsupported: EXIT.failed,
+};
+
+interface Target {
+  readonly keyspace: string;
+  readonly dir: string;
+}
+
+export async function runExport(
+  world: VerbWorld,
+  context: CliContext,
+  target: Target,
+): Promise<void> {
+  const terms = { id: randomUUID(), startedAt: world.wallNow() };
+  const manifest = await run(world, context, target, (archive) => exportData(archive, terms));
+  context.print({
+    json: () => summaryJson(context, target, manifest),
+    text: () => `Exported ${amountText(manifest)} of keyspace ${target.keyspace} to ${target.dir}.`,
+  });
+}
+
+export async function runImport(
+  world: VerbWorld,
+  context: CliContext,
+  target: Target,
+): Promise<void> {
+  let isWriting = false;
+  const terms = { id: randomUUID(), onWriting: () => void (isWriting = true) };
+  const importing = run(world, context, target, (archive) => importData(archive, terms));
+  const { foundEntries, manifest, missingCopies } = await importing.catch((error: unknown) => {
+    const { exit, message, reason, remedy } = failureOf(error);
+    if (!isWriting || exit === EXIT_BUG) throw error;
+    const again = "it is safe to run the same import again, which completes it";
+    throw new CliError({
+      exit,
+      reason,
+      message: `${message}; keyspace ${target.keyspace} may now hold a part of the export`,
+      remedy: exit === EXIT.conflict ? (remedy ?? again) : again,
+    });
+  });
+  const lines = [`Imported ${amountText(manifest)} into keyspace ${target.keyspace}.`];
+  if (foundEntries > 0) lines.push(`It had ${countText(foundEntries, "key")} of them already.`);
+  if (missingCopies !== 0) {
+    lines.push("Every in-sync copy has them, but some ranges lack copies: see `cadastre status`.");
+  }
+  context.print({
+    json: () => ({
+      ...summaryJson(context, target, manifest),
+      foundKeys: foundEntries,
+      missingCopies: missingCopies ?? null,
+    }),
+    text: () => lines.join("\n"),
+  });
+}
+
+function run<T>(
+  world: VerbWorld,
+  context: CliContext,
+  { dir, keyspace: name }: Target,
+  work: (archive: ArchiveContext) => Promise<T>,
+): Promise<T> {
+  if (dir === "") throw usageError("the folder has no name", "give a path");
+  return withConnection(world, context, async ({ client, tls }, call) => {
+    const keyspace = await findKeyspace(client, name, call);
+    const endpoint = dialOwners(tls?.ca);
+    const interrupt = world.catchInterrupt();
+    try {
+      return await work({
+        client,
+        clock: systemClock,
+        timers: systemTimers,
+        endpoint,
+        keyspace,
+        folder: diskFolder(path.resolve(context.cwd, dir), dir),
+        stopped: interrupt.signal,
+        spanText: (span) => spanText(span, keyspace.kind),
+        ...reporters(context),
+      }).catch((error: unknown) => {
+        checkRunning(interrupt.signal);
+        throw error;
+      });
+    } catch (error) {
+      if (!(error instanceof ArchiveError)) throw error;
+      const { fault, message, remedy } = error;
+      throw new CliError({ message, remedy, exit: EXITS[fault], cause: error });
+    } finally {
+      context.showProgress("");
+      interrupt.dispose();
+      await endpoint.close();
+    }
+  });
+}
+
+function reporters(context: CliContext): Pick<ArchiveContext, "onProgress" | "onRetry"> {
+  const isTerminal = context.stderr.columns !== undefined;
+  let [shownAtMs, retriedAtMs] = [systemClock.nowMs(), -Infinity];
+  return {
+    onProgress: ({ bytes, share, step }) => {
+      if (systemClock.nowMs() - shownAtMs < (isTerminal ? REDRAW_MS : LINE_MS)) return;
+      shownAtMs = systemClock.nowMs();
+      const of = step === "exporting" ? " of the ranges" : "";
+      const line = `${step}: ${sizeText(bytes)}, ${Math.floor(100 * share)} %${of}`;
+      if (isTerminal) context.showProgress(line);
+      else context.note(line);
+    },
+    onRetry: (why) => {
+      if (systemClock.nowMs() - retriedAtMs < RETRY_LINE_MS) return;
+      retriedAtMs = systemClock.nowMs();
+      context.showProgress("");
+      context.note(`trying again, because ${why}`);
+    },
+  };
+}
+
+function amountText({ parts }: Manifest): string {
+  return `${countText(totalOf(parts, "entries"), "key")} (${sizeText(totalOf(parts, "bytes"))})`;
+}
+
+function summaryJson(
+  { cwd }: CliContext,
+  { dir, keyspace }: Target,
+  { clusterId, keyspace: source, parts, startedAt }: Manifest,
+): Readonly<Record<string, JsonValue>> {
+  return {
+    keyspace,
+    dir: path.resolve(cwd, dir),
+    keys: totalOf(parts, "entries"),
+    bytes: totalOf(parts, "bytes"),
+    files: parts.length,
+    source: { clusterId, keyspace: source, startedAt },
+  };
+}

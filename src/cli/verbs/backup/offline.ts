@@ -1,0 +1,72 @@
+// `cadastre backup verify` and `backup restore`. Both work on files alone, and neither talks to a
+// server.
+import path from "node:path";
+import { restoreBackup, verifyBackup } from "../../../directory/backup/restore.ts";
+import { generationOf, type ServerId } from "../../../common/base/brands.ts";
+import { ClusterServers } from "../../../directory/server/groups/cluster-servers.ts";
+import type { ServerConfig } from "../../../directory/server/config/schema.ts";
+import { systemTimers } from "../../../directory/server/transport/system.ts";
+import type { CliContext } from "../../context.ts";
+import { usageError } from "../../messages/failure.ts";
+import { countText } from "../../render/table.ts";
+import { headerJson } from "./describe.ts";
+import { choicesOf, grantsText, type RestoreFlags } from "./restore-options.ts";
+
+export async function verify(context: CliContext, name: string): Promise<void> {
+  const file = path.resolve(context.cwd, name);
+  const { header, image, sha256 } = await verifyBackup(file);
+  const keyspaceCount = image.root.state.keyspaces.size;
+  const nodeCount = image.root.state.nodes.size;
+  const rangeCount = image.shards
+    .flatMap(({ state }) => state.keyspaces.toValues())
+    .reduce((sum, { ranges }) => sum + ranges.size, 0);
+  context.print({
+    json: () => ({ file, sha256, ...headerJson(header), keyspaceCount, rangeCount, nodeCount }),
+    text: () =>
+      [
+        `${name} is a sound backup.`,
+        `Cluster:     ${header.clusterName} (${header.clusterId})`,
+        `Generation:  ${generationOf(image.root.revision)}`,
+        `Taken:       ${new Date(header.createdAtMs).toISOString()}`,
+        `By server:   ${header.serverId}, version ${header.productVersion}`,
+        `Keyspaces:   ${keyspaceCount}, with ${countText(rangeCount, "range")}`,
+        `Nodes:       ${nodeCount}`,
+        `SHA-256:     ${sha256}`,
+      ].join("\n"),
+  });
+}
+
+export async function restore(
+  context: CliContext,
+  name: string,
+  config: ServerConfig,
+  flags: RestoreFlags,
+): Promise<void> {
+  const { cluster, server } = config;
+  if (cluster.join) {
+    throw usageError(
+      "a server with cluster.join cannot be restored",
+      "list all servers of the new cluster in cluster.servers, and restore each of them",
+    );
+  }
+  const backup = await verifyBackup(path.resolve(context.cwd, name));
+  const dataDir = path.resolve(context.cwd, server.dataDir);
+  const { generation, lineage } = await restoreBackup(backup, {
+    ...choicesOf(flags),
+    clusterId: cluster.id,
+    name: cluster.name,
+    servers: new ClusterServers(config).configured,
+    targets: [{ serverId: server.id as ServerId, dataDir }],
+    timers: systemTimers,
+  });
+  const next =
+    cluster.servers.length === 1
+      ? "Start the server."
+      : `Restore every other server alike (each must print ${lineage}), and start them all.`;
+  context.print({
+    json: () => ({ serverId: server.id, dataDir, clusterId: cluster.id, generation, lineage }),
+    text: () =>
+      `Restored server ${server.id} into ${dataDir}: cluster ${cluster.id}, generation ` +
+      `${generation}.\n${next}\n${grantsText(flags)}`,
+  });
+}

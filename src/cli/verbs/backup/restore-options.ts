@@ -1,0 +1,101 @@
+// The options that `backup restore`, `dev --restore` and `cluster recover` share, and the errors of
+// backups as the CLI prints them.
+import { type Command, InvalidArgumentError } from "commander";
+import { GENERATION_LIMIT } from "../../../common/base/brands.ts";
+import { LEASE_MS_MAX, NAME_CHARS_MAX } from "../../../common/wire/limits.ts";
+import { parseWholeNumber } from "../../flags/arguments.ts";
+import { CliError } from "../../messages/failure.ts";
+import { durationToText } from "../../render/duration.ts";
+
+export interface ResumeFlags {
+  readonly ownersStopped?: boolean;
+  readonly acceptDataLoss?: boolean;
+}
+
+export interface GenerationFlags extends ResumeFlags {
+  readonly generation?: number;
+  readonly waitForNode?: readonly string[];
+}
+
+export interface RestoreFlags extends GenerationFlags {
+  readonly oldClusterDead?: boolean;
+}
+
+const LONGEST_LEASE = durationToText(LEASE_MS_MAX);
+
+export function addResumeOptions(command: Command): Command {
+  return command
+    .option(
+      "--owners-stopped",
+      "state that no storage node still serves under a lease of the old cluster (default: grant " +
+        `nothing for ${LONGEST_LEASE}, the longest permitted lease)`,
+    )
+    .option(
+      "--accept-data-loss",
+      "grant ranges with local data without waiting for every node's epochs; an older copy may win",
+    );
+}
+
+export function addGenerationOptions(command: Command): Command {
+  return addResumeOptions(command)
+    .option(
+      "--generation <n>",
+      "the new generation, above any that the cluster has had (default: the old one plus 1)",
+      (text) => parseWholeNumber(text, { min: 1, max: GENERATION_LIMIT - 1, what: "a generation" }),
+    )
+    .option(
+      "--wait-for-node <id>",
+      "also wait for the epochs of this storage node, which registered later; repeatable",
+      (id, before: readonly string[] | undefined) => [...(before ?? []), parseNodeId(id)],
+    );
+}
+
+export function addRestoreOptions(command: Command): Command {
+  return addGenerationOptions(command).option(
+    "--old-cluster-dead",
+    "state that no server of the old cluster will run again, so that its id can be kept",
+  );
+}
+
+export function choicesOf(flags: RestoreFlags): {
+  readonly generation: number | undefined;
+  readonly ownersStopped: boolean;
+  readonly acceptDataLoss: boolean;
+  readonly waitForNodes: readonly string[];
+  readonly isOldClusterDead: boolean;
+} {
+  return {
+    generation: flags.generation,
+    ownersStopped: flags.ownersStopped === true,
+    acceptDataLoss: flags.acceptDataLoss === true,
+    waitForNodes: flags.waitForNode ?? [],
+    isOldClusterDead: flags.oldClusterDead === true,
+  };
+}
+
+/** What the operator can expect of grants in the new generation. */
+export function grantsText({ ownersStopped }: ResumeFlags): string {
+  if (ownersStopped === true) return "`cadastre backup status` shows whether grants still wait.";
+  return (
+    `Nothing is granted for the first ${LONGEST_LEASE}, while old leases may still run. If none ` +
+    "does, run `cadastre backup resume --owners-stopped`."
+  );
+}
+
+/** Turns the errors of backups and of the disk into the CLI's. They are known by their names. */
+export async function explained<T>(run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!(error instanceof Error) || !["BackupError", "StorageError"].includes(error.name)) {
+      throw error;
+    }
+    const remedy = "remedy" in error ? { remedy: String(error.remedy) } : {};
+    throw new CliError({ message: error.message, cause: error, ...remedy });
+  }
+}
+
+function parseNodeId(text: string): string {
+  if (/^[\w.-]+$/.test(text) && text.length <= NAME_CHARS_MAX) return text;
+  throw new InvalidArgumentError("Give the id of a storage node.");
+}

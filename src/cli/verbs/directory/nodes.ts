@@ -1,0 +1,114 @@
+// The registered storage nodes: all pages, and those that a verb names, with a hint when one is
+// misspelt.
+import { InvalidArgumentError, Option } from "commander";
+import type { CallOptions } from "../../../library/client/calls/call.ts";
+import type { Client } from "../../../library/client/client.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
+import { nearMiss } from "../../../common/base/text/near-miss.ts";
+import type { Header, NodeRecord, PartialAnswer } from "../../../common/wire/api.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import {
+  LABEL_VALUE_CHARS_MAX,
+  LABELS_MAX,
+  NAME_CHARS_MAX,
+  SERVED_KEYSPACES_MAX,
+} from "../../../common/wire/limits.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
+import { isName, parseNames } from "./options.ts";
+import { joinPartial } from "./partial.ts";
+
+export interface AllNodes extends PartialAnswer {
+  readonly header: Header;
+  readonly nodes: readonly NodeRecord[];
+}
+
+/** Sessions and counts cover the shards that answered (law 41). */
+export async function listAllNodes(client: Client, options: CallOptions): Promise<AllNodes> {
+  const first = await client.directory.listNodes({ allowPartial: true }, options);
+  const pages = [first];
+  let pageToken = first.nextPageToken;
+  while (pageToken !== "") {
+    const page = await client.directory.listNodes({ pageToken, allowPartial: true }, options);
+    pages.push(page);
+    pageToken = page.nextPageToken;
+  }
+  return {
+    header: first.header,
+    nodes: pages.flatMap((page) => page.nodes),
+    ...joinPartial(pages),
+  };
+}
+
+/** Returns each node's state by its id. Routers and older servers tell none. */
+export async function nodeStates(
+  client: Client,
+  options: CallOptions,
+): Promise<ReadonlyMap<string, string>> {
+  try {
+    const { nodes } = await client.directory.getVerdict({}, options);
+    return new Map(nodes.map(({ nodeId, state }) => [nodeId, state]));
+  } catch (error) {
+    if (error instanceof CoordinationError) return new Map();
+    throw error;
+  }
+}
+
+export function nodeNamed(nodes: readonly NodeRecord[], nodeId: string): NodeRecord {
+  const found = nodes.find((node) => node.nodeId === nodeId);
+  if (found !== undefined) return found;
+  const meant = nearMiss(
+    nodeId,
+    nodes.map((node) => node.nodeId),
+  );
+  throw new CliError({
+    message: `there is no storage node "${nodeId}"`,
+    remedy:
+      meant === undefined
+        ? "`cadastre node list` shows those that are registered"
+        : `did you mean ${meant}?`,
+    exit: EXIT.notFound,
+  });
+}
+
+export function checkLabels(labels: Readonly<Record<string, string>>, flag: string): void {
+  const entries = Object.entries(labels);
+  if (entries.length > LABELS_MAX) throw usageError(`${flag}: at most ${LABELS_MAX} labels`);
+  for (const [name, value] of entries) {
+    if (!isName(name)) {
+      throw usageError(`${flag}: "${name}" is not 1 to ${NAME_CHARS_MAX} of A-Z a-z 0-9 _ . -`);
+    }
+    if (value.length > LABEL_VALUE_CHARS_MAX) {
+      throw usageError(`${flag}: the value of ${name} is longer than ${LABEL_VALUE_CHARS_MAX}`);
+    }
+  }
+}
+
+/** `--keyspace` of the verbs that run a storage node. */
+export function servedKeyspacesOption(): Option {
+  const help = "keyspace whose ranges placement may assign to this node; repeatable (default: all)";
+  return new Option("--keyspace <name>", help).argParser(
+    (text, before: readonly string[] | undefined) => {
+      const names = [...new Set([...(before ?? []), ...parseNames(text)])];
+      if (names.length <= SERVED_KEYSPACES_MAX) return names;
+      throw new InvalidArgumentError(`Give at most ${SERVED_KEYSPACES_MAX}, or none for all.`);
+    },
+  );
+}
+
+/** Found out before the first of many requests, so that none of them is refused half-way. */
+export async function requireSessions(
+  client: Client,
+  nodeIds: readonly string[],
+  call: CallOptions,
+): Promise<void> {
+  const { nodes } = await listAllNodes(client, call);
+  for (const nodeId of nodeIds) {
+    if (nodeNamed(nodes, nodeId).sessionOpen) continue;
+    throw new CliError({
+      message: `storage node ${nodeId} has no open session, so it cannot hold a lease`,
+      remedy: "start it first; `cadastre node list` shows its session",
+      exit: EXIT.conflict,
+      reason: "NO_SESSION",
+    });
+  }
+}

@@ -1,0 +1,228 @@
+// `cadastre import FILE`: another system's partition map as a keyspace. Without --apply it says
+// what the map holds and what is wrong with it, and talks to nobody.
+import { randomUUID } from "node:crypto";
+import type { Command } from "commander";
+import { Option } from "commander";
+import {
+  type ImportedMap,
+  isImportable,
+  MAP_FORMATS,
+  replicaNodesOf,
+  replicasPerRange,
+  withError,
+} from "../../importers/imported-map.ts";
+import type { MapFormat } from "../../importers/imported-map.ts";
+import { detectFormat } from "../../importers/detect-format.ts";
+import { importMap } from "../../importers/import-map.ts";
+import { renameOwners } from "../../importers/rename-owners.ts";
+import { summaryLines } from "../../importers/summary.ts";
+import type { CommitImportAnswer, KeyspaceRecord } from "../../../common/wire/api.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import type { CliContext, CommandModule, JsonValue } from "../../context.ts";
+import { gatherPairs, parseName } from "../directory/options.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
+import { addExamples } from "../../messages/help.ts";
+import { ownerIdError, withOwnerIdFinding, withReplicaLimitFinding } from "./owner-ids.ts";
+import { readText } from "./read-input.ts";
+import { sendImport } from "./send-import.ts";
+import { headerJson } from "../../render/json.ts";
+import { countText } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+
+interface ImportVerbOptions {
+  readonly keyspace: string;
+  readonly format?: MapFormat;
+  readonly apply?: boolean;
+  readonly as?: Readonly<Record<string, string>>;
+  readonly data?: KeyspaceRecord["dataKind"];
+  readonly replicas: boolean;
+  readonly extend?: boolean;
+  readonly datacenter?: string;
+}
+
+export function importCommand(world: VerbWorld): CommandModule {
+  return {
+    register(program: Command, context: CliContext): void {
+      const command = program
+        .command("import")
+        .description("Check another system's partition map, and import it with --apply.")
+        .argument("<file>", "the map file, or - for standard input")
+        .addOption(
+          new Option("--keyspace <name>", "target keyspace; created if it does not exist")
+            .argParser(parseName)
+            .makeOptionMandatory(),
+        )
+        .addOption(
+          new Option("--format <format>", "format of the file (default: detected)").choices(
+            MAP_FORMATS,
+          ),
+        )
+        .option(
+          "--apply",
+          "import the map; otherwise only check it (exit 1: it cannot be imported)",
+        )
+        .option(
+          "--as <old=new>",
+          "map an owner or replica in the file to a storage node id; repeatable",
+          gatherPairs,
+        )
+        .addOption(
+          new Option(
+            "--data <kind>",
+            "where a new keyspace's data is stored; none: owners are stateless (default: local)",
+          ).choices(["none", "shared", "local"]),
+        )
+        .option(
+          "--no-replicas",
+          "import only the owners, and ignore the replicas that the file lists",
+        )
+        .option("--extend", "extend the first and last range to the ends of the keyspace")
+        .option("--datacenter <name>", "cassandra-ring: only this datacenter's tokens")
+        .action((file: string, options: ImportVerbOptions) =>
+          runImport(world, context, file, options),
+        );
+      addExamples(command, [
+        {
+          run: "npx cadastre import map.jsonl --keyspace demo",
+          does: "check a map",
+        },
+        {
+          run: "npx cadastre import ring.txt --keyspace r --format cassandra-ring --apply",
+          does: "import a ring",
+        },
+      ]);
+    },
+  };
+}
+
+async function runImport(
+  world: VerbWorld,
+  context: CliContext,
+  file: string,
+  options: ImportVerbOptions,
+): Promise<void> {
+  const read = readText(file, world.readInput(file, context), (text) =>
+    readMap(file, text, options),
+  );
+  const map = withOwnerIdFinding(read);
+  if (options.apply !== true) {
+    context.print({ json: () => mapJson(map), text: () => summaryLines(map).join("\n") });
+    if (!isImportable(map)) context.setExitCode(EXIT.failed);
+    return;
+  }
+  for (const line of summaryLines(map)) context.note(line);
+  if (!isImportable(read)) {
+    throw new CliError({
+      message: `${file} cannot be imported: it has gaps, overlaps or other errors`,
+      remedy: "correct the listed problems; --extend extends the first and last range",
+    });
+  }
+  const idError = ownerIdError(map);
+  if (idError !== undefined) throw idError;
+  const answer = await apply(world, context, map, options);
+  context.print({
+    json: () => appliedJson(answer, options.keyspace),
+    text: () => appliedText(answer, options.keyspace),
+  });
+}
+
+async function apply(
+  world: VerbWorld,
+  context: CliContext,
+  map: ImportedMap,
+  options: ImportVerbOptions,
+): Promise<CommitImportAnswer> {
+  const interrupt = world.catchInterrupt();
+  try {
+    return await withConnection(world, context, ({ client }, call) =>
+      sendImport(client, map, {
+        keyspace: options.keyspace,
+        dataKind: options.data,
+        importId: `import-${randomUUID()}`,
+        call,
+        signal: interrupt.signal,
+        note: (line) => context.note(line),
+      }),
+    );
+  } finally {
+    interrupt.dispose();
+  }
+}
+
+function readMap(file: string, chunks: Iterable<string>, options: ImportVerbOptions): ImportedMap {
+  const detected = detectFormat(chunks);
+  const format = options.format ?? detected.format;
+  if (format === undefined) {
+    throw usageError(
+      `${file} does not look like a partition map`,
+      "give the output of nodetool ring, CLUSTER NODES, SHOW RANGES, SHOW TABLE ... REGIONS or " +
+        "pd-ctl region, or name its --format",
+    );
+  }
+  const { datacenter } = options;
+  const map = importMap(format, detected.text, {
+    extendOuterBounds: options.extend === true,
+    ownersOnly: !options.replicas,
+    ...(datacenter === undefined ? {} : { datacenter }),
+  });
+  if (map.ranges.length === 0) {
+    // Renaming would fail for want of owners, and hide why there are none.
+    if (detected.format === undefined || detected.format === format) return map;
+    return withError(
+      map,
+      "otherFormat",
+      `the text looks like ${detected.format}: leave --format out`,
+    );
+  }
+  const renamed = renameOwners(map, options.as ?? {});
+  if (!renamed.ok) throw usageError(`--as: ${renamed.error}`);
+  return withReplicaLimitFinding(renamed.value);
+}
+
+function mapJson(map: ImportedMap): JsonValue {
+  return {
+    format: map.format,
+    kind: map.kind,
+    hashFunction: map.hashFunction ?? null,
+    importable: isImportable(map),
+    rangeCount: String(map.ranges.length),
+    sourceRangeCount: String(map.sourceRanges),
+    owners: map.owners.map(({ name, address, ranges }) => ({
+      name,
+      address: address ?? null,
+      rangeCount: String(ranges),
+    })),
+    replicasPerRange: replicasPerRange(map),
+    replicas: replicaNodesOf(map).map(({ name, ranges }) => ({ name, rangeCount: String(ranges) })),
+    findings: map.findings.map(({ kind, severity, message, lines }) => ({
+      kind,
+      severity,
+      message,
+      lines,
+    })),
+    findingCounts: Object.fromEntries(
+      [...map.findingCounts].map(([kind, count]) => [kind, String(count)]),
+    ),
+  };
+}
+
+function appliedJson(answer: CommitImportAnswer, keyspace: string): JsonValue {
+  return {
+    keyspace,
+    rangeCount: String(answer.rangeCount),
+    grantedCount: String(answer.grantedCount),
+    header: headerJson(answer.header),
+  };
+}
+
+function appliedText(answer: CommitImportAnswer, keyspace: string): string {
+  const { rangeCount, grantedCount, header } = answer;
+  const waiting =
+    grantedCount === rangeCount
+      ? ""
+      : "; the others are granted to their intended owners when those open a session";
+  return (
+    `Imported ${countText(rangeCount, "range")} into ${keyspace} at revision ${header.revision}. ` +
+    `${countText(grantedCount, "range")} granted at once${waiting}.`
+  );
+}

@@ -1,0 +1,381 @@
+// `cadastre keyspace create | update | list`. Creating a manual keyspace with boundaries is two
+// steps of the directory; repeating the command after a failure between them does the second one.
+import { type Command, Option } from "commander";
+import type { GroupId } from "../../../common/base/brands.ts";
+import type { Bytes } from "../../../common/base/bytes.ts";
+import type { CallOptions } from "../../../library/client/calls/call.ts";
+import type { Client } from "../../../library/client/client.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
+import { partitionBounds, PARTITIONS_MAX } from "../../../common/keys/partitions.ts";
+import { type HashFunction, isHashed } from "../../../common/keys/position.ts";
+import type {
+  CreateKeyspaceRequest,
+  DataKind,
+  KeyspaceKind,
+  KeyspaceRecord,
+  LeaseMode,
+} from "../../../common/wire/api.ts";
+import { LEASE_MS_DEFAULT, RENEW_MS_MIN, renewMsMax } from "../../../common/wire/limits.ts";
+import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import type { CliContext, CommandModule } from "../../context.ts";
+import { keyspaceAction } from "../directory/keyspace-argument.ts";
+import { findKeyspace, listAllKeyspaces } from "../directory/keyspaces.ts";
+import { failureOf, usageError } from "../../messages/failure.ts";
+import { afterChange, failedAfter } from "../../messages/follow-up.ts";
+import { acceptExisting, type GivenOptions, givenOptions } from "./existing.ts";
+import { parseLease } from "./lease-options.ts";
+import { listKeyspaces } from "./list.ts";
+import * as balancing from "./balancing-options.ts";
+import * as copies from "./copy-options.ts";
+import * as resizing from "./change-replicas.ts";
+import { addExamples } from "../../messages/help.ts";
+import { shardOption } from "./shard-option.ts";
+import { readSplitKeys } from "./split-keys.ts";
+import { splitTextOf } from "./split-text.ts";
+import { registerDelete } from "./delete.ts";
+import {
+  addPlacementOptions,
+  placementOf,
+  type PlacementOptions,
+  placementText,
+} from "./placement-options.ts";
+import { durationToText } from "../../render/duration.ts";
+import { keyspaceJson } from "../../render/json.ts";
+import { countText } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+
+/** Up to 16 owners then differ by a quarter at most; beyond that, ranges are split. */
+const PARTITIONS_DEFAULT = 64;
+
+interface CreateOptions extends PlacementOptions, copies.Options {
+  readonly kind: KeyspaceKind;
+  readonly hashFunction?: HashFunction;
+  readonly partitions?: number;
+  readonly lease?: number;
+  readonly renew?: number;
+  readonly mode: LeaseMode;
+  readonly data: DataKind;
+  readonly splitAt?: string;
+  readonly splitFile?: string;
+  readonly shard?: GroupId;
+  readonly ifNotExists?: boolean;
+}
+
+type TermOptions = Pick<CreateOptions, "lease" | "renew">;
+type UpdateOptions = TermOptions & PlacementOptions & balancing.Options & copies.Options;
+
+type Settings = Omit<CreateKeyspaceRequest, "requestId" | "splitKeys">;
+
+export function keyspaceCommand(world: VerbWorld): CommandModule {
+  return {
+    register(program: Command, context: CliContext): void {
+      const keyspace = program
+        .command("keyspace")
+        .description("Create, update, delete and list keyspaces.");
+      addExamples(keyspace, [
+        { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ranges" },
+        { run: "npx cadastre keyspace list", does: "show all keyspaces" },
+      ]);
+      registerCreate(keyspace, context, world);
+      registerUpdate(keyspace, context, world);
+      registerDelete(keyspace, context, world);
+      const list = keyspace
+        .command("list")
+        .description("List the keyspaces, their leases and how many of their ranges are unowned.")
+        .action(() => listKeyspaces(world, context));
+      addExamples(list, [
+        { run: "npx cadastre keyspace list", does: "show all keyspaces" },
+        { run: "npx cadastre keyspace list -o json", does: "the same as JSON" },
+      ]);
+    },
+  };
+}
+
+function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld): void {
+  const create = keyspace
+    .command("create")
+    .description(
+      "Create a keyspace with one range, equal hash partitions, or the given split keys.",
+    )
+    .addOption(
+      new Option("--kind <kind>", "range: ordered keys; hash: hashed keys")
+        .choices(["range", "hash"])
+        .default("range"),
+    )
+    .addOption(
+      new Option(
+        "--hash-function <name>",
+        "hash function (default: xxh64); given: callers supply 64-bit tokens",
+      ).choices(["xxh64", "murmur3-cassandra", "crc16-redis", "given"] satisfies HashFunction[]),
+    )
+    .addOption(
+      new Option(
+        "--partitions <count>",
+        `number of equal token ranges (default: ${PARTITIONS_DEFAULT}, or 1 with the ` +
+          "function `given`)",
+      )
+        .argParser(parsePartitions)
+        .conflicts(["splitAt", "splitFile"]),
+    )
+    .option("--lease <duration>", "how long a lease lasts (default: 10s)", parseLease)
+    .option(
+      "--renew <duration>",
+      "how often owners renew (default: a third of the lease)",
+      parseDurationMs,
+    )
+    .addOption(
+      new Option(
+        "--mode <mode>",
+        "while the cluster is unavailable, owners stop or (affinity) keep serving",
+      )
+        .choices(["exclusive", "affinity"])
+        .default("exclusive"),
+    )
+    .addOption(
+      new Option("--data <kind>", "where a range's data is stored; none: owners are stateless")
+        .choices(["none", "shared", "local"])
+        .default("local"),
+    )
+    .addOption(
+      new Option(
+        "--split-at <keys>",
+        "comma-separated split keys, or tokens for hash (write a key's comma as \\x2c)",
+      ).conflicts("splitFile"),
+    )
+    .option("--split-file <file>", "file of split keys, one per line")
+    .option("--if-not-exists", "succeed if the keyspace exists, and keep its settings");
+  copies.addOptions(create.addOption(copies.replicasOption()));
+  addPlacementOptions(create.addOption(shardOption()));
+  keyspaceAction<CreateOptions>(
+    create,
+    "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
+    (name, options) => createUnlessPresent(world, context, name, options, givenOptions(create)),
+  );
+  addExamples(create, [
+    { run: "npx cadastre keyspace create demo --split-at g,m,t", does: "four ordered ranges" },
+    {
+      run: "npx cadastre keyspace create ring --kind hash --lease 30s",
+      does: "hashed keys, longer leases",
+    },
+  ]);
+}
+
+function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld): void {
+  const update = keyspace
+    .command("update")
+    .description(
+      "Change a keyspace's placement, rules for copies, or lease terms. Current leases are not " +
+        "shortened: new terms apply from each owner's next renewal.",
+    )
+    .option("--lease <duration>", "how long a lease lasts (default: unchanged)", parseLease)
+    .option(
+      "--renew <duration>",
+      "how often owners renew (default: a third of the lease)",
+      parseDurationMs,
+    );
+  addPlacementOptions(update);
+  update.addOption(
+    new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
+  );
+  copies.addOptions(update.addOption(copies.replicasOption("unchanged")));
+  balancing.addOptions(update);
+  keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
+    updateKeyspace(world, context, name, options),
+  );
+  addExamples(update, [
+    {
+      run: "npx cadastre keyspace update demo --lease 30s",
+      does: "fewer renewals, slower failover",
+    },
+    { run: "npx cadastre keyspace update demo --lease 3s --renew 1s", does: "faster failover" },
+    {
+      run: "npx cadastre keyspace update demo --placement auto",
+      does: "turn on automatic placement",
+    },
+  ]);
+}
+
+async function updateKeyspace(
+  world: VerbWorld,
+  context: CliContext,
+  name: string,
+  options: UpdateOptions,
+): Promise<void> {
+  const changesTerms = (options.lease ?? options.renew) !== undefined;
+  if (
+    !changesTerms &&
+    (options.replicas ?? options.minInSync ?? options.repairAfter) === undefined &&
+    !balancing.settingsOf(options) &&
+    placementOf(options, { placement: "auto" }) === undefined
+  ) {
+    throw usageError("nothing to update", "give --lease, --renew or --placement");
+  }
+  await withConnection(world, context, async ({ client }, call) => {
+    const before = await findKeyspace(client, name, { ...call, withCounts: true });
+    const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
+    const placement = placementOf(options, before);
+    const copying = resizing.changeOf(before, options);
+    const request = { keyspace: name, ...terms, ...placement, ...copying?.now };
+    const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
+    let { keyspace } =
+      (terms ?? placement ?? copying)
+        ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
+            throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
+          })
+        : { keyspace: before };
+    for (const line of resizing.warnings(before, keyspace, options)) context.note(line);
+    if (copying?.minInSyncLater !== undefined) {
+      const parts = { world, context, client, call };
+      keyspace = await resizing.raiseMinimum(parts, name, copying.minInSyncLater);
+    }
+    const leases =
+      `Keyspace ${name}: leases of ${durationToText(keyspace.leaseDurationMs)} renewed every ` +
+      `${durationToText(keyspace.renewIntervalMs)} (previously ` +
+      `${durationToText(before.leaseDurationMs)}, renewed every ` +
+      `${durationToText(before.renewIntervalMs)}).`;
+    const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
+    const copied = `Keyspace ${name}: data ${copies.dataText(keyspace)}.`;
+    const lines = [terms && leases, placement && placed, copying && copied, ...balanced];
+    context.print({
+      json: () => ({ keyspace: keyspaceJson(keyspace) }),
+      text: () => lines.filter((line) => line !== undefined).join("\n"),
+    });
+  });
+}
+
+function parsePartitions(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: PARTITIONS_MAX, what: "a number of partitions" });
+}
+
+async function createUnlessPresent(
+  world: VerbWorld,
+  context: CliContext,
+  name: string,
+  options: CreateOptions,
+  given: GivenOptions,
+): Promise<void> {
+  try {
+    return await createKeyspace(world, context, name, options);
+  } catch (error) {
+    const { reason } = failureOf(error);
+    // A keyspace that was merged into one range looks unfinished, but refuses new boundaries.
+    const exists = reason === "ALREADY_EXISTS" || reason === "ALREADY_GRANTED";
+    if (!exists || options.ifNotExists !== true) throw error;
+  }
+  await acceptExisting(world, context, name, given);
+}
+
+async function createKeyspace(
+  world: VerbWorld,
+  context: CliContext,
+  name: string,
+  options: CreateOptions,
+): Promise<void> {
+  const settings = settingsOf(name, options);
+  const splitKeys = splitKeysOf(settings, options, context);
+  await withConnection(world, context, async ({ client }, call) => {
+    // The ranges of an auto keyspace are granted at once, so it is created with all of them.
+    const isAuto = settings.placement === "auto";
+    const keyspace = isAuto
+      ? (await client.keyspaces.createKeyspace({ ...settings, splitKeys }, call)).keyspace
+      : await createOrResume(client, settings, splitKeys.length > 0, call);
+    // Not the count in the answer: that server may not have applied the first range yet.
+    let rangeCount = splitKeys.length + 1;
+    if (!isAuto && splitKeys.length > 0) {
+      const defined = await afterChange(
+        `keyspace ${name} was created with one range`,
+        client.keyspaces.defineRanges({ keyspace: name, splitKeys }, call),
+      );
+      ({ rangeCount } = defined);
+    }
+    const made = { ...keyspace, rangeCount, unownedCount: rangeCount };
+    context.print({
+      json: () => ({ keyspace: keyspaceJson(made) }),
+      text: () =>
+        `Created keyspace ${name}: ${countText(rangeCount, "range")}, leases of ` +
+        `${durationToText(made.leaseDurationMs)} renewed every ` +
+        `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, ` +
+        `data ${copies.dataText(made)}` +
+        (isAuto ? `, placement ${placementText(made)}.` : "."),
+    });
+    for (const line of copies.advice(made, options)) context.note(line);
+  });
+}
+
+function settingsOf(name: string, options: CreateOptions): Settings {
+  const { kind, hashFunction, mode, data } = options;
+  const placement = placementOf(options);
+  if (kind === "range" && (hashFunction ?? options.partitions) !== undefined) {
+    const flag = hashFunction === undefined ? "--partitions" : "--hash-function";
+    throw usageError(`${flag}: only for hash keyspaces`, "add --kind hash, or leave it out");
+  }
+  const { replicas = 1 } = options;
+  if (replicas > 1 && (data !== "local" || mode !== "exclusive")) {
+    throw usageError("--replicas: only with --data local and --mode exclusive", "leave it out");
+  }
+  return {
+    ...(replicas > 1 ? { replicas } : {}),
+    ...copies.settingsOf(options, replicas),
+    ...(options.shard === undefined ? {} : { shard: options.shard }),
+    name,
+    kind,
+    hashFunction: kind === "hash" ? (hashFunction ?? "xxh64") : undefined,
+    leaseMode: mode,
+    dataKind: data,
+    ...termsOf(options, LEASE_MS_DEFAULT),
+    ...(placement?.placement === "auto" ? placement : {}),
+  };
+}
+
+function termsOf(
+  options: TermOptions,
+  otherwiseMs: number,
+): Pick<Settings, "leaseDurationMs" | "renewIntervalMs"> {
+  const leaseDurationMs = options.lease ?? otherwiseMs;
+  const longestMs = renewMsMax(leaseDurationMs);
+  const renewIntervalMs = options.renew ?? longestMs;
+  if (renewIntervalMs < RENEW_MS_MIN || renewIntervalMs > longestMs) {
+    throw usageError(
+      `--renew: with leases of ${durationToText(leaseDurationMs)} the interval must be ` +
+        `${RENEW_MS_MIN}ms to ${longestMs}ms`,
+      "give another --renew, or a longer --lease",
+    );
+  }
+  return { leaseDurationMs, renewIntervalMs };
+}
+
+/** Nobody knows how given tokens are spread, so they are not parted unasked. */
+function splitKeysOf(settings: Settings, options: CreateOptions, context: CliContext): Bytes[] {
+  const { kind, hashFunction } = settings;
+  if (hashFunction === undefined || (options.splitAt ?? options.splitFile) !== undefined) {
+    return readSplitKeys(splitTextOf(options, context, kind === "hash"), kind);
+  }
+  const count = options.partitions ?? (isHashed(hashFunction) ? PARTITIONS_DEFAULT : 1);
+  return partitionBounds(hashFunction, count);
+}
+
+/** If it exists with these settings and only its boundaries are still to set, goes on with it. */
+async function createOrResume(
+  client: Client,
+  settings: Settings,
+  hasSplitKeys: boolean,
+  call: CallOptions,
+): Promise<KeyspaceRecord> {
+  try {
+    const { keyspace } = await client.keyspaces.createKeyspace(settings, call);
+    return keyspace;
+  } catch (error) {
+    const exists = error instanceof CoordinationError && error.reason === "ALREADY_EXISTS";
+    if (!exists || !hasSplitKeys) throw error;
+    const { keyspaces } = await listAllKeyspaces(client, { ...call, withCounts: true });
+    const found = keyspaces.find(({ name, uncounted }) => name === settings.name && !uncounted);
+    if (found === undefined || found.rangeCount > 1 || !hasSettings(found, settings)) throw error;
+    return found;
+  }
+}
+
+function hasSettings(keyspace: KeyspaceRecord, settings: Settings): boolean {
+  if (keyspace.placement === "auto" || keyspace.replicas !== settings.replicas) return false;
+  const found = { ...keyspace, shard: keyspace.group, minInSync: keyspace.minInSync ?? 1 };
+  return Object.entries(settings).every(([key, value]) => found[key as keyof Settings] === value);
+}

@@ -1,0 +1,62 @@
+// `cadastre keyspace list`: every keyspace with its settings and counts. A shard that does not
+// answer leaves the counts of its keyspaces unknown.
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { CliContext } from "../../context.ts";
+import { listAllKeyspaces } from "../directory/keyspaces.ts";
+import { countCell, notePartial } from "../directory/partial.ts";
+import { durationToText } from "../../render/duration.ts";
+import { headerJson, keyspaceJson } from "../../render/json.ts";
+import { type Column, tableLines } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import * as copies from "./copy-options.ts";
+import { placementText } from "./placement-options.ts";
+
+const KEYSPACE_COLUMNS: readonly Column[] = [
+  { title: "KEYSPACE" },
+  { title: "KIND" },
+  { title: "RANGES", align: "right" },
+  { title: "UNOWNED", align: "right" },
+  { title: "LEASE", align: "right" },
+  { title: "RENEWED", align: "right" },
+  { title: "MODE" },
+  { title: "DATA" },
+  { title: "STATE" },
+  { title: "PLACEMENT" },
+];
+
+export async function listKeyspaces(world: VerbWorld, context: CliContext): Promise<void> {
+  await withConnection(world, context, async ({ client }, call) => {
+    const counted = { ...call, withCounts: true };
+    const { header, keyspaces, ...partial } = await listAllKeyspaces(client, counted);
+    context.print({
+      json: () => ({
+        header: headerJson(header),
+        keyspaces: keyspaces.map(keyspaceJson),
+        ...partial,
+      }),
+      text: () =>
+        tableLines(KEYSPACE_COLUMNS, keyspaces.map(keyspaceRow), {
+          color: context.options.color,
+        }).join("\n"),
+    });
+    notePartial(context, partial);
+    if (keyspaces.length === 0)
+      context.note("There are no keyspaces. Create one: cadastre keyspace create NAME");
+  });
+}
+
+function keyspaceRow(keyspace: KeyspaceRecord): string[] {
+  const { kind, hashFunction } = keyspace;
+  return [
+    keyspace.name,
+    hashFunction === undefined ? kind : `${kind}, ${hashFunction}`,
+    countCell(keyspace.rangeCount, keyspace.uncounted),
+    countCell(keyspace.unownedCount, keyspace.uncounted),
+    durationToText(keyspace.leaseDurationMs),
+    durationToText(keyspace.renewIntervalMs),
+    keyspace.leaseMode,
+    copies.dataText(keyspace),
+    keyspace.deleting === true ? "deleting" : keyspace.state,
+    placementText(keyspace),
+  ];
+}

@@ -1,0 +1,284 @@
+// `cadastre node list` shows the registered storage nodes and whose session is open. `cadastre
+// node run` is a reference owner, for trying leases out. `cadastre node re-onboard` has a node
+// begin anew with ranges whose data it does not have.
+import path from "node:path";
+import { type Command, InvalidArgumentError } from "commander";
+import type { NodeRecord } from "../../../common/wire/api.ts";
+import { ADDRESSES_MAX } from "../../../common/wire/limits.ts";
+import { parseEndpoints, parseWholeNumber } from "../../flags/arguments.ts";
+import { freshNonce } from "../../../library/fence/process/fresh-nonce.ts";
+import { watchLoopPauses } from "../../../library/fence/process/loop-pauses.ts";
+import { OwnerClock } from "../../../library/fence/process/owner-clock.ts";
+import { systemTimers } from "../../../directory/server/transport/system.ts";
+import type { CliContext, CommandModule } from "../../context.ts";
+import {
+  checkLabels,
+  listAllNodes,
+  nodeStates,
+  servedKeyspacesOption,
+} from "../directory/nodes.ts";
+import { gatherPairs, parseName } from "../directory/options.ts";
+import { notePartial } from "../directory/partial.ts";
+import { usageError } from "../../messages/failure.ts";
+import { addExamples } from "../../messages/help.ts";
+import { registerLifeCycle } from "./life-cycle.ts";
+import { registerReOnboard } from "./re-onboard.ts";
+import { type NodeWorld, runNode } from "./run-node.ts";
+import { NodeStart } from "./node-start.ts";
+import { durationToText } from "../../render/duration.ts";
+import { headerJson, nodeJson } from "../../render/json.ts";
+import { type Column, groupDigits, tableLines } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { registerCanStop } from "../move/can-stop.ts";
+
+/** This owner listens nowhere, and says so. */
+const ADDRESS_DEFAULT = "localhost:1";
+
+const COLUMNS: readonly Column[] = [
+  { title: "NODE" },
+  { title: "INCARNATION", align: "right" },
+  { title: "SESSION" },
+  { title: "RANGES", align: "right" },
+  { title: "ZONE" },
+  { title: "CAPACITY", align: "right" },
+  { title: "ADDRESSES" },
+  { title: "LABELS" },
+  { title: "KEYSPACES" },
+];
+
+interface RunOptions {
+  readonly zone?: string;
+  readonly dataDir: string;
+  readonly address?: readonly string[];
+  readonly label?: Readonly<Record<string, string>>;
+  readonly capacity?: number;
+  readonly keyspace?: readonly string[];
+  readonly keepOnExit?: boolean;
+  readonly quiet?: boolean;
+}
+
+export function nodeCommand(
+  world: VerbWorld,
+  nodeWorld: NodeWorld = processNodeWorld(world),
+): CommandModule {
+  return {
+    register(program: Command, context: CliContext): void {
+      const node = program
+        .command("node")
+        .description("List, update, drain and remove storage nodes, or run one.");
+      addExamples(node, [
+        { run: "npx cadastre node list", does: "list registered nodes" },
+        {
+          run: "npx cadastre node run n1 --data-dir .node-1",
+          does: "run a node to grant ranges to",
+        },
+      ]);
+      const list = node
+        .command("list")
+        .description("List the registered storage nodes.")
+        .action(() => listNodes(world, context));
+      addExamples(list, [
+        { run: "npx cadastre node list", does: "list nodes and their sessions" },
+        { run: "npx cadastre node list -o json", does: "the same as JSON" },
+      ]);
+      registerRun(node, context, world, nodeWorld);
+      registerUpdate(node, context, world);
+      registerLifeCycle(node, context, world);
+      registerCanStop(node, context, world);
+      registerReOnboard(node, context, world);
+    },
+  };
+}
+
+function registerRun(
+  node: Command,
+  context: CliContext,
+  world: VerbWorld,
+  nodeWorld: NodeWorld,
+): void {
+  const run = node
+    .command("run")
+    .description(
+      "Run a reference storage node that accepts and renews leases. It stores no data and " +
+        "opens no port. It waits for the cluster, and for its id to become free. " +
+        "Ctrl-C or SIGTERM hands its ranges over, or releases them.",
+    )
+    .argument("<id>", "node id, bound to the data directory", parseName)
+    .requiredOption(
+      "--data-dir <dir>",
+      "directory for the node's identity and epochs; created if missing",
+    )
+    .option("--zone <name>", "zone that the node runs in", parseName)
+    .option("--address <list>", "addresses to advertise to clients: host:port,...", parseEndpoints)
+    .option("--label <name=value>", "node label; repeatable", gatherPairs)
+    .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity)
+    .addOption(servedKeyspacesOption())
+    .option("--keep-on-exit", "on Ctrl-C, let the leases expire instead of releasing them")
+    .option("--quiet", "do not print renewals")
+    .action((id: string, options: RunOptions) => {
+      const given = {
+        nodeId: id,
+        addresses: options.address ?? [ADDRESS_DEFAULT],
+        zone: options.zone ?? "",
+        labels: options.label ?? {},
+        capacity: options.capacity ?? 0,
+        keyspaces: options.keyspace,
+        dataDir: path.resolve(context.cwd, options.dataDir),
+        keepOnExit: options.keepOnExit === true,
+        quiet: options.quiet === true,
+      };
+      if (given.addresses.length > ADDRESSES_MAX) {
+        throw usageError(`--address: at most ${ADDRESSES_MAX} addresses`);
+      }
+      checkLabels(given.labels, "--label");
+      const start = new NodeStart(context);
+      return start.withConnection(world, (connection) =>
+        runNode(nodeWorld, context, { connection, start }, given),
+      );
+    });
+  addExamples(run, [
+    {
+      run: "npx cadastre node run n1 --zone a --data-dir .node-1",
+      does: "run a node to grant ranges to",
+    },
+    { run: "npx cadastre node run n1 --data-dir .node-1 --quiet", does: "print changes only" },
+  ]);
+}
+
+interface UpdateOptions extends Pick<RunOptions, "label" | "capacity"> {
+  readonly removeLabel?: readonly string[];
+  readonly reset?: boolean;
+}
+
+function registerUpdate(node: Command, context: CliContext, world: VerbWorld): void {
+  const update = node
+    .command("update")
+    .description("Change a node's labels or capacity. The change outlasts the node's restarts.")
+    .argument("<id>", "node id", parseName)
+    .option("--label <name=value>", "label to set; repeatable", gatherPairs)
+    .option("--remove-label <name>", "label to remove; repeatable", gatherLabelNames)
+    .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity)
+    .option("--reset", "forget earlier updates; the node's own values return at its next start")
+    .action((nodeId: string, options: UpdateOptions) => {
+      const { label: setLabels, removeLabel: removeLabels, capacity, reset } = options;
+      if ((setLabels ?? removeLabels ?? capacity ?? reset) === undefined) {
+        throw usageError("nothing to change; give --label, --remove-label, --capacity or --reset");
+      }
+      checkLabels(setLabels ?? {}, "--label");
+      return withConnection(world, context, async ({ client }, call) => {
+        const request = { nodeId, setLabels, removeLabels, capacity, reset };
+        const now = await client.ownership.updateNode(request, call);
+        context.print({
+          json: () => ({ nodeId, labels: now.labels, capacity: String(now.capacity) }),
+          text: () =>
+            `${nodeId} has capacity ${groupDigits(now.capacity)} and labels ` +
+            `${labelsText(now.labels) ?? "(none)"}.`,
+        });
+      });
+    });
+  addExamples(update, [
+    {
+      run: "npx cadastre node update n1 --label disk=ssd --capacity 200",
+      does: "after an upgrade",
+    },
+    { run: "npx cadastre node update n1 --remove-label disk", does: "remove a label" },
+  ]);
+}
+
+function gatherLabelNames(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, parseName(text)];
+}
+
+export function parseCapacity(text: string): number {
+  try {
+    return parseWholeNumber(text, { min: 0, max: 1e15 - 1, what: "a capacity" });
+  } catch {
+    throw new InvalidArgumentError("Give a whole number, 0 or more.");
+  }
+}
+
+async function listNodes(world: VerbWorld, context: CliContext): Promise<void> {
+  await withConnection(world, context, async ({ client }, call) => {
+    const { header, nodes, ...partial } = await listAllNodes(client, call);
+    const isPartial = partial.unavailableGroups !== undefined;
+    const unknown = isPartial ? { rangesOwned: null, rangesUntrusted: null } : {};
+    const states = await nodeStates(client, call);
+    const rows = nodes.map((node) => nodeRow(node, states.get(node.nodeId), isPartial));
+    context.print({
+      json: () => ({
+        header: headerJson(header),
+        nodes: nodes.map((node) => ({
+          ...nodeJson(node),
+          ...unknown,
+          state: states.get(node.nodeId),
+        })),
+        ...partial,
+      }),
+      text: () => tableLines(COLUMNS, rows, { color: context.options.color }).join("\n"),
+    });
+    notePartial(context, partial);
+    if (nodes.length === 0) {
+      context.note(
+        "No storage node has registered. Start one: cadastre node run ID --data-dir DIR",
+      );
+    }
+  });
+}
+
+function nodeRow(node: NodeRecord, state: string | undefined, isPartial: boolean): string[] {
+  return [
+    node.nodeId,
+    String(node.incarnation),
+    sessionText(node, state),
+    isPartial ? "?" : rangesText(node),
+    node.zone === "" ? "-" : node.zone,
+    node.capacity === 0 ? "-" : groupDigits(node.capacity),
+    node.addresses.join(",") || "-",
+    labelsText(node.labels) ?? "-",
+    node.keyspaces?.join(",") ?? "all",
+  ];
+}
+
+function labelsText(labels: NodeRecord["labels"]): string | undefined {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
+  return pairs.length === 0 ? undefined : pairs.join(",");
+}
+
+function sessionText(
+  { draining, sessionOpen, sessionRemainingMs }: NodeRecord,
+  state = "up",
+): string {
+  // A session outlives its process by some seconds, so a worse state takes the place of "open".
+  const word = state === "up" || state === "unknown" ? "open" : state;
+  const session = sessionOpen ? `${word}, ${durationToText(sessionRemainingMs)}` : "none";
+  return draining === true ? `${session}, draining` : session;
+}
+
+function rangesText({ rangesOwned, rangesUntrusted }: NodeRecord): string {
+  const owned = groupDigits(rangesOwned);
+  return rangesUntrusted === 0 ? owned : `${owned}, ${groupDigits(rangesUntrusted)} untrusted`;
+}
+
+/** The store is loaded when a node is run, not with every command line. */
+function processNodeWorld(world: VerbWorld): NodeWorld {
+  return {
+    catchInterrupt: () => world.catchInterrupt(),
+    wallNow: () => world.wallNow(),
+    clock: new OwnerClock(),
+    timers: systemTimers,
+    freshNonce,
+    openNodeData: async (dataDir) => {
+      const { openNodeData } = await import("../../../library/fence/stores/node-data.ts");
+      return openNodeData(dataDir);
+    },
+    startRenewals: async (endpoints, tls) => {
+      const { startRenewalThread } = await import("../../../library/fence/grpc/renewal-thread.ts");
+      return startRenewalThread(endpoints, { tls });
+    },
+    watchPauses: watchLoopPauses,
+    takeSeat: async (options) => {
+      const { takeSeat } = await import("../../../library/fence/seat.ts");
+      return takeSeat(options);
+    },
+  };
+}

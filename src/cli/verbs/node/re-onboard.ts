@@ -1,0 +1,106 @@
+// `cadastre node re-onboard`: a storage node that does not have the data of ranges that were served
+// before begins anew with them. What it does not have is lost, so this is an operator's word only.
+import type { Command } from "commander";
+import type { CallOptions } from "../../../library/client/calls/call.ts";
+import type { Client } from "../../../library/client/client.ts";
+import type { NodeRecord, RangeRecord } from "../../../common/wire/api.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import type { CliContext } from "../../context.ts";
+import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { parseName, parseRangeIds } from "../directory/options.ts";
+import { notePartial } from "../directory/partial.ts";
+import { availableRanges } from "../directory/ranges.ts";
+import { CliError } from "../../messages/failure.ts";
+import { exitOfReport, incompleteError } from "../grant/grant-report.ts";
+import { sendGrants } from "../grant/send-grants.ts";
+import { addExamples } from "../../messages/help.ts";
+import { countText } from "../../render/table.ts";
+import { type VerbWorld, withConnection } from "../../verb-world.ts";
+
+interface ReOnboardOptions {
+  readonly range?: readonly string[];
+  readonly yes?: boolean;
+}
+
+export function registerReOnboard(node: Command, context: CliContext, world: VerbWorld): void {
+  const reOnboard = node
+    .command("re-onboard")
+    .description(
+      "Let a storage node serve ranges whose data it does not have. That data is lost unless " +
+        "another node has a copy.",
+    )
+    .argument("<id>", "node id", parseName)
+    .option(
+      "--range <ids>",
+      "these unowned ranges (default: all that the node gave up)",
+      parseRangeIds,
+    )
+    .option("--yes", "confirm that the data may be lost")
+    .action((nodeId: string, options: ReOnboardOptions) =>
+      reOnboardNode(world, context, nodeId, options),
+    );
+  addExamples(reOnboard, [
+    {
+      run: "npx cadastre node re-onboard n1 --yes",
+      does: "all ranges that n1 gave up for lack of data",
+    },
+  ]);
+}
+
+async function reOnboardNode(
+  world: VerbWorld,
+  context: CliContext,
+  nodeId: string,
+  options: ReOnboardOptions,
+): Promise<void> {
+  await withConnection(world, context, async ({ client }, call) => {
+    const listed = await listAllNodes(client, call);
+    const node = nodeNamed(listed.nodes, nodeId);
+    const ranges = await rangesOf(client, { node, listed }, options, call);
+    const count = countText(ranges.length, "range");
+    if (ranges.length > 0 && options.yes !== true) {
+      throw new CliError({
+        message: `${nodeId} would start over with ${count}, without their earlier data`,
+        remedy: "grant them to a node that has the data, or add --yes to accept the loss",
+        exit: EXIT.conflict,
+      });
+    }
+    const report = await sendGrants(
+      client,
+      ranges.map((item) => ({ item, nodeId })),
+      {
+        onlyUnowned: true,
+        handOver: false,
+        nowWhy: undefined,
+        reOnboard: true,
+        call,
+        signal: new AbortController().signal,
+        onProgress: () => {},
+      },
+    );
+    const rangeIds = report.done.map(({ outcome }) => outcome.rangeId);
+    context.print({
+      json: () => ({ nodeId, rangeIds }),
+      text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}.`,
+    });
+    context.setExitCode(exitOfReport(report));
+    if (options.range === undefined) notePartial(context, listed);
+    const error = incompleteError(report);
+    if (error !== undefined) throw error;
+  });
+}
+
+async function rangesOf(
+  client: Client,
+  { node, listed }: { readonly node: NodeRecord; readonly listed: AllNodes },
+  { range: rangeIds }: ReOnboardOptions,
+  call: CallOptions,
+): Promise<readonly RangeRecord[]> {
+  const ranges: RangeRecord[] = [];
+  for (const rangeId of rangeIds ?? []) {
+    ranges.push((await client.directory.getRange({ rangeId }, call)).range);
+  }
+  if (rangeIds !== undefined || node.rangesUntrusted === 0) return ranges;
+  const unowned = await availableRanges(client, { unownedOnly: true }, listed, call);
+  return unowned.filter((range) => range.untrustedNodeId === node.nodeId);
+}

@@ -1,0 +1,113 @@
+// The mistakes that a sidecar or gateway reports before it joins: flags that contradict each
+// other, and a keyspace that it could not serve.
+import { mayBeUnder } from "../../../library/proxy/key/path.ts";
+import { keyReader, type KeySource } from "../../../library/proxy/key/reader.ts";
+import { commandLine } from "../../../common/base/text/command-line.ts";
+import { isLoopback } from "../../../directory/server/config/complete.ts";
+import { splitAddress } from "../../../directory/server/config/schema.ts";
+import type { TlsMode } from "../../sidecar/port-tls.ts";
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import { EXIT } from "../../../common/wire/errors.ts";
+import type { CliContext } from "../../context.ts";
+import { tlsOptionsOf } from "../../flags/credentials.ts";
+import { checkLabels } from "../directory/nodes.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
+import type { FrontFlags, SidecarFlags } from "./flags.ts";
+
+export function keySourceOf(flags: FrontFlags): KeySource[] {
+  const { keyPath: path, keyHeader: header, keyQuery: query, keyCookie: cookie } = flags;
+  const [first, second] = Object.entries({ path, header, query, cookie }).filter(
+    ([, value]) => value !== undefined,
+  );
+  if (first === undefined || second !== undefined) {
+    throw usageError(
+      `${first === undefined ? "no" : "more than one"} flag says where a request has its key`,
+      "give one of --key-path, --key-header, --key-query and --key-cookie",
+    );
+  }
+  const [kind, texts = []] = first;
+  const sources = texts.map((text) => ({ [kind]: text }) as KeySource);
+  try {
+    keyReader(sources);
+  } catch (error) {
+    throw error instanceof TypeError ? usageError(`--key-${kind}: ${error.message}`) : error;
+  }
+  return sources;
+}
+
+export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMode | undefined {
+  if (listenTls === "off") return undefined;
+  if (tlsOptionsOf(context)?.cert !== undefined) return listenTls ?? "optional";
+  if (listenTls === undefined) return undefined;
+  const remedy = "give --tls-ca, --tls-cert and --tls-key";
+  throw usageError(`--listen-tls ${listenTls} needs a certificate`, remedy);
+}
+
+export function checkSidecarFlags(flags: SidecarFlags): void {
+  const { advertise, hooksPath, http, label = {}, listen, upstream } = flags;
+  if (isWildcard(advertise ?? listen)) {
+    throw usageError(
+      `other sidecars cannot dial ${advertise ?? listen}`,
+      "give --advertise with the host and port at which they reach this one",
+    );
+  }
+  for (const [name, own] of Object.entries({ listen, advertise, http })) {
+    if (own === undefined || !reaches(upstream, own)) continue;
+    throw usageError(
+      `--upstream ${upstream} is the sidecar's own --${name}`,
+      "give the service and the sidecar different ports",
+    );
+  }
+  if (/[?#]/.test(hooksPath ?? "")) {
+    throw usageError(`--hooks-path ${hooksPath} is more than a path`, "give it without ? or #");
+  }
+  if (hooksPath !== undefined && (flags.keyPath ?? ["/"]).some(mayBeUnder(hooksPath))) {
+    throw usageError(
+      `--hooks-path ${hooksPath} is closed to callers, and would cover all requests with a key`,
+      "give the hooks a path of their own, such as /_cadastre",
+    );
+  }
+  checkLabels(label, "--label");
+}
+
+export function missingKeyspace(name: string): CliError {
+  return new CliError({
+    message: `keyspace ${name} does not exist`,
+    remedy: `create it with ${createCommand(name)}`,
+    exit: EXIT.notFound,
+  });
+}
+
+/** A gateway needs no such check, because it can stand in front of any nodes. */
+export function checkServable({ dataKind, name, placement }: KeyspaceRecord): void {
+  if (dataKind === "local") {
+    throw usageError(
+      `keyspace ${name} has local data, which a sidecar cannot move`,
+      `create another with ${createCommand("NAME")}`,
+    );
+  }
+  if (placement !== "auto") {
+    throw usageError(
+      `keyspace ${name} has manual placement, so its ranges would not be assigned or fail over`,
+      `run \`${commandLine("keyspace update", [name], { placement: "auto" })}\``,
+    );
+  }
+}
+
+function createCommand(name: string): string {
+  const options = { kind: "hash", data: "none", placement: "auto" };
+  return `\`${commandLine("keyspace create", [name], options)}\``;
+}
+
+function isWildcard(address: string): boolean {
+  return /^[0.:]+$/.test(splitAddress(address).host);
+}
+
+/** Whether a connection to `dialled` would arrive at a port that listens on `own`. */
+function reaches(dialled: string, own: string): boolean {
+  const [to, at] = [splitAddress(dialled.toLowerCase()), splitAddress(own.toLowerCase())];
+  const isLocalhost = (host: string): boolean => /^(localhost|127\.0\.0\.1|[0.:]+|::1)$/.test(host);
+  if (to.port !== at.port) return false;
+  if (to.host === at.host || (isLocalhost(to.host) && isLocalhost(at.host))) return true;
+  return isWildcard(own) && isLoopback(to.host);
+}

@@ -1,0 +1,123 @@
+// The flags that `cadastre sidecar` and `cadastre gateway` share, and the parsers of their values.
+// The checks that involve several flags are in checks.ts.
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  CONNECTIONS_DEFAULT,
+  DRAIN_MS,
+  HEADER_TIMEOUT_MS,
+  KEEP_ALIVE_MS,
+} from "../../sidecar/limits.ts";
+import type { TlsMode } from "../../sidecar/port-tls.ts";
+import { parseAddress, parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import { parseName } from "../directory/options.ts";
+import { parseSize } from "../move/sizes.ts";
+
+const DURATION_MS_MAX = 24 * 3_600_000;
+const COUNT_MAX = 1_000_000;
+const REPLAY_BYTES_MAX = 128 * 2 ** 20;
+
+export interface FrontFlags {
+  readonly keyspace: string;
+  readonly listen: string;
+  readonly keyPath?: readonly string[];
+  readonly keyHeader?: readonly string[];
+  readonly keyQuery?: readonly string[];
+  readonly keyCookie?: readonly string[];
+  readonly listenTls?: TlsMode | "off";
+  readonly http?: string;
+  readonly allowedHosts?: string;
+  readonly deadline?: number;
+  readonly maxWaiting?: number;
+  readonly maxReplay?: number;
+  readonly maxConnections: number;
+  readonly headerTimeout: number;
+  readonly keepAlive: number;
+  readonly drain: number;
+}
+
+export interface SidecarFlags extends FrontFlags {
+  readonly upstream: string;
+  readonly advertise?: string;
+  readonly dataDir?: string;
+  readonly healthPath?: string;
+  readonly healthTimeout: number;
+  readonly hooksPath?: string;
+  readonly hookTimeout: number;
+  readonly hookConcurrency?: number;
+  readonly maxInFlight?: number;
+  readonly zone?: string;
+  readonly label?: Readonly<Record<string, string>>;
+  readonly capacity?: number;
+}
+
+export function addRoutingFlags(command: Command): Command {
+  return command
+    .requiredOption("--keyspace <name>", "keyspace of the requests' keys", parseName)
+    .requiredOption("--listen <host:port>", "address to listen on for requests", parseHttpAddress)
+    .option(
+      "--key-path <pattern>",
+      "read the key from the path, as in /tenants/:key; repeatable",
+      gather,
+    )
+    .option("--key-header <name>", "read the key from this header; repeatable", gather)
+    .option("--key-query <name>", "read the key from this query parameter; repeatable", gather)
+    .option("--key-cookie <name>", "read the key from this cookie; repeatable", gather);
+}
+
+export function addPortFlags(command: Command): Command {
+  const tls = "TLS on --listen and --http (default: optional with --tls-cert, otherwise off)";
+  return command
+    .addOption(
+      new Option("--listen-tls <mode>", tls).choices(["off", "optional", "required", "mutual"]),
+    )
+    .option("--http <host:port>", "address for /livez, /readyz and /metrics", parseAddress)
+    .option("--allowed-hosts <names>", "host names that --http answers to (default: any)")
+    .option("--deadline <duration>", "longest wait for a key's owner (default: 20s)", parseTimeMs)
+    .option("--max-waiting <n>", "requests that may wait for one owner (default: 4096)", parseCount)
+    .option("--max-replay <size>", "largest body that is sent again (default: 1MiB)", parseReplay)
+    .option("--max-connections <n>", "connections to --listen", parseCount, CONNECTIONS_DEFAULT)
+    .addOption(
+      timeOption("--header-timeout", "time to send a request's headers", HEADER_TIMEOUT_MS),
+    )
+    .addOption(timeOption("--keep-alive", "how long an idle connection stays open", KEEP_ALIVE_MS))
+    .addOption(timeOption("--drain", "how long a drain waits for running requests", DRAIN_MS));
+}
+
+export function timeOption(flag: string, meaning: string, defaultMs: number): Option {
+  return new Option(`${flag} <duration>`, meaning)
+    .argParser(parseTimeMs)
+    .default(defaultMs, `${defaultMs / 1_000}s`);
+}
+
+export function parseCount(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: COUNT_MAX, what: "a number" });
+}
+
+export function parseHttpAddress(text: string): string {
+  if (text.includes("://")) throw new InvalidArgumentError("Give host:port, without a scheme.");
+  if (URL.canParse(`http://${parseAddress(text)}`) && !/[@?#\\]/.test(text)) return text;
+  throw new InvalidArgumentError("Give host:port, with a host name or an IP address.");
+}
+
+export function parsePath(text: string): string {
+  if (/^\/[!-~]{0,1023}$/.test(text)) return text;
+  throw new InvalidArgumentError(
+    "Give a path that begins with /, of up to 1024 visible ASCII characters.",
+  );
+}
+
+function parseTimeMs(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms <= DURATION_MS_MAX) return ms;
+  throw new InvalidArgumentError("Give at most 24h.");
+}
+
+function parseReplay(text: string): number {
+  const bytes = parseSize(text);
+  if (bytes >= 1 && bytes <= REPLAY_BYTES_MAX) return bytes;
+  throw new InvalidArgumentError("Give a size from 1B to 128MiB.");
+}
+
+function gather(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, text];
+}

@@ -1,0 +1,133 @@
+// Runs a sidecar or a gateway: turns its flags into the options of sidecar/, and gives it a log,
+// the stop signals and a connection to the cluster, for which it waits.
+import path from "node:path";
+import { ListenError } from "../../../directory/admin/listen-error.ts";
+import { keyspacesByName } from "../../../library/client/shards/keyspace-list.ts";
+import { untilAvailable } from "../../../library/client/until-available.ts";
+import { type Cadastre, connect, type Logger, type ShardingOptions } from "../../../index.ts";
+import { loadHttp } from "../../../directory/server/config/load.ts";
+import { createServerLog, type ServerLog } from "../../../directory/server/process/logging.ts";
+import { systemTimers } from "../../../directory/server/transport/system.ts";
+import { type Backend, type FrontOptions, runFront } from "../../sidecar/process.ts";
+import { ServiceNode } from "../../sidecar/service-node.ts";
+import { tlsFilesOf } from "../../../common/tls/tls-files.ts";
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { CliContext } from "../../context.ts";
+import { CliError, usageError } from "../../messages/failure.ts";
+import { NodeStart } from "../node/node-start.ts";
+import { dataFailure } from "../node/run-node.ts";
+import type { VerbWorld } from "../../verb-world.ts";
+import { whenReplaced } from "./replaced-cluster.ts";
+import { tuneEngine } from "../../process/engine.ts";
+import { checkServable, keySourceOf, missingKeyspace, tlsModeOf } from "./checks.ts";
+import type { FrontFlags, SidecarFlags } from "./flags.ts";
+
+interface Parts extends Pick<FrontOptions, "logger" | "signal" | "tls"> {
+  readonly cadastre: Cadastre;
+  readonly start: NodeStart;
+  readonly routing: ShardingOptions;
+}
+
+export function runGateway(
+  world: VerbWorld,
+  context: CliContext,
+  flags: FrontFlags,
+): Promise<void> {
+  return run(world, context, { ...flags, id: "gateway" }, (parts) => ({
+    start: async () => (await readKeyspace(parts)) && parts.cadastre.gateway(parts.routing),
+    // This is read once the port is open, so that a failed start leaves no timer behind.
+    get failed() {
+      return whenReplaced(parts.cadastre.client, parts.signal);
+    },
+  }));
+}
+
+export function runSidecar(
+  world: VerbWorld,
+  context: CliContext,
+  flags: SidecarFlags & { readonly id: string },
+): Promise<void> {
+  return run(world, context, flags, (parts) => {
+    const { cadastre, signal, start, tls } = parts;
+    const node = {
+      address: `${tls === undefined ? "" : "https://"}${flags.advertise ?? flags.listen}`,
+      dataDir: path.resolve(context.cwd, flags.dataDir ?? `.cadastre-node-${flags.id}`),
+      drainMs: flags.drain,
+      maxInFlight: flags.maxInFlight,
+      zone: flags.zone ?? "",
+      labels: flags.label ?? {},
+      capacity: flags.capacity ?? 0,
+    };
+    return new ServiceNode({
+      ...flags,
+      ...parts,
+      healthTimeoutMs: flags.healthTimeout,
+      drainMs: flags.drain,
+      hookTimeoutMs: flags.hookTimeout,
+      check: () => readKeyspace(parts).then((record) => record && checkServable(record)),
+      join: (own) => start.register(signal, (wait) => cadastre.join({ ...node, ...own, ...wait })),
+    });
+  });
+}
+
+async function run(
+  world: VerbWorld,
+  context: CliContext,
+  flags: FrontFlags & { readonly id: string },
+  backendOf: (parts: Parts) => Backend,
+): Promise<void> {
+  const { deadline: deadlineMs, keyspace, maxReplay: maxReplayBytes, maxWaiting } = flags;
+  const { drain: drainMs, headerTimeout: headerTimeoutMs, keepAlive: keepAliveMs } = flags;
+  const routing = { keyspace, key: keySourceOf(flags), deadlineMs, maxReplayBytes, maxWaiting };
+  const mode = tlsModeOf(context, flags);
+  const hosts = loadHttp(context.env, flags.allowedHosts);
+  if (!hosts.ok) throw usageError(hosts.error.join("; "));
+  const { allowedHosts } = hosts.value;
+  const ports = { ...flags, allowedHosts, drainMs, headerTimeoutMs, keepAliveMs };
+  const { output, timeoutMs } = context.options;
+  const start = new NodeStart(context);
+  await start.withConnection(world, async ({ endpoints, tls }) => {
+    const format = output === "json" ? "json" : "pretty";
+    const logger = createServerLog({ serverName: flags.id, level: "info", format });
+    const cadastre = connect(endpoints, { timeoutMs, tls, logger: libraryLogger(logger) });
+    const interrupt = world.catchInterrupt();
+    try {
+      const { signal } = interrupt;
+      const shared = { logger, signal, tls: mode && tls && { mode, files: tlsFilesOf(tls) } };
+      tuneEngine();
+      await runFront({ ...ports, ...shared }, backendOf({ ...shared, cadastre, start, routing }));
+    } catch (error) {
+      throw error instanceof ListenError ? new CliError(error) : (dataFailure(error) ?? error);
+    } finally {
+      await cadastre.close();
+      interrupt.dispose();
+    }
+  });
+}
+
+/** Waits for the cluster. Resolves to undefined if the process was asked to stop first. */
+function readKeyspace(parts: Parts): Promise<KeyspaceRecord | undefined> {
+  const { cadastre, routing, signal, start } = parts;
+  return start.register(signal, async (waiting) => {
+    const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
+      ...waiting,
+      timers: systemTimers,
+    });
+    const record = records.get(routing.keyspace);
+    if (record === undefined) throw missingKeyspace(routing.keyspace);
+    return record;
+  });
+}
+
+/** The library's "range acquired" becomes the event `rangeAcquired`, as servers name theirs. */
+function libraryLogger(log: ServerLog): Logger {
+  const at = (level: keyof Logger) => (fields: object, message: string) => {
+    const event = message.replaceAll(/ (\w)/g, (_, letter: string) => letter.toUpperCase());
+    // A RouteError's advice is for callers of `routes`, whose repeats are deduplicated.
+    log[level](
+      event,
+      Object.fromEntries(Object.entries(fields).filter(([name]) => name !== "advice")),
+    );
+  };
+  return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
+}

@@ -1,0 +1,68 @@
+// `cadastre sidecar`: a storage node on behalf of any HTTP service. It passes each request to its
+// own service or to the sidecar that owns the request's key.
+import type { Command } from "commander";
+import { HEALTH_TIMEOUT_MS, HOOK_TIMEOUT_MS } from "../../sidecar/limits.ts";
+import type { CliContext, CommandModule } from "../../context.ts";
+import { gatherPairs, parseName } from "../directory/options.ts";
+import { addExamples } from "../../messages/help.ts";
+import {
+  addPortFlags,
+  addRoutingFlags,
+  parseCount,
+  parseHttpAddress,
+  parsePath,
+  type SidecarFlags,
+  timeOption,
+} from "./flags.ts";
+import type { VerbWorld } from "../../verb-world.ts";
+import { parseCapacity } from "../node/node.ts";
+
+export function sidecarCommand(world: VerbWorld): CommandModule {
+  return {
+    register(program: Command, context: CliContext): void {
+      const sidecar = program
+        .command("sidecar")
+        .description("Shard an HTTP service in any language, with a sidecar beside each instance.")
+        .argument("<id>", "node id, different for each sidecar", parseName)
+        .hook("preAction", async (verb) => {
+          const { checkSidecarFlags } = await import("./checks.ts");
+          checkSidecarFlags(verb.opts<SidecarFlags>());
+        })
+        .action(async (id: string, flags: SidecarFlags) => {
+          const { runSidecar } = await import("./run.ts");
+          await runSidecar(world, context, { ...flags, id });
+        });
+      addPortFlags(addNodeFlags(addRoutingFlags(sidecar)));
+      addExamples(sidecar, [
+        {
+          run:
+            "npx cadastre sidecar a --keyspace tenants --key-path /tenants/:key " +
+            "--listen 127.0.0.1:8001 --upstream 127.0.0.1:3001",
+          does: "by path",
+        },
+        {
+          run:
+            "npx cadastre sidecar b --keyspace tenants --key-header x-tenant " +
+            "--listen 127.0.0.1:8002 --upstream 127.0.0.1:3002",
+          does: "by header",
+        },
+      ]);
+    },
+  };
+}
+
+function addNodeFlags(sidecar: Command): Command {
+  return sidecar
+    .requiredOption("--upstream <host:port>", "address of the service", parseHttpAddress)
+    .option("--advertise <host:port>", "address for others (default: --listen)", parseHttpAddress)
+    .option("--data-dir <dir>", "directory for identity and epochs (default: .cadastre-node-ID)")
+    .option("--health-path <path>", "the service's health check (default: its port)", parsePath)
+    .addOption(timeOption("--health-timeout", "silence that fails that check", HEALTH_TIMEOUT_MS))
+    .option("--hooks-path <path>", "where to POST acquired, releasing and lost", parsePath)
+    .addOption(timeOption("--hook-timeout", "how long a hook may take", HOOK_TIMEOUT_MS))
+    .option("--hook-concurrency <n>", "hooks that run at a time (default: 4)", parseCount)
+    .option("--max-in-flight <n>", "keyed requests at the service (default: 1024)", parseCount)
+    .option("--zone <name>", "zone that the node runs in", parseName)
+    .option("--label <name=value>", "node label; repeatable", gatherPairs)
+    .option("--capacity <n>", "the node's capacity, in units of your choice", parseCapacity);
+}

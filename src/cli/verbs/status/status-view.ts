@@ -1,0 +1,306 @@
+// The status screen: the verdict first, then groups, servers, keyspaces and storage nodes; and the
+// same as JSON.
+import { styleText } from "node:util";
+import { ROOT_GROUP } from "../../../common/base/brands.ts";
+import { holdText } from "../../../common/base/cluster-version.ts";
+import { printableLine } from "../../../common/base/text/printable.ts";
+import { leadingCause, type Verdict } from "../../../common/base/verdict.ts";
+import type {
+  ClusterStatus,
+  ExplainRangeAnswer,
+  KeyspaceRecord,
+  NodeRecord,
+  PartialAnswer,
+  Problem,
+  RestoreStatus,
+} from "../../../common/wire/api.ts";
+import { waitLines } from "../backup/waits.ts";
+import type { JsonValue } from "../../context.ts";
+import { countCell, unavailableText } from "../directory/partial.ts";
+import { durationToText } from "../../render/duration.ts";
+import { keyspaceJson } from "../../render/json.ts";
+import { type Column, countText, groupDigits, tableLines } from "../../render/table.ts";
+import {
+  type ClusterHealth,
+  type GroupHealth,
+  groupText,
+  type ServerHealth,
+} from "../../../directory/verdict/cluster-health.ts";
+
+/** What the directory holds, or why that is not known. */
+export type ContentsView =
+  | {
+      readonly keyspaces: readonly KeyspaceRecord[];
+      readonly nodes: readonly NodeRecord[];
+      readonly unserved: readonly Unserved[];
+      /** What grants wait for, if the cluster was restored. */
+      readonly restore: RestoreStatus | undefined;
+      readonly unavailableGroups?: PartialAnswer["unavailableGroups"];
+    }
+  | string;
+
+/** An auto keyspace with ranges that have no owner, and why the first of them has none. */
+export interface Unserved {
+  readonly keyspace: KeyspaceRecord;
+  readonly why: ExplainRangeAnswer | undefined;
+}
+
+const PROBLEMS_SHOWN = 20;
+
+const VERDICT_TEXT: Readonly<Record<Verdict, string>> = {
+  healthy: "healthy",
+  degraded: "degraded",
+  noLeader: "no leader",
+  noQuorum: "no quorum",
+};
+const VERDICT_COLOR = {
+  healthy: "green",
+  degraded: "yellow",
+  noLeader: "red",
+  noQuorum: "red",
+} as const;
+
+const GROUP_COLUMNS: readonly Column[] = [
+  { title: "GROUP" },
+  { title: "LEADER" },
+  { title: "TERM", align: "right" },
+  { title: "COMMIT", align: "right" },
+  { title: "APPLIED", align: "right" },
+  { title: "REPLICAS" },
+];
+const SERVER_COLUMNS: readonly Column[] = [
+  { title: "SERVER" },
+  { title: "ADDRESS" },
+  { title: "ROLE" },
+  { title: "LAG", align: "right" },
+  { title: "UP", align: "right" },
+  { title: "VERSION" },
+  { title: "ANSWER" },
+];
+const KEYSPACE_COLUMNS: readonly Column[] = [
+  { title: "KEYSPACE" },
+  { title: "RANGES", align: "right" },
+  { title: "UNOWNED", align: "right" },
+];
+
+export function statusText(
+  health: ClusterHealth,
+  cluster: ClusterStatus | undefined,
+  contents: ContentsView,
+  color: boolean,
+): string {
+  const blocks = [headLines(health, cluster, color)];
+  if (health.groups.length > 0) {
+    blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
+  }
+  blocks.push(tableLines(SERVER_COLUMNS, health.servers.map(serverRow), { color }));
+  blocks.push(contentsLines(contents, color));
+  return blocks.map((lines) => lines.join("\n")).join("\n\n");
+}
+
+export function statusJson(
+  health: ClusterHealth,
+  cluster: ClusterStatus | undefined,
+  contents: ContentsView,
+): JsonValue {
+  const isKnown = typeof contents !== "string";
+  const waits = isKnown && contents.restore ? waitLines(contents.restore) : [];
+  return {
+    verdict: health.verdict,
+    cause: leadingCause(health.problems) ?? null,
+    problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
+    canLose: health.canLose,
+    clusterName: cluster?.clusterName ?? null,
+    clusterId: cluster?.header.clusterId ?? null,
+    productVersion: cluster?.productVersion ?? null,
+    clusterVersion: cluster === undefined ? null : health.clusterVersion,
+    groups: health.groups.map((group) => ({
+      group: group.group,
+      leaderServerId: group.leaderServerId ?? null,
+      term: String(group.term),
+      commitIndex: String(group.commitIndex),
+      appliedIndex: String(group.appliedIndex),
+      replicas: group.replicas,
+      aliveReplicas: group.aliveReplicas,
+      quorum: group.quorum,
+    })),
+    servers: health.servers.map((server) => ({
+      serverId: server.serverId ?? null,
+      address: server.address,
+      reachable: server.error === undefined,
+      error: server.error ?? null,
+      abstention: server.abstention ?? null,
+      answerMs: server.answerMs ?? null,
+      leads: server.leads ?? null,
+      uptimeMs: server.uptimeMs === undefined ? null : String(server.uptimeMs),
+      appliedLag: server.appliedLag === undefined ? null : String(server.appliedLag),
+      productVersion: server.productVersion ?? null,
+      supportedVersion: server.supportedVersion ?? null,
+      maxClusterVersion:
+        health.versionHolds.find((one) => one.serverId === server.serverId)?.maxClusterVersion ??
+        null,
+      running: server.isRunning,
+      relayedBy: server.relay?.serverId ?? null,
+      syncMs: server.vitals?.syncMs || null,
+    })),
+    keyspaces: isKnown ? contents.keyspaces.map(keyspaceJson) : null,
+    unserved: isKnown
+      ? contents.unserved.map(({ keyspace, why }) => ({
+          keyspace: keyspace.name,
+          unownedCount: String(keyspace.unownedCount),
+          reason: why?.reason ?? null,
+          message: why?.message ?? null,
+        }))
+      : null,
+    restoreWaits: waits.length > 0 ? waits : undefined,
+    missingCopies: isKnown
+      ? contents.keyspaces.filter(lacksCopies).map(({ missingCopies, name }) => ({
+          keyspace: name,
+          missingCount: String(missingCopies),
+        }))
+      : null,
+    nodeCount: isKnown ? contents.nodes.length : null,
+    nodesWithoutSession: isKnown ? contents.nodes.filter((one) => !one.sessionOpen).length : null,
+    rangesUntrusted:
+      isKnown && !contents.unavailableGroups ? String(untrustedCount(contents.nodes)) : null,
+    contentsError: isKnown ? (unavailableText(contents) ?? null) : contents,
+  };
+}
+
+/** Given up by nodes that don't remember their data, and served by nobody since. */
+function untrustedCount(nodes: readonly NodeRecord[]): number {
+  return nodes.reduce((sum, node) => sum + node.rangesUntrusted, 0);
+}
+
+function headLines(
+  health: ClusterHealth,
+  cluster: ClusterStatus | undefined,
+  color: boolean,
+): string[] {
+  const { verdict, answering, serverCount } = health;
+  const word = VERDICT_TEXT[verdict];
+  const shown = color
+    ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
+    : word;
+  const cause = cluster && leadingCause(health.problems);
+  const lead = cause === undefined ? "" : `${printableLine(cause)}; `;
+  const verdictLine = `${shown}: ${lead}${answering} of ${countText(serverCount, "server")} ${
+    answering === 1 ? "answers" : "answer"
+  }; ${consequence(health)}`;
+  if (cluster === undefined) return [verdictLine];
+  const { clusterName, productVersion, header } = cluster;
+  return [
+    verdictLine,
+    ...problemLines(health.problems),
+    `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
+      versionText(health),
+  ];
+}
+
+function problemLines(problems: readonly Problem[]): string[] {
+  const lines = problems
+    .slice(0, PROBLEMS_SHOWN)
+    .map(({ cause, remedy, severity, summary }) =>
+      printableLine(`${severity === "notice" ? "note: " : ""}${summary}: ${cause}; ${remedy}`),
+    );
+  const moreCount = problems.length - lines.length;
+  return moreCount === 0
+    ? lines
+    : [...lines, `${countText(moreCount, "more problem")}; see -o json`];
+}
+
+export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): boolean {
+  return missingCopies > 0 && deleting !== true;
+}
+
+function versionText({ clusterVersion, servers, versionHolds }: ClusterHealth): string {
+  const isAhead = ({ supportedVersion = 0 }: ServerHealth): boolean =>
+    supportedVersion > clusterVersion;
+  const awaited = servers
+    .filter((server) => !isAhead(server))
+    .map(({ address, serverId }) => serverId ?? address);
+  const waits = servers.some(isAhead) && awaited.length > 0;
+  const holding = versionHolds.filter((one) => one.maxClusterVersion >= clusterVersion);
+  const held = holdText(holding, clusterVersion + 1);
+  const passed = holdText(versionHolds, clusterVersion);
+  const notes = [
+    ...(held === undefined ? [] : [`held by ${held}`]),
+    ...(passed === undefined ? [] : [`already above ${passed}`]),
+    ...(waits ? [`the next waits for server ${awaited.join(", ")}`] : []),
+  ];
+  return `cluster version ${clusterVersion}${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`;
+}
+
+/** The root and one shard are enough to serve that shard's keys (law 41). */
+export function hasLiveShard({ groups }: ClusterHealth): boolean {
+  const live = groups.filter(
+    (one) => one.leaderServerId !== undefined && one.aliveReplicas >= one.quorum,
+  );
+  return live.length > 1 && live.some(({ group }) => group === ROOT_GROUP);
+}
+
+function consequence(health: ClusterHealth): string {
+  const { canLose, verdict } = health;
+  const working = hasLiveShard(health) ? "the shards with a quorum" : "local reads";
+  if (verdict === "noQuorum") return `only ${working} work until more servers are back`;
+  if (verdict === "noLeader") return "an election is in progress";
+  return canLose === 0
+    ? "it cannot lose another server"
+    : `it can lose ${countText(canLose, "more server")}`;
+}
+
+function groupRow(group: GroupHealth): string[] {
+  return [
+    groupText(group.group),
+    group.leaderServerId === undefined ? "none" : `server ${group.leaderServerId}`,
+    String(group.term),
+    groupDigits(group.commitIndex),
+    groupDigits(group.appliedIndex),
+    `${group.aliveReplicas} of ${group.replicas}, quorum ${group.quorum}`,
+  ];
+}
+
+function serverRow(server: ServerHealth): string[] {
+  const { serverId, address, appliedLag, uptimeMs, productVersion, supportedVersion } = server;
+  return [
+    serverId === undefined ? "?" : String(serverId),
+    address,
+    roleText(server),
+    appliedLag === undefined ? "-" : groupDigits(appliedLag),
+    uptimeMs === undefined ? "-" : durationToText(uptimeMs),
+    productVersion === undefined ? "-" : `${productVersion} (${supportedVersion})`,
+    answerText(server),
+  ];
+}
+
+function roleText({ leads, abstention }: ServerHealth): string {
+  if (abstention !== undefined) return "none";
+  if (leads === undefined) return "-";
+  return leads.length === 0 ? "follower" : `leads ${leads.join(", ")}`;
+}
+
+function answerText(server: ServerHealth): string {
+  const { abstention, address, answerMs, error, isRunning, relay } = server;
+  if (abstention !== undefined) return `INACTIVE, ${abstention}`;
+  const through = relay === undefined ? "" : `, through server ${relay.serverId}`;
+  if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}${through}`;
+  if (isRunning) return "ok, as other servers report";
+  return `ERROR ${error.startsWith(`${address}: `) ? error.slice(address.length + 2) : error}`;
+}
+
+function contentsLines(contents: ContentsView, color: boolean): string[] {
+  if (typeof contents === "string") return [`keyspaces unknown: ${contents}`];
+  const { keyspaces, nodes } = contents;
+  const rows = keyspaces.map((keyspace) => [
+    keyspace.name,
+    countCell(keyspace.rangeCount, keyspace.uncounted),
+    countCell(keyspace.unownedCount, keyspace.uncounted),
+  ]);
+  const away = nodes.filter((node) => !node.sessionOpen).length;
+  const without = away === 0 ? "" : `, ${away} without a session`;
+  const untrusted = untrustedCount(nodes);
+  const unserved = untrusted === 0 ? "" : `; ${countText(untrusted, "range")} untrusted`;
+  const nodesLine = `${countText(nodes.length, "storage node")}${without}${unserved}`;
+  if (rows.length === 0) return ["no keyspaces", nodesLine];
+  return [...tableLines(KEYSPACE_COLUMNS, rows, { color }), "", nodesLine];
+}

@@ -1,0 +1,224 @@
+// `top ranges`, `top keys`, `top tenants` and `top nodes`: views of the load that a shard's leader
+// holds. All come from one GetLoad call per shard of the keyspace.
+import type { Bytes } from "../../../common/base/bytes.ts";
+import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-version.ts";
+import { headroomOf } from "../../../common/base/headroom.ts";
+import type { CallOptions, Client } from "../../../library/client/index.ts";
+import { isHashed } from "../../../common/keys/position.ts";
+import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../../common/wire/api.ts";
+import type { JsonValue } from "../../context.ts";
+import { findKeyspace } from "../directory/keyspaces.ts";
+import { CliError } from "../../messages/failure.ts";
+import { keyJson, keyText, spanJson, spanText } from "../../render/keys.ts";
+import { groupDigits, tableLines } from "../../render/table.ts";
+import { spansOf } from "../../../common/wire/spans.ts";
+import { joinLoads } from "./join-loads.ts";
+
+/** A follower's answer names the leader. After an election, a server may need a second to know. */
+const PAUSES_MS = [0, 0, 250, 500, 1_000];
+const NUMBER_COLUMNS = new Set(["REQ/S", "SHARE", "MAX REQ/S"]);
+
+type Sleep = (ms: number) => Promise<void>;
+
+interface KeyspaceLoad extends GetLoadAnswer {
+  readonly keyspace: KeyspaceRecord;
+  readonly limit: number;
+}
+
+export type LoadView = (
+  load: KeyspaceLoad,
+  color: boolean,
+) => { json(): JsonValue; text(): string };
+
+export interface LoadFlags {
+  readonly keyspace?: string;
+  readonly limit: number;
+  readonly separator?: string;
+}
+
+export async function readLoad(
+  client: Client,
+  flags: LoadFlags,
+  call: CallOptions,
+  sleep: Sleep,
+): Promise<KeyspaceLoad> {
+  const { limit, separator } = flags;
+  const keyspace = await findKeyspace(client, flags.keyspace, call);
+  if (separator !== undefined && keyspace.hashFunction === "given") {
+    throw new CliError({
+      message: `${keyspace.name} has tokens as keys, which have no prefixes; use \`top keys\``,
+    });
+  }
+  if (separator !== undefined && keyspace.kind === "hash") {
+    // An earlier leader would cut the keys' hashes at the separator.
+    const { clusterVersion = 1, versionHolds } = await client.cluster.getStatus({}, call);
+    if (clusterVersion < GROWTH_VERSION) {
+      const message = upgradeNeededText(
+        "`top tenants` of a hash keyspace",
+        clusterVersion,
+        GROWTH_VERSION,
+        versionHolds,
+      );
+      throw new CliError({ message });
+    }
+  }
+  const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
+  const request = { keyspace: keyspace.name, limit, tenantSeparator };
+  const parts = await Promise.all(
+    spansOf(keyspace).map(({ group }) => askLeader(client, { ...request, group }, call, sleep)),
+  );
+  return { ...joinLoads(parts, limit), keyspace, limit };
+}
+
+async function askLeader(
+  client: Client,
+  request: GetLoadRequest,
+  call: CallOptions,
+  sleep: Sleep,
+): Promise<GetLoadAnswer> {
+  for (const pauseMs of PAUSES_MS) {
+    if (pauseMs > 0) await sleep(pauseMs);
+    const answer = await client.ownership.getLoad(request, call);
+    if (answer.isLeader) return answer;
+  }
+  throw new CliError({
+    message:
+      "only the shard's leader knows the load, and it was not reached; see `cadastre status`",
+  });
+}
+
+export const rangesView: LoadView = (load, color) => {
+  const { kind } = load.keyspace;
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      ranges: load.ranges.map(({ nodeId, rates, span, splitKey, ...facts }) => ({
+        ...facts,
+        nodeId: nodeId || null,
+        span: spanJson(span, kind),
+        rates: { ...rates },
+        splitKey: splitKey === undefined ? null : keyJson(splitKey, kind),
+      })),
+    }),
+    text: () => {
+      const rows = load.ranges.map(({ isAppendOnly, nodeId, rangeId, rates, span, splitKey }) => [
+        rangeId,
+        spanText(span, kind),
+        nodeId || "-",
+        ...rateCells(load, rates.requests),
+        isAppendOnly ? "append-only: add buckets" : splitKey ? keyText(splitKey, kind) : "-",
+      ]);
+      return tableText(load, ["RANGE", "SPAN", "OWNER", "REQ/S", "SHARE", "SPLIT AT"], rows, color);
+    },
+  };
+};
+
+export const keysView: LoadView = (load, color) => {
+  const { kind } = load.keyspace;
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      keys: load.keys.map(({ name, ...one }) => ({
+        ...one,
+        key: keyJson(one.key, kind),
+        name: name === undefined ? null : keyJson(name, "range"),
+        nodeId: one.nodeId || null,
+      })),
+    }),
+    text: () => {
+      const rows = load.keys.map(({ key, name, nodeId, rangeId, requestsPerSecond }) => [
+        name === undefined ? unnamedText(key, load.keyspace) : keyText(name, "range"),
+        rangeId,
+        nodeId || "-",
+        ...rateCells(load, requestsPerSecond),
+      ]);
+      return tableText(load, ["KEY", "RANGE", "OWNER", "REQ/S", "SHARE"], rows, color);
+    },
+  };
+};
+
+/** A name can consist of digits too, so a token that stands in for one says what it is. */
+function unnamedText(key: Bytes, { hashFunction, kind }: KeyspaceRecord): string {
+  return isHashed(hashFunction) ? `(token ${keyText(key, kind)})` : keyText(key, kind);
+}
+
+export const tenantsView: LoadView = (load, color) => ({
+  json: () => ({
+    ...summaryJson(load),
+    tenants: load.tenants.map((one) => ({ ...one, prefix: keyJson(one.prefix, "range") })),
+  }),
+  text: () => {
+    const rows = load.tenants.map(({ prefix, requestsPerSecond }) => [
+      keyText(prefix, "range"),
+      ...rateCells(load, requestsPerSecond),
+    ]);
+    return tableText(load, ["TENANT", "REQ/S", "SHARE"], rows, color);
+  },
+});
+
+export const nodesView: LoadView = (load, color) => {
+  const used = headroomOf(load.nodes);
+  const nodes = load.nodes
+    .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, load.limit);
+  const finite = (share: number): number | null => (share === Infinity ? null : share);
+  return {
+    json: () => ({
+      ...summaryJson(load),
+      nodes: nodes.map((node) => ({ ...node })),
+      forecastPercent: load.forecastPercent ?? null,
+      capacityUsed: used
+        ? { now: used.now, nodeLost: finite(used.nodeLost), zoneLost: finite(used.zoneLost) }
+        : null,
+    }),
+    text: () => {
+      const rows = nodes.map(({ maxRequestsPerSecond, nodeId, requestsPerSecond, zone }) => [
+        nodeId,
+        zone || "-",
+        groupDigits(requestsPerSecond),
+        maxRequestsPerSecond === 0 ? "-" : groupDigits(maxRequestsPerSecond),
+      ]);
+      const headroom = used
+        ? `Capacity in use: ${percent(used.now)} now, ${percent(used.nodeLost)} with one node ` +
+          `lost, ${percent(used.zoneLost)} with one zone lost.`
+        : "Headroom is unknown: every storage node must set maxRequestsPerSecond.";
+      const forecast =
+        load.forecastPercent === undefined
+          ? "A forecast needs six minutes of reports."
+          : `In 15 minutes, by the recent trend: ${load.forecastPercent}% of the present load.`;
+      const table = tableText(load, ["NODE", "ZONE", "REQ/S", "MAX REQ/S"], rows, color);
+      return [table, headroom, forecast].join("\n");
+    },
+  };
+};
+
+function summaryJson({ isWarm, keyspace, requestsPerSecond }: KeyspaceLoad): {
+  readonly [field: string]: JsonValue;
+} {
+  return { keyspace: keyspace.name, isWarm, requestsPerSecond };
+}
+
+function tableText(
+  { isWarm, keyspace, nodes, requestsPerSecond }: KeyspaceLoad,
+  titles: readonly string[],
+  rows: readonly (readonly string[])[],
+  color: boolean,
+): string {
+  if (nodes.length === 0 && rows.length === 0) {
+    return `${keyspace.name}: no storage node has reported load yet; they report every 5 s.`;
+  }
+  const window = isWarm ? "over the last minute" : "(less than a minute of reports)";
+  const head = `${keyspace.name}: ${groupDigits(requestsPerSecond)} requests/s ${window}`;
+  const columns = titles.map((title) =>
+    NUMBER_COLUMNS.has(title) ? { title, align: "right" as const } : { title },
+  );
+  return [head, ...(rows.length === 0 ? [] : tableLines(columns, rows, { color }))].join("\n");
+}
+
+function rateCells({ requestsPerSecond }: KeyspaceLoad, rate: number): string[] {
+  return [groupDigits(rate), percent(rate / Math.max(1, requestsPerSecond))];
+}
+
+function percent(share: number): string {
+  return share === Infinity ? "no capacity" : `${Math.round(100 * share)}%`;
+}

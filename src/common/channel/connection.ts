@@ -1,0 +1,92 @@
+/**
+ * The grpc-js client of one address, made when it is first needed. grpc-js has no time limit for a
+ * peer that accepts TCP and then says nothing, nor leaves a subchannel that hangs like that; so a
+ * channel that calls wait for and that is not ready in time is thrown away and made anew.
+ */
+
+import { Client, connectivityState } from "@grpc/grpc-js";
+import { TIMER_MS_MAX } from "../base/time/long-timer.ts";
+import { type ChannelTarget, type OpenChannel, openChannel } from "./channel.ts";
+
+/** A handshake that is slow but goes on gets so many timeouts in all. */
+const CONNECT_ROUNDS_MAX = 4;
+
+export class Connection {
+  readonly target: ChannelTarget;
+  readonly #connectTimeoutMs: number;
+  #channel: OpenChannel<Client> | undefined;
+  #watchdog: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(target: ChannelTarget, connectTimeoutMs: number) {
+    this.target = target;
+    this.#connectTimeoutMs = Math.min(connectTimeoutMs, TIMER_MS_MAX);
+  }
+
+  /** The client to start a call with now; undefined: closed, or not a possible address. */
+  client(): Client | undefined {
+    if (this.#isClosed) return undefined;
+    try {
+      this.#channel ??= openChannel(Client, this.target);
+    } catch {
+      return undefined;
+    }
+    if (this.#watchdog === undefined && !this.isReady) this.#watch();
+    return this.#channel.client;
+  }
+
+  get isReady(): boolean {
+    return (
+      this.#channel?.client.getChannel().getConnectivityState(false) === connectivityState.READY
+    );
+  }
+
+  get bytesRead(): number {
+    return this.#channel?.bytesRead() ?? 0;
+  }
+
+  /** Calls back when the current attempt to connect ends in any way. False: there is none. */
+  afterConnecting(onEnded: () => void): boolean {
+    const channel = this.#channel?.client.getChannel();
+    if (channel?.getConnectivityState(false) !== connectivityState.CONNECTING) return false;
+    if (this.#watchdog === undefined) this.#watch();
+    // grpc-js calls its watchers in the middle of a change of state.
+    channel.watchConnectivityState(connectivityState.CONNECTING, Infinity, () =>
+      process.nextTick(onEnded),
+    );
+    return true;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#discard();
+  }
+
+  /** Closes it, and fails the calls that were sent as well. */
+  cut(): void {
+    this.#channel?.cut();
+    this.close();
+  }
+
+  /** The peer is not blamed for a time in which it sent something, or this process was paused. */
+  #watch(round = 1): void {
+    const [bytesRead, startMs] = [this.bytesRead, performance.now()];
+    this.#watchdog = setTimeout(() => {
+      this.#watchdog = undefined;
+      if (this.isReady) return;
+      const wasPaused = performance.now() - startMs > 1.1 * this.#connectTimeoutMs + 50;
+      const isExcused = wasPaused || this.bytesRead > bytesRead;
+      if (isExcused && round < CONNECT_ROUNDS_MAX) this.#watch(round + 1);
+      else this.#discard();
+    }, this.#connectTimeoutMs);
+    this.#watchdog.unref();
+  }
+
+  /** Calls that wait for the connection end as not sent. */
+  #discard(): void {
+    clearTimeout(this.#watchdog);
+    this.#watchdog = undefined;
+    this.#channel?.close();
+    this.#channel = undefined;
+  }
+}

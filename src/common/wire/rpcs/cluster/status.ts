@@ -1,0 +1,224 @@
+/**
+ * What one server reports about itself and its cluster (proto/cadastre/admin/v1/cluster.proto).
+ */
+
+import type { GroupId, Revision, ServerId, Term } from "../../../base/brands.ts";
+import type { VersionHold } from "../../../base/cluster-version.ts";
+import type { Span } from "../../../base/span.ts";
+import {
+  ADDRESS_CHARS_MAX,
+  LINE_CHARS_MAX,
+  NAME_CHARS_MAX,
+  OPEN_WATCHES_MAX,
+} from "../../limits.ts";
+import { type Codec, optional, present } from "../../protobuf/codec.ts";
+import { list, message } from "../../protobuf/messages.ts";
+import { bool, flag, text, uint32, uint64, word } from "../../protobuf/scalars.ts";
+import { type ServerRpc, unary } from "../../rpc.ts";
+import { type Header, header, name, spanOrWhole } from "../common.ts";
+import { membership, type Membership, serverFields } from "./members.ts";
+
+export interface GetStatusRequest {
+  /** The server catches up with this group before it answers, as for a linearizable read. */
+  readonly linearizableGroup?: GroupId | undefined;
+  /** The server relays the call to this one. Releases before 0.4.0 answer for themselves. */
+  readonly ofServerId?: ServerId | undefined;
+}
+
+export interface ClusterStatus {
+  readonly header: Header;
+  readonly clusterName: string;
+  readonly productVersion: string;
+  readonly uptimeMs: number;
+  readonly servers: readonly ServerStatus[];
+  readonly groups: readonly GroupStatus[];
+  /** Why the answering server takes no part in any group; undefined: it does. */
+  readonly abstention: Abstention | undefined;
+  /** Of the answering server's data directory. */
+  readonly storeUuid: string;
+  /** As applied here, and the highest supported here (law 37). Absent means 1. */
+  readonly clusterVersion?: number | undefined;
+  readonly supportedVersion?: number | undefined;
+  /** The servers that have `maxClusterVersion`, as far as this one knows. */
+  readonly versionHolds?: readonly VersionHold[] | undefined;
+  /** Of the answering server, and then of the active servers that have answered it lately. */
+  readonly vitals?: readonly ServerVitals[] | undefined;
+}
+
+/** What a server measures. The proto file explains each figure. */
+export interface ServerVitals {
+  readonly serverId: ServerId;
+  readonly uptimeMs: number;
+  readonly syncMs: number;
+  readonly pendingSyncMs: number;
+  readonly pauseMs: number;
+  readonly pausedPercent: number;
+  readonly links: readonly LinkVitals[];
+}
+
+export interface LinkVitals {
+  readonly serverId: ServerId;
+  readonly roundTripMs: number;
+  readonly silentMs: number;
+  readonly losingMs: number;
+}
+
+export interface ServerStatus {
+  readonly serverId: ServerId;
+  readonly grpcAddress: string;
+  readonly peerAddress: string;
+  readonly httpAddress: string;
+  readonly reachable: boolean;
+}
+
+export interface GroupStatus {
+  readonly group: GroupId;
+  readonly role: "leader" | "follower" | "candidate" | "preCandidate";
+  readonly term: Term;
+  readonly leaderServerId: ServerId | undefined;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+  readonly revision: Revision;
+  readonly logEntries: number;
+  readonly logBytes: number;
+  /** 0: there is no snapshot. */
+  readonly snapshotIndex: number;
+  readonly replicas: readonly {
+    readonly serverId: ServerId;
+    readonly replicaId: number;
+    readonly matchIndex: number;
+  }[];
+  readonly membership: Membership;
+  /** This replica was a member and is none any more. */
+  readonly removed: boolean;
+  /** Of the membership's entry: above the commit index it may still be taken back. */
+  readonly membershipIndex: number;
+  /** The cluster changes this shard's members by itself. */
+  readonly placed?: boolean | undefined;
+}
+
+/** Why a server neither votes, acknowledges, leads nor answers reads. */
+export interface Abstention {
+  /** One of the reasons in docs/operations.md. A quarantine or a removal is final. */
+  readonly reason: string;
+  /** One line: cause and remedy. */
+  readonly details: string;
+}
+
+const groupStatus: Codec<GroupStatus> = message({
+  group: uint32(),
+  role: word("leader", "follower", "candidate", "preCandidate"),
+  term: uint64(),
+  leaderServerId: optional(uint32()),
+  commitIndex: uint64(),
+  appliedIndex: uint64(),
+  lastIndex: uint64(),
+  revision: uint64(),
+  logEntries: uint64(),
+  logBytes: uint64(),
+  snapshotIndex: uint64(),
+  replicas: list(
+    message({ serverId: uint32({ min: 1 }), replicaId: uint64({ min: 1 }), matchIndex: uint64() }),
+  ),
+  membership,
+  removed: bool,
+  membershipIndex: uint64(),
+  placed: flag,
+});
+
+const abstention: Codec<Abstention> = message({
+  reason: text({ max: NAME_CHARS_MAX }),
+  details: text({ max: LINE_CHARS_MAX }),
+});
+
+const serverVitals: Codec<ServerVitals> = message({
+  serverId: uint32({ min: 1 }),
+  uptimeMs: uint64(),
+  syncMs: uint64(),
+  pendingSyncMs: uint64(),
+  pauseMs: uint64(),
+  pausedPercent: uint32(),
+  links: list(
+    message({
+      serverId: uint32({ min: 1 }),
+      roundTripMs: uint64(),
+      silentMs: uint64(),
+      losingMs: uint64(),
+    }),
+  ),
+});
+
+export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = unary(
+  "cluster",
+  "GetStatus",
+  {
+    role: "reader",
+    scope: () => ({ keyspaces: [] }),
+    retry: "read",
+    group: "chosenByCaller",
+    onSplit: "unaffected",
+    request: message({ linearizableGroup: present(uint32()), ofServerId: optional(uint32()) }),
+    answer: message({
+      header,
+      clusterName: text({ max: ADDRESS_CHARS_MAX }),
+      productVersion: text({ max: ADDRESS_CHARS_MAX }),
+      uptimeMs: uint64(),
+      servers: list(message({ ...serverFields, reachable: bool })),
+      groups: list(groupStatus),
+      abstention: optional(abstention),
+      storeUuid: text({ max: NAME_CHARS_MAX }),
+      clusterVersion: optional(uint32()),
+      supportedVersion: optional(uint32()),
+      versionHolds: optional(list(message({ serverId: uint32(), maxClusterVersion: uint32() }))),
+      vitals: optional(list(serverVitals)),
+    }),
+  },
+);
+
+/** One watch that a server serves. */
+export interface WatchStatus {
+  readonly peer: string;
+  readonly keyspace: string | undefined;
+  readonly span: Span;
+  readonly nodeId: string | undefined;
+  readonly everyRevision: boolean;
+  readonly openMs: number;
+  readonly revisionsBehind: number;
+  readonly frames: number;
+}
+
+export interface WatchesAnswer {
+  readonly header: Header;
+  readonly watches: readonly WatchStatus[];
+  /** With those that are not listed. */
+  readonly total: number;
+}
+
+const watchStatus: Codec<WatchStatus> = message({
+  peer: text({ max: ADDRESS_CHARS_MAX }),
+  keyspace: optional(name),
+  span: spanOrWhole,
+  nodeId: optional(name),
+  everyRevision: bool,
+  openMs: uint64(),
+  revisionsBehind: uint64(),
+  frames: uint64(),
+});
+
+export const listWatches: ServerRpc<"cluster", object, WatchesAnswer> = unary(
+  "cluster",
+  "ListWatches",
+  {
+    role: "operator",
+    retry: "read",
+    group: "chosenByCaller",
+    onSplit: "unaffected",
+    request: message({}),
+    answer: message({
+      header,
+      watches: list(watchStatus, { max: OPEN_WATCHES_MAX }),
+      total: uint64(),
+    }),
+  },
+);

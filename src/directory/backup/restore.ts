@@ -1,0 +1,88 @@
+/**
+ * Restoring a backup file into the empty data directories of a new cluster's servers. Everything
+ * is checked before the first byte is written.
+ */
+
+import { generationOf, type ServerId } from "../../common/base/brands.ts";
+import type { ServerRecord } from "../machine/root/types.ts";
+import type { Timers } from "../replica/ports.ts";
+import { holdsStore, installStagedStore, stageStore } from "./data-dir.ts";
+import { BackupError } from "./errors.ts";
+import { readBackupFile } from "./file.ts";
+import type { BackupHeader } from "./format.ts";
+import { beginGeneration, checkUnused, nextGeneration, type RestoreChoices } from "./generation.ts";
+import { lineageOf } from "./lineage.ts";
+import { type ClusterImage, imageOf, loadBackup } from "./load.ts";
+
+export interface VerifiedBackup {
+  readonly header: BackupHeader;
+  readonly sha256: string;
+  readonly image: ClusterImage;
+}
+
+export interface RestoreOptions extends RestoreChoices {
+  /** Default: one above the backup's. */
+  readonly generation: number | undefined;
+  /** The operator states that no server of the old cluster will run again. */
+  readonly isOldClusterDead: boolean;
+  readonly clusterId: string;
+  readonly name: string;
+  /** All servers of the new cluster. */
+  readonly servers: readonly ServerRecord[];
+  /** Those of them whose data directories are on this machine. */
+  readonly targets: readonly { readonly serverId: ServerId; readonly dataDir: string }[];
+  readonly timers: Timers;
+}
+
+export interface Restored {
+  readonly generation: number;
+  /** Equal on all servers that were restored alike. */
+  readonly lineage: string;
+}
+
+/** Reads the whole file, and builds every group's state from it. Throws a BackupError. */
+export async function verifyBackup(path: string): Promise<VerifiedBackup> {
+  const { header, machines, sha256 } = await loadBackup(readBackupFile(path));
+  return { header, sha256, image: imageOf(machines) };
+}
+
+/** Judges the options alone, for a caller that has something to delete first. */
+export function checkRestore(
+  { image }: VerifiedBackup,
+  options: Pick<RestoreOptions, "generation">,
+): number {
+  const generation = nextGeneration(generationOf(image.root.revision), options.generation);
+  checkUnused(image.shards, generation);
+  return generation;
+}
+
+/** Uses the backup's state up. Throws a BackupError or a StorageError. */
+export async function restoreBackup(
+  backup: VerifiedBackup,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const { clusterId, servers, targets, timers } = options;
+  const { header, image } = backup;
+  const generation = checkRestore(backup, options);
+  if (clusterId === header.clusterId && !options.isOldClusterDead) {
+    throw new BackupError(
+      `the configuration has the id of the cluster that was backed up, ${clusterId}`,
+      "give another cluster.id, or add --old-cluster-dead if none of its servers will run again",
+    );
+  }
+  for (const { dataDir } of targets) {
+    if (!(await holdsStore(dataDir))) continue;
+    throw new BackupError(
+      `${dataDir} already holds a server's data`,
+      "stop that server and move the directory away, or give an empty one",
+    );
+  }
+  beginGeneration(image, { ...options, generation, removed: [] });
+  const lineage = lineageOf(image);
+  const voters = servers.map(({ serverId }) => serverId);
+  for (const { dataDir, serverId } of targets) {
+    await stageStore(dataDir, { image, clusterId, lineage, serverId, voters }, timers);
+    await installStagedStore(dataDir);
+  }
+  return { generation, lineage };
+}

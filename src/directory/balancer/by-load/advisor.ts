@@ -1,0 +1,130 @@
+/**
+ * The load planner's memory on one shard: where each keyspace's search goes on, which splits are
+ * unfinished, and which ranges were on nodes that died. It learns of changes from the shard's
+ * events, and never reads a whole map.
+ */
+
+import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { balancingOf } from "../../machine/root/balancing.ts";
+import { keyspaceProfile } from "../../machine/root/state.ts";
+import type { ShardEvent } from "../../machine/shard/events.ts";
+import type { Keyspace } from "../../machine/shard/state.ts";
+import type { LoadWindows } from "../load/windows.ts";
+import type { Step } from "../step.ts";
+import type { ClusterView, KeyspaceView } from "../types.ts";
+import type { ViewSource } from "../view.ts";
+import { PARKING, Parking } from "./parking.ts";
+import { planByLoad } from "./planner.ts";
+import { PictureReader } from "./reader.ts";
+import { LOAD_TUNING, type LoadPlan, type Progress } from "./types.ts";
+
+const SPLIT_WITHIN_MS = 30_000;
+
+interface Turn {
+  readonly atMs: number;
+  readonly cursor: Bytes;
+  readonly progress: Progress;
+}
+
+export class LoadAdvisor {
+  readonly parking: Parking = new Parking();
+  readonly #loads: () => LoadWindows;
+  readonly #turns = new WeakMap<Keyspace, Turn>();
+  /** The ranges that have lost their owners since the last round. */
+  #losses: { readonly rangeId: string; readonly nodeId: string }[] = [];
+  /** A command splits at one key, so the other keys of a split wait here for the owner's answer. */
+  #splits: { keyspace: string; keys: readonly Bytes[]; untilMs: number }[] = [];
+
+  constructor(loads: () => LoadWindows) {
+    this.#loads = loads;
+  }
+
+  /** Reads only the start of a huge event. The nodes' next reports make up for the remainder. */
+  noteEvent({ root }: ViewSource, { cause, changes, keyspaceId }: ShardEvent): void {
+    if (balancingOf(root, keyspaceId).balanceBy !== "load" || cause === "accepted") return;
+    if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return;
+    const loads = this.#loads();
+    if (cause === "split" || cause === "merged") {
+      const records = [...changes].flatMap(({ after, before }) => after ?? before ?? []);
+      const rangeIds = records.map(({ rangeId }) => rangeId);
+      return loads.noteReshape(keyspaceId, rangeIds, records[0]?.owner?.nodeId ?? "");
+    }
+    let looks = 0;
+    for (const { after, before } of changes) {
+      if (looks++ === PARKING.suspectsMax) return;
+      if (after?.owner) loads.noteOwner(keyspaceId, after.rangeId, after.owner.nodeId);
+      else if (this.#losses.length === PARKING.suspectsMax) return;
+      else if (before?.owner)
+        this.#losses.push({ rangeId: before.rangeId, nodeId: before.owner.nodeId });
+    }
+  }
+
+  /** Finds out which of the latest losses were deaths. */
+  observe({ nowMs }: ViewSource, cluster: ClusterView): void {
+    this.parking.expire(nowMs);
+    this.#splits = this.#splits.filter(({ untilMs }) => nowMs < untilMs);
+    for (const { nodeId, rangeId } of this.#losses) {
+      const node = cluster.nodes.get(nodeId);
+      const isDead = node !== undefined && node.health !== "up" && !node.isDraining;
+      if (isDead) this.parking.noteDeath(rangeId, nodeId, nowMs);
+    }
+    this.#losses = [];
+  }
+
+  noteSplit(keyspace: string, keys: readonly Bytes[], nowMs: number): void {
+    this.#splits.push({ keyspace, keys, untilMs: nowMs + SPLIT_WITHIN_MS });
+  }
+
+  /** Each range that still contains pending keys is split at the middle one. */
+  nextSplits({ ranges, terms }: Keyspace): Step[] {
+    const byRange = new Map<string, Bytes[]>();
+    for (const key of this.#splits.flatMap((one) =>
+      one.keyspace === terms.name ? one.keys : [],
+    )) {
+      const record = ranges.containing(key)?.record;
+      if (!record?.owner || record.owner.wish || bytesEqual(record.startKey, key)) continue;
+      byRange.set(record.rangeId, [...(byRange.get(record.rangeId) ?? []), key]);
+    }
+    return [...byRange].map(([rangeId, keys]) => {
+      return { kind: "split", reason: "rest", rangeId, keys: keys.slice(keys.length >> 1) };
+    });
+  }
+
+  plannedAtMs(keyspace: Keyspace): number | undefined {
+    return this.#turns.get(keyspace)?.atMs;
+  }
+
+  /** Makes the keyspace's next plan, which goes on where the last one has stopped. */
+  advance(
+    source: ViewSource,
+    cluster: ClusterView,
+    keyspace: Keyspace,
+    view: KeyspaceView,
+  ): { readonly steps: readonly Step[]; readonly effort: number } {
+    const [loads, last] = [this.#loads(), this.#turns.get(keyspace)];
+    const reader = new PictureReader(source, loads, keyspace, view);
+    reader.cursor = last?.cursor ?? EMPTY_BYTES;
+    const { progress, steps } = planByLoad({
+      ...reader.picture(cluster),
+      progress: last?.progress,
+    });
+    this.#turns.set(keyspace, { atMs: source.nowMs, cursor: reader.cursor, progress });
+    for (const step of steps) if ("toNodeId" in step) loads.keep(step.rangeId);
+    return { steps, effort: reader.effort.spent + cluster.nodes.size * LOAD_TUNING.effortPerRead };
+  }
+
+  /** The dry run changes nothing, and always starts with the busiest nodes. */
+  plan(source: ViewSource, cluster: ClusterView, keyspace: Keyspace, view: KeyspaceView): LoadPlan {
+    const [{ keyspaceId }, last] = [keyspace.terms, this.#turns.get(keyspace)];
+    const reader = new PictureReader(source, this.#loads(), keyspace, view);
+    reader.cursor = last?.cursor ?? EMPTY_BYTES;
+    const progress = last && { ...last.progress, searchedIds: new Set<string>() };
+    const plan = planByLoad({ ...reader.picture(cluster), progress });
+    const parked = this.parking.parked().flatMap((rangeId) => {
+      const record = source.shard.rangesById.get(rangeId)?.record;
+      const isParked = record?.keyspaceId === keyspaceId && record.owner === undefined;
+      return isParked ? [{ kind: "parked", rangeId } as const] : [];
+    });
+    return { ...plan, findings: [...parked, ...plan.findings] };
+  }
+}

@@ -1,0 +1,214 @@
+/**
+ * Why a range is where it is, or has no owner (law 35), as a word for programs and a line for
+ * people. It reads the same picture by the same rules as the planner.
+ */
+
+import { commandLine, optionText } from "../../common/base/text/command-line.ts";
+import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
+import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
+import {
+  eligibleNodes,
+  isMassLoss,
+  judgeUnowned,
+  mayTakeForBalance,
+  type Obstacle,
+  obstacleOf,
+  ruleAgainst,
+  type UnownedVerdict,
+} from "./rules.ts";
+import { Shares } from "./shares.ts";
+import {
+  type ClusterView,
+  type KeyspaceView,
+  type NodeView,
+  type RangeView,
+  TUNING,
+} from "./types.ts";
+
+export interface Explanation {
+  readonly reason: string;
+  readonly message: string;
+}
+
+export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
+  otherKeyspaces: "serves other keyspaces",
+  labels: "lacks a required label",
+  draining: "is draining",
+  down: "has no session",
+  silent: "has stopped renewing",
+  storeFails: "has a failing store or is slow",
+  tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
+};
+
+/** Nodes that one message names. */
+const NAMED_MAX = 5;
+
+/** Of a range in one of the picture's keyspaces. */
+export function explain(
+  cluster: ClusterView,
+  keyspace: KeyspaceView,
+  range: RangeView,
+): Explanation {
+  const { ownerId, successorId } = range;
+  if (ownerId === undefined) {
+    return explainUnowned(cluster, keyspace, range, judgeUnowned(cluster, keyspace, range));
+  }
+  if (successorId !== undefined) {
+    return say("moving", `it is being handed over from ${ownerId} to ${successorId}`);
+  }
+  const owner = cluster.nodes.get(ownerId);
+  if (owner?.health !== "up") {
+    return say(
+      "ownerSilent",
+      `${ownerId} has stopped renewing; it keeps the range until its lease ends`,
+    );
+  }
+  const eligible = eligibleNodes(cluster, keyspace);
+  const readiness = explainReadiness(keyspace, range, keyspace.hasLocalData ? [] : eligible);
+  if (readiness !== undefined) return readiness;
+  if (keyspace.hasLocalData && owner.hasMover !== true) {
+    return say("localData", `${ownerId} has its data, and no mover to send it to another node`);
+  }
+  const rule = ruleAgainst(owner, keyspace);
+  if (rule === undefined) return explainBalance(cluster, keyspace, range, owner);
+  const why = `${ownerId} ${OBSTACLES[rule]}`;
+  const to = new Shares(cluster).lightest(keyspace, fittest(keyspace, eligible, range));
+  if (to === undefined)
+    return say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
+  return new Intake().admitsDrain(keyspace, range, owner, to)
+    ? say("moving", `${why}, so the range is about to be handed over`)
+    : say("moving", `${why}; the range waits its turn, because ${unfitText(keyspace, to)}`);
+}
+
+function explainUnowned(
+  cluster: ClusterView,
+  keyspace: KeyspaceView,
+  range: RangeView,
+  verdict: UnownedVerdict,
+): Explanation {
+  switch (verdict.kind) {
+    case "return":
+      return say("assigning", `it is about to go back to ${verdict.node.nodeId}`);
+    case "failover": {
+      const ids = verdict.nodes.map(({ nodeId }) => nodeId).join(" or ");
+      return say("assigning", `it is about to go to an in-sync copy, on ${ids}`);
+    }
+    case "awaitOwner": {
+      const wait = `${Math.ceil(verdict.waitMs / 1_000)}s`;
+      return say("awaitingOwner", `it waits up to ${wait} more for ${verdict.nodeId} to come back`);
+    }
+    case "awaitData":
+      return say("awaitingData", awaitDataText(keyspace, verdict));
+    case "dataUnknown":
+      return say(
+        "dataUnknown",
+        "no record says which node has its data; grant it to that node with `cadastre grant`, or " +
+          "accept the loss with `cadastre node re-onboard`",
+      );
+    case "dataUntrusted":
+      return say(
+        "dataUntrusted",
+        `${verdict.nodeId} had its data but no longer has all of it; restore the data, or accept ` +
+          `the loss with \`${commandLine("node re-onboard", [verdict.nodeId])}\``,
+      );
+    case "anywhere": {
+      const eligible = eligibleNodes(cluster, keyspace);
+      if (eligible.some(({ nodeId }) => nodeId !== range.untrustedNodeId)) {
+        return say("assigning", "it is about to be assigned");
+      }
+      const only = eligible[0]?.nodeId;
+      if (only === undefined) return say("noEligibleNode", noEligibleNodeText(cluster, keyspace));
+      return say("noEligibleNode", `the only eligible node, ${only}, gave it up; start another`);
+    }
+  }
+}
+
+function awaitDataText(
+  keyspace: KeyspaceView,
+  { node, nodeId }: Extract<UnownedVerdict, { readonly kind: "awaitData" }>,
+): string {
+  // A node that has shut down cleanly is on record as draining, but it has to be started.
+  const obstacle = node && (node.health === "down" ? "down" : obstacleOf(node, keyspace));
+  const waits = `it waits for ${nodeId}, which has its data and`;
+  if (obstacle === undefined) return `${waits} is not registered; start it with that data`;
+  const remedies: Readonly<Record<Obstacle, string>> = {
+    otherKeyspaces: `start it with ${optionText("keyspace", keyspace.name)}`,
+    labels: "start it with the label",
+    draining: `undrain it with \`${commandLine("node undrain", [nodeId])}\`, or start it again`,
+    down:
+      "start it, or accept the loss with " +
+      `\`${commandLine("node remove", [nodeId], { "accept-data-loss": true, yes: true })}\``,
+    silent: "check that it runs",
+    storeFails: "free or replace its disk",
+    tooOld: "upgrade it, or lower --min-in-sync",
+  };
+  return `${waits} ${OBSTACLES[obstacle]}; ${remedies[obstacle]}`;
+}
+
+/** With the obstacle of each node but `exceptId`, and the remedy. */
+export function noEligibleNodeText(
+  { nodes }: ClusterView,
+  keyspace: KeyspaceView,
+  exceptId?: string,
+): string {
+  const obstacles = [...nodes.values()].flatMap((node) => {
+    const obstacle = node.nodeId === exceptId ? undefined : obstacleOf(node, keyspace);
+    return obstacle === undefined ? [] : [`${node.nodeId} ${OBSTACLES[obstacle]}`];
+  });
+  const more = obstacles.length > NAMED_MAX ? [`${obstacles.length - NAMED_MAX} more`] : [];
+  const listed = [...obstacles.slice(0, NAMED_MAX), ...more].join(", ");
+  const none = exceptId === undefined ? "none is registered" : "no other is registered";
+  const labels = keyspace.policy.requiredLabels.slice(0, NAMED_MAX);
+  const named = labels.map(({ name, value }) => `${name}=${value}`).join(", ");
+  return (
+    `no node is eligible (${listed === "" ? none : listed}); start a storage ` +
+    `node that serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
+  );
+}
+
+function explainBalance(
+  cluster: ClusterView,
+  keyspace: KeyspaceView,
+  range: RangeView,
+  owner: NodeView,
+): Explanation {
+  if (keyspace.heldBy !== undefined) {
+    const why = keyspace.heldBy === "pause" ? "is paused" : "only advises in this keyspace";
+    return say("balancerHeld", `${owner.nodeId} meets every rule, and the balancer ${why}`);
+  }
+  if (keyspace.isByLoad === true) {
+    const see = putOffText(range) ?? "`cadastre balancer plan` shows whether its load will move it";
+    return say("byLoad", `${owner.nodeId} meets every rule; ${see}`);
+  }
+  const shares = new Shares(cluster);
+  const eligible = eligibleNodes(cluster, keyspace).filter(
+    ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,
+  );
+  const gains = eligible.filter((node) => shares.gain(keyspace, owner, node) !== undefined);
+  const steady = gains.filter((node) => !node.isFlapping && takesShare(keyspace, node));
+  const to = shares.lightest(keyspace, steady.length > 0 ? steady : gains);
+  const count = shares.count(keyspace, owner.nodeId);
+  const where = keyspace.partInShard === undefined ? "" : ` in shard ${keyspace.partInShard}`;
+  const has = `${owner.nodeId} has ${count} of the keyspace's ranges${where}`;
+  if (to === undefined) return say("balanced", `${has}, which is within its share`);
+  const over = `${has}, more than its share`;
+  const waits = (why: string): Explanation =>
+    say("balanceWaits", `${over}; balancing waits ${why}`);
+  if (isMassLoss(cluster)) return waits(`because ${cluster.lostNodeCount} nodes were just lost`);
+  if (keyspace.unownedCount > 0) return waits("until every range has an owner");
+  if (to.isFlapping) return waits(`because ${to.nodeId} keeps restarting`);
+  if (keyspace.hasLocalData && !mayTakeForBalance(owner, to)) {
+    const why = to.hasSteppedDown === true ? "has just stepped down" : "is cut off from it";
+    return waits(`because ${to.nodeId} ${why}`);
+  }
+  if (to.upMs < TUNING.settleMs) return waits(`because ${to.nodeId} has only just joined`);
+  const hindrance = putOffText(range) ?? unfitText(keyspace, to);
+  if (hindrance !== undefined) return waits(`because ${hindrance}`);
+  if (isBarred(range, to)) return waits(`because this range has lately failed on ${to.nodeId}`);
+  if (range.ageMs < TUNING.residenceMs) return waits("because the range has only just moved");
+  return say("balancing", `${over}; some of them are moving to ${to.nodeId}`);
+}
+
+function say(reason: string, message: string): Explanation {
+  return { reason, message };
+}

@@ -1,0 +1,273 @@
+/**
+ * What a server knows about the readiness of one shard's nodes (law 39). Reports and asks last for
+ * one term of its leadership. The sickness of nodes that make no reports shows in the log, so every
+ * server keeps track of that, and it survives a change of leader.
+ */
+
+import type { Incarnation } from "../../../common/base/brands.ts";
+import { balancingOf, pausedUntilMs } from "../../machine/root/balancing.ts";
+import {
+  keyspaceProfile,
+  nodeProfile,
+  reportsReadiness,
+  type RootState,
+} from "../../machine/root/state.ts";
+import type { ShardEvent } from "../../machine/shard/events.ts";
+import type { Keyspace, Session, ShardState } from "../../machine/shard/state.ts";
+import { type RangeRecord, sameOwner } from "../../machine/shard/types.ts";
+import type { Observations } from "../observations.ts";
+import { Asks } from "./asks.ts";
+import { Condition } from "./condition.ts";
+import { FailedRanges } from "./failed-ranges.ts";
+import {
+  type Fitness,
+  muteAfterMs,
+  type RangeReadiness,
+  READINESS_TUNING as TUNING,
+  type Report,
+} from "./types.ts";
+
+const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
+/** Stands for a node that has never had a range of the keyspace. It is never changed. */
+const UNUSED = new Condition();
+
+interface Source {
+  readonly root: RootState;
+  readonly shard: ShardState;
+  readonly observations: Observations;
+  readonly nowMs: number;
+}
+
+interface Process {
+  readonly incarnation: Incarnation;
+  /** By keyspace id. */
+  readonly conditions: Map<number, Condition>;
+  lastReport?: { readonly sequence: number; readonly atMs: number };
+}
+
+export class Readiness {
+  /** By node id. */
+  readonly processes: Map<string, Process> = new Map();
+  asks: Asks = new Asks(0);
+  readonly #failed = new FailedRanges();
+  readonly #onNews: (hasAnswers: boolean) => void;
+  #term: number | undefined;
+  #ledSinceMs = 0;
+
+  /** `onNews` is called when a report calls for a new plan. */
+  constructor(onNews: (hasAnswers: boolean) => void) {
+    this.#onNews = onNews;
+  }
+
+  /** `term` is the one in which this server leads; undefined: it does not. */
+  noteTerm(source: Source, term: number | undefined): void {
+    if (term === this.#term) return;
+    [this.#term, this.#ledSinceMs, this.asks] = [term, source.nowMs, new Asks(term ?? 0)];
+    for (const nodeId of this.processes.keys()) {
+      if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
+    }
+    if (term === undefined) return;
+    for (const session of source.shard.sessions.values()) this.#suspectIfEmpty(source, session);
+  }
+
+  /**
+   * A node that should have ranges by now and has none may have been emptied by the last leader.
+   */
+  #suspectIfEmpty(source: Source, session: Session): void {
+    const { nowMs, observations, root, shard } = source;
+    const { isDrained, keyspaces } = nodeProfile(root, session.nodeId);
+    const isNew = observations.ageMs(session.openedRevision, nowMs) < TUNING.trialMs;
+    if (isNew || isDrained || !this.isReporter(source, session.nodeId)) return;
+    for (const { ranges, terms, unownedCount } of shard.keyspaces.values()) {
+      const isServed = keyspaces.length === 0 || keyspaces.includes(terms.name);
+      const hasEnough = ranges.size - unownedCount >= shard.sessions.size;
+      const { adviseOnly, balanceBy } = balancingOf(root, terms.keyspaceId);
+      const isEvened = balanceBy === "count" && !adviseOnly && pausedUntilMs(root) === undefined;
+      if (isServed && hasEnough && isEvened && heldCount(session, terms.keyspaceId) === 0) {
+        this.#condition(session, terms.keyspaceId).suspect(nowMs);
+      }
+    }
+  }
+
+  /** A node that registered before cluster version 4 reports without having said so. */
+  isReporter({ root }: Source, nodeId: string): boolean {
+    return reportsReadiness(root, nodeId) || this.processes.get(nodeId)?.lastReport !== undefined;
+  }
+
+  /** Whether the node reports, and its reports have not stopped arriving. */
+  isListening(source: Source, nodeId: string): boolean {
+    const limitMs = muteAfterMs(source.shard.sessions.size);
+    return this.isReporter(source, nodeId) && this.#unheardMs(source, nodeId) < limitMs;
+  }
+
+  #unheardMs({ nowMs, observations, shard }: Source, nodeId: string): number {
+    const session = shard.sessions.get(nodeId);
+    const upMs = session ? observations.ageMs(session.openedRevision, nowMs) : Infinity;
+    return Math.min(
+      upMs,
+      nowMs - (this.processes.get(nodeId)?.lastReport?.atMs ?? this.#ledSinceMs),
+    );
+  }
+
+  /** `isCutShort`: the report names as many unready ranges as it may, so there can be more. */
+  take(source: Source, report: Report, isCutShort: boolean): void {
+    const { nowMs, shard } = source;
+    const session = shard.sessions.get(report.owner.nodeId);
+    if (session?.incarnation !== report.owner.incarnation) return;
+    const process = this.#process(session);
+    if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
+    const isFirst = process.lastReport === undefined;
+    process.lastReport = { sequence: report.sequence, atMs: nowMs };
+    const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
+    const unready = report.unready.map((one) => ({
+      // The text goes to operators' terminals.
+      one: { ...one, why: one.why.replace(/[\p{Cc}\p{Cf}]/gu, " ") },
+      record: ownedRecord(shard, session, one),
+    }));
+    let hasNews = isFirst;
+    this.#follow(source, session);
+    for (const [keyspaceId, condition] of process.conditions) {
+      const named = unready.filter(({ record }) => record?.keyspaceId === keyspaceId);
+      // A range that the node has stopped in order to hand it over has not recovered.
+      const leaving = [...condition.failing.values()].filter(
+        ({ rangeId }) =>
+          this.asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
+      );
+      const own = counts.get(shard.keyspaces.get(keyspaceId)?.terms.name ?? "") ?? NO_RANGES;
+      const failing = new Map(
+        [...leaving, ...named.map(({ one }) => one)].map((one) => [one.rangeId, one]),
+      );
+      const hasFailed = failing.size > condition.failing.size;
+      // The next plan asks for a failed trial back, and the node should hear of that soon.
+      if (hasFailed && condition.sickness?.trial) this.asks.expect(session.nodeId, nowMs);
+      hasNews ||= hasFailed || own.ready > condition.readyCount;
+      condition.noteReport(own, [...failing.values()], isCutShort, nowMs);
+      if (isFirst) condition.restartPace();
+    }
+    const hasAnswers = this.asks.noteReport(report, nowMs);
+    if (hasNews || hasAnswers) this.#onNews(hasAnswers);
+  }
+
+  /** Brings everything up to date with the shard's state. */
+  observe(source: Source): void {
+    const { nowMs, shard } = source;
+    for (const [nodeId, { incarnation }] of this.processes) {
+      const session = shard.sessions.get(nodeId);
+      if (session?.incarnation === incarnation) this.#follow(source, session);
+      else this.processes.delete(nodeId);
+    }
+    this.#failed.prune(nowMs);
+    this.asks.prune(nowMs);
+  }
+
+  #follow(source: Source, session: Session): void {
+    const { nowMs, shard } = source;
+    const { nodeId } = session;
+    const { conditions } = this.#process(session);
+    const isReporter = this.isReporter(source, nodeId);
+    for (const keyspaceId of session.held.keys()) this.#condition(session, keyspaceId);
+    for (const [keyspaceId, condition] of conditions) {
+      const terms = shard.keyspaces.get(keyspaceId)?.terms;
+      if (terms === undefined) {
+        conditions.delete(keyspaceId);
+        continue;
+      }
+      for (const failing of condition.failing.values()) {
+        if (ownedRecord(shard, session, failing) !== undefined) continue;
+        condition.noteTaken(failing.rangeId, nowMs);
+        const nextEpoch = shard.rangesById.get(failing.rangeId)?.status.epoch;
+        if (nextEpoch === undefined || failing.isSlow) continue;
+        const node = { nodeId, wasServing: failing.isAmongReady };
+        this.#failed.note({ ...failing, nextEpoch }, node, nowMs);
+      }
+      condition.noteHeld(heldCount(session, keyspaceId), isReporter, nowMs);
+      condition.reviewTrial(isReporter ? 0 : terms.leaseDurationMs, nowMs);
+    }
+  }
+
+  /**
+   * Looks for ranges that a node left out of its renewals, as a failed health check makes it do.
+   */
+  noteEvent(source: Source, { cause, changes, keyspaceId }: ShardEvent): void {
+    const { nowMs, root, shard } = source;
+    // Leases that end together because their node has stopped renewing come with `nodeIds`.
+    if (cause !== "expired" || changes.nodeIds !== undefined) return;
+    const terms = shard.keyspaces.get(keyspaceId)?.terms;
+    if (!terms || keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return;
+    for (const { before } of changes) {
+      const session = before?.owner && shard.sessions.get(before.owner.nodeId);
+      if (!session || !wasLeftOut(session, before) || this.isReporter(source, session.nodeId))
+        continue;
+      const count = heldCount(session, keyspaceId);
+      this.#condition(session, keyspaceId).noteLapse(count, terms.leaseDurationMs, nowMs);
+      const node = { nodeId: session.nodeId, wasServing: count > 0 };
+      this.#failed.note({ ...before, sinceMs: nowMs, nextEpoch: before.epoch }, node, nowMs);
+    }
+  }
+
+  fitness(source: Source, { terms }: Keyspace, nodeId: string, incomingCount: number): Fitness {
+    const process = this.processes.get(nodeId);
+    const isListening = this.isListening(source, nodeId);
+    const condition = process?.conditions.get(terms.keyspaceId) ?? UNUSED;
+    const fitness = condition.fitness(incomingCount, isListening, source.nowMs);
+    if (!this.isReporter(source, nodeId)) return { ...fitness, reportAgeMs: 0 };
+    const reportAgeMs = source.nowMs - (process?.lastReport?.atMs ?? -Infinity);
+    if (!isListening || reportAgeMs < Infinity) return { ...fitness, reportAgeMs };
+    const state = fitness.state === "ready" ? "unheard" : fitness.state;
+    return { ...fitness, reportAgeMs, state, room: 0 };
+  }
+
+  ofRange(record: RangeRecord, nowMs: number): RangeReadiness {
+    const { epoch, keyspaceId, owner, rangeId, successor } = record;
+    const condition = owner && this.processes.get(owner.nodeId)?.conditions.get(keyspaceId);
+    const failing = condition?.failing.get(rangeId);
+    const ask = this.asks.standing.get(rangeId);
+    return {
+      askedForId: ask?.epoch === epoch && successor === undefined ? ask.to?.nodeId : undefined,
+      needsTarget: ask?.epoch === epoch && ask.to === undefined,
+      putOffMs: this.asks.putOffMs(record, nowMs),
+      failure: failing && {
+        ...failing,
+        forMs: nowMs - failing.sinceMs,
+        earlierCount: this.#failed.earlierCount(failing),
+      },
+      failedOn: this.#failed.failedOn(rangeId, nowMs),
+    };
+  }
+
+  #process({ incarnation, nodeId }: Session): Process {
+    const known = this.processes.get(nodeId);
+    if (known?.incarnation === incarnation) return known;
+    const fresh = { incarnation, conditions: new Map() };
+    this.processes.set(nodeId, fresh);
+    return fresh;
+  }
+
+  #condition(session: Session, keyspaceId: number): Condition {
+    const { conditions } = this.#process(session);
+    const condition = conditions.get(keyspaceId) ?? new Condition();
+    conditions.set(keyspaceId, condition);
+    return condition;
+  }
+}
+
+function heldCount({ held }: Session, keyspaceId: number): number {
+  return held.get(keyspaceId)?.size ?? 0;
+}
+
+function ownedRecord(
+  { rangesById }: ShardState,
+  session: Session,
+  { epoch, rangeId }: Pick<RangeRecord, "epoch" | "rangeId">,
+): RangeRecord | undefined {
+  const record = rangesById.get(rangeId)?.record;
+  return record?.epoch === epoch && sameOwner(record.owner, session) ? record : undefined;
+}
+
+/** Whether a renewal that is still in force would have covered the range. */
+function wasLeftOut(session: Session, range: RangeRecord): boolean {
+  const { acceptedEpoch, epoch, keyspaceId, owner, successor } = range;
+  if (!sameOwner(owner, session) || successor !== undefined || acceptedEpoch !== epoch)
+    return false;
+  return session.standings.get(keyspaceId)?.extensions.some(({ asOf }) => asOf >= epoch) === true;
+}

@@ -1,0 +1,149 @@
+/**
+ * What the planner is given, and its limits. The input is a plain picture of one shard and the
+ * node registry (view.ts makes it), so that plans can be made and tested without a cluster.
+ */
+
+import type { Epoch, Incarnation, Revision } from "../../common/base/brands.ts";
+import type { Label, PlacementPolicy } from "../machine/root/types.ts";
+import type { Fitness, RangeReadiness } from "./readiness/types.ts";
+
+export interface NodeView {
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly dataUuid: string;
+  /** 0: not stated. */
+  readonly capacity: number;
+  readonly labels: readonly Label[];
+  /** Empty: all. */
+  readonly keyspaces: readonly string[];
+  readonly isDraining: boolean;
+  /** "silent": its session is open, but it has missed renewals, or let a range go. */
+  readonly health: "up" | "silent" | "down";
+  /** Since its session was opened. */
+  readonly upMs: number;
+  /** It has opened several sessions within a short time, or it keeps crashing. */
+  readonly isFlapping: boolean;
+  /** It drains only because its process is shutting down. */
+  readonly isLeaving?: boolean;
+  /** Its process can send and receive copies. */
+  readonly hasMover?: boolean;
+  /** An operator drains it, so it will not keep its copies. */
+  readonly isDrained?: boolean;
+  /** Its mover refuses writes while a range has fewer than `minInSync` copies. */
+  readonly enforcesMinInSync?: boolean;
+  /** The error with which its store fails. */
+  readonly storeError?: string | undefined;
+  /** The nodes that its mover does not reach. */
+  readonly unreachableIds?: readonly string[] | undefined;
+  /** It has given a range up to another copy within `stepDownMs`. */
+  readonly hasSteppedDown?: boolean;
+  /** How long its mover has been unable to keep copies; undefined: it is able, or never had one. */
+  readonly awayMs?: number | undefined;
+}
+
+export interface RangeView extends RangeReadiness {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly descriptorRevision: Revision;
+  readonly ownerId: string | undefined;
+  readonly successorId: string | undefined;
+  readonly isAccepted: boolean;
+  /** Since its owner last changed, or it lost its owner. */
+  readonly ageMs: number;
+  /** Who accepted it last; without a uuid, the node that an import or a restart has named. */
+  readonly holder: { readonly nodeId: string; readonly dataUuid?: string } | undefined;
+  /** Its data is on some node's own disk, so that only that node can serve it. */
+  readonly isPinned: boolean;
+  /** Has given it up for lack of its data. */
+  readonly untrustedNodeId: string | undefined;
+  /** The nodes with an in-sync copy, if the range lists its copies. */
+  readonly inSyncIds?: readonly string[] | undefined;
+  /** Those of them that have reported that they lack the data. */
+  readonly lostIds?: readonly string[] | undefined;
+}
+
+export interface KeyspaceView {
+  readonly name: string;
+  readonly policy: PlacementPolicy;
+  readonly hasLocalData: boolean;
+  /**
+   * A live node without an address names it. Nodes that name no keyspace would not do that work.
+   */
+  readonly hasWorkers?: boolean;
+  /** In-sync copies that a write needs. Default: 1. */
+  readonly minInSync?: number;
+  /** This is set if other shards hold parts of the keyspace, which the counts leave out. */
+  readonly partInShard?: number | undefined;
+  /** The planner in by-load/ balances its owners. */
+  readonly isByLoad?: boolean;
+  /** An operator has stopped its balancing. Failover, repair and drains go on. */
+  readonly heldBy?: "pause" | "adviseOnly" | undefined;
+  /** By node: its ranges once the hand-overs that are under way have ended. */
+  readonly counts: ReadonlyMap<string, number>;
+  readonly unownedCount: number;
+  /** Those to look at in this round. */
+  readonly unowned: Iterable<RangeView>;
+  rangesOf(nodeId: string): Iterable<RangeView>;
+  /** The ranges that the node has reported it cannot serve. */
+  unreadyOf?(nodeId: string): Iterable<RangeView>;
+  /** Without it, every node counts as ready. */
+  fitnessOf?(nodeId: string): Fitness;
+}
+
+export interface ClusterView {
+  /** By id, ascending. */
+  readonly nodes: ReadonlyMap<string, NodeView>;
+  /** Those with automatic placement. */
+  readonly keyspaces: readonly KeyspaceView[];
+  /** Hand-overs under way in those keyspaces. */
+  readonly movesUnderWay: number;
+  /** By owner: those of them that have only been asked for so far. */
+  readonly askCounts?: ReadonlyMap<string, number>;
+  /** Nodes that have lost their sessions recently without being drained, and are not back. */
+  readonly lostNodeCount: number;
+}
+
+/**
+ * The first three grant an unowned range: one that nobody had, one whose last owner is gone, one to
+ * its last owner. The others ask an owner to hand over: it is draining, it does not meet the
+ * keyspace's rules, it cannot serve the range, it has more than its share of ranges or of load.
+ */
+export type MoveReason =
+  | "assign"
+  | "failover"
+  | "return"
+  | "drain"
+  | "rules"
+  | "unready"
+  | "balance"
+  | "load";
+
+/** The stability rules of law 35. */
+export const TUNING = {
+  /** Balancing leaves a range alone for so long after any change of owner. */
+  residenceMs: 5_000,
+  /** Balancing gives a node nothing for so long after its session was opened. */
+  settleMs: 3_000,
+  /** Balancing gives a node no ownership for so long after it has stepped down. */
+  stepDownMs: 60_000,
+  /** So many sessions within the window make a node flapping. */
+  flapCount: 3,
+  flapWindowMs: 120_000,
+  /** So do as many crashes in a row, each after a run that was shorter than this. */
+  crashRunMs: 360_000,
+  /** For so long a node that has lost its session counts as lost. */
+  lossWindowMs: 60_000,
+  /** Balancing starts a hand-over only while fewer are under way. */
+  balanceMovesMax: 32,
+  /** A large cluster may have more under way, or balancing it would take longer as it grows. */
+  nodesPerBalanceMove: 3,
+  drainMovesMax: 256,
+  /** Unowned ranges granted by one plan. */
+  grantsMax: 1_000,
+  /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
+  comparisonsMax: 200_000,
+  /** What reading one range costs, in comparisons of nodes. */
+  comparisonsPerLook: 20,
+  /** Ranges of one node, or of one keyspace, that a search looks at. */
+  looksMax: 2_000,
+} as const;

@@ -1,0 +1,74 @@
+// The latest changes of ownership in all shards, for the first page.
+// Each shard gathers its own, and they are merged here by their times.
+import type { VNode } from "preact";
+import { changeText } from "../../common/base/text/change-text.ts";
+import { printableLine } from "../../common/base/text/printable.ts";
+import { usePolledAll } from "./api.tsx";
+import { count, Failure, RangeLink, shardsOf, Table } from "./parts.tsx";
+import type { Cluster } from "./records.tsx";
+
+const EVERY_MS = 3_000;
+const SHOWN_MAX = 8;
+
+interface RecentEvent {
+  readonly timeMs: string;
+  readonly keyspace: string;
+  readonly cause: string;
+  readonly reason: string;
+  readonly rangeId: string;
+  readonly count: number;
+  readonly isPartial: boolean;
+  readonly nodeIds: readonly string[];
+  readonly nodeCount: number;
+}
+
+export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
+  const queries = shardsOf(cluster).map((group) => ({ group }));
+  const pages = usePolledAll<{ events: RecentEvent[] }>(
+    "v1/directory/listEvents",
+    queries,
+    EVERY_MS,
+  );
+  const events = (pages.value ?? [])
+    .flatMap((page, at) => page.events.map((event) => ({ ...event, ...queries[at] })))
+    .toSorted((a, b) => Number(b.timeMs) - Number(a.timeMs));
+  return (
+    <section>
+      <h2>
+        Recent events <small>newest first, times in UTC</small>
+      </h2>
+      <Failure of={pages} />
+      <Table
+        head={["Time", "Keyspace", "Shard", "Ranges", "Event"]}
+        empty={pages.value === undefined ? "" : "Nothing has happened yet."}
+        rows={events.slice(0, SHOWN_MAX).map((event) => [
+          event.timeMs === "0"
+            ? "–"
+            : new Date(Number(event.timeMs)).toISOString().slice(0, 19).replace("T", " "),
+          event.keyspace,
+          event.group,
+          rangesOf(event),
+          <>
+            {eventText(event)}{" "}
+            {event.reason !== "" && <small>({printableLine(event.reason)})</small>}
+          </>,
+        ])}
+      />
+    </section>
+  );
+}
+
+function rangesOf(event: RecentEvent): VNode | string {
+  if (event.rangeId === "") return "all";
+  if (event.count === 1) return <RangeLink rangeId={event.rangeId} />;
+  return `${event.isPartial ? "at least " : ""}${count(event.count, "range")}`;
+}
+
+function eventText({ cause, nodeCount, nodeIds }: RecentEvent): string {
+  const more = nodeCount > nodeIds.length ? ` and ${nodeCount - nodeIds.length} more` : "";
+  const nodes = nodeIds.join(", ") + more || "a node";
+  if (cause === "granted") return `granted to ${nodes}`;
+  if (cause === "grantedNow") return `granted at once to ${nodes}`;
+  if (cause === "split" || cause === "merged") return cause;
+  return changeText({ cause, previousOwner: { nodeId: nodes }, fromRangeIds: [], toRangeIds: [] });
+}

@@ -1,0 +1,114 @@
+// The frame of the console: navigation, the connection's state, the verdict and the current page.
+// The fragment of the URL says which page that is, so every view can be linked to.
+import { render, type VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { printableLine } from "../../common/base/text/printable.ts";
+import { type Problem, type Query, setToken, usePolled } from "./api.tsx";
+import { MovesPage, ServersPage } from "./cluster-pages.tsx";
+import { MapPage } from "./map-page.tsx";
+import { NodePage } from "./node-pages.tsx";
+import { linkTo } from "./parts.tsx";
+import { RangePage } from "./range-page.tsx";
+import type { Cluster, Health, Keyspace, Status, StorageNode } from "./records.tsx";
+import { Verdict } from "./verdict.tsx";
+
+const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
+const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
+const VERDICT_EVERY_MS = 2_000;
+
+interface Listing {
+  readonly unavailableGroups: readonly number[];
+}
+
+function useFragment(): Query {
+  const [fragment, setFragment] = useState(location.hash);
+  useEffect(() => {
+    const follow = (): void => setFragment(location.hash);
+    addEventListener("hashchange", follow);
+    follow();
+    return () => removeEventListener("hashchange", follow);
+  }, []);
+  return Object.fromEntries(new URLSearchParams(fragment.slice(1)));
+}
+
+function Page({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
+  const { page, id = "" } = query;
+  if (page === "range") return <RangePage cluster={cluster} rangeId={id} />;
+  if (page === "node") return <NodePage cluster={cluster} nodeId={id} />;
+  if (page === "moves") return <MovesPage cluster={cluster} />;
+  if (page === "servers") return <ServersPage cluster={cluster} />;
+  return <MapPage cluster={cluster} query={query} />;
+}
+
+function Banner({ problem }: { problem: Problem }): VNode {
+  const signIn = (event: Event): void => {
+    event.preventDefault();
+    setToken(document.querySelector<HTMLInputElement>("#token")?.value.trim() ?? "");
+    location.reload();
+  };
+  return (
+    <div class="banner" role="alert">
+      <strong>{printableLine(problem.message)}</strong>
+      {problem.reason === "DENIED" ? (
+        <form class="search" onSubmit={signIn}>
+          <label for="token">Bearer token</label>
+          <input id="token" type="password" autocomplete="off" pattern=" *[!-~]+ *" />
+          <button>Sign in</button>
+        </form>
+      ) : (
+        <div>The rest of this page may be out of date. Reconnecting…</div>
+      )}
+    </div>
+  );
+}
+
+function Console(): VNode {
+  const query = useFragment();
+  const status = usePolled<Status>("v1/cluster/getStatus");
+  const spaces = usePolled<Listing & { keyspaces: Keyspace[] }>(
+    "v1/keyspaces/listKeyspaces",
+    FIRST_PAGE,
+  );
+  const nodes = usePolled<Listing & { nodes: StorageNode[] }>("v1/directory/listNodes", FIRST_PAGE);
+  const health = usePolled<Health>("v1/directory/getVerdict", {}, VERDICT_EVERY_MS);
+  const cluster: Cluster = {
+    health: (status.problem ?? health.problem) ? undefined : health.value,
+    status: status.value,
+    keyspaces: spaces.value?.keyspaces ?? [],
+    nodes: nodes.value?.nodes ?? [],
+    unavailableGroups: [spaces, nodes].flatMap(({ value }) => value?.unavailableGroups ?? []),
+  };
+  const problem = status.problem ?? spaces.problem ?? nodes.problem ?? health.problem;
+  const isLoaded = spaces.value !== undefined || query["page"] === "servers";
+  return (
+    <>
+      <header>
+        <h1>Cadastre</h1>
+        <nav>
+          {Object.entries(TABS).map(([page, title]) => (
+            <a href={linkTo({ page })} aria-current={page === (query["page"] ?? "map") && "page"}>
+              {title}
+            </a>
+          ))}
+        </nav>
+        {status.value !== undefined && (
+          <span class="quiet">
+            {`${printableLine(status.value.clusterName)} · s${status.value.header.serverId} · `}
+            {problem === undefined ? "live" : "stale"}
+          </span>
+        )}
+      </header>
+      <main>
+        {status.value !== undefined && (
+          <Verdict cluster={cluster} isStale={problem !== undefined} />
+        )}
+        {problem !== undefined && <Banner problem={problem} />}
+        <div class={problem === undefined ? "" : "stale"}>
+          {isLoaded && <Page cluster={cluster} query={query} />}
+        </div>
+      </main>
+    </>
+  );
+}
+
+render(<Console />, document.body);

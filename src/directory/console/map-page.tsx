@@ -1,0 +1,113 @@
+// The first page: a strip for each keyspace, or one zoomed strip, with search by key.
+// The URL names the keyspace and the span, so the back button zooms out.
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { bytesToHex } from "../../common/base/bytes.ts";
+import { textToKey } from "../../common/keys/text.ts";
+import { type Query, usePolled } from "./api.tsx";
+import { RecentEvents } from "./events.tsx";
+import { NodeTable } from "./node-pages.tsx";
+import { Command, count, Failure, linkTo, NodeLink, RangeLink, seconds } from "./parts.tsx";
+import type { Cluster, Descriptor, Keyspace } from "./records.tsx";
+import { Strip } from "./strip.tsx";
+
+/** Each strip is one request a second. The other keyspaces are links. */
+const STRIPS_MAX = 4;
+
+export function MapPage({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
+  const { keyspace: chosen, start, end } = query;
+  const shown = cluster.keyspaces
+    .filter(({ name }) => name === (chosen ?? name))
+    .slice(0, STRIPS_MAX);
+  const others = cluster.keyspaces.filter((keyspace) => !shown.includes(keyspace));
+  return (
+    <>
+      {cluster.keyspaces.length === 0 && (
+        <section>
+          <h2>No keyspace yet</h2>
+          <Command line="cadastre keyspace create demo --split-at g,m,t" />
+        </section>
+      )}
+      {shown.map((keyspace) => (
+        <section key={keyspace.name}>
+          <h2>
+            {keyspace.name}
+            <small>
+              {keyspace.uncounted ? "ranges unknown" : count(keyspace.rangeCount, "range")} ·{" "}
+              {keyspace.placement.toLowerCase()} placement · lease{" "}
+              {seconds(keyspace.leaseDurationMs)}
+              {keyspace.replicas > 1 && <Replicas keyspace={keyspace} />}
+            </small>
+            {(start ?? end) !== undefined && (
+              <a href={linkTo({ page: "map", keyspace: keyspace.name })}>Zoom out</a>
+            )}
+          </h2>
+          <Strip cluster={cluster} keyspace={keyspace.name} start={start} end={end} />
+          <Search cluster={cluster} keyspace={keyspace} />
+        </section>
+      ))}
+      {others.length > 0 && (
+        <p class="legend">
+          Other keyspaces:
+          {others.map(({ name }) => (
+            <a href={linkTo({ page: "map", keyspace: name })}>{name}</a>
+          ))}
+        </p>
+      )}
+      <NodeTable cluster={cluster} />
+      <RecentEvents cluster={cluster} />
+    </>
+  );
+}
+
+function Replicas({
+  keyspace: { minInSync, missingCopies, replicas },
+}: {
+  keyspace: Keyspace;
+}): VNode {
+  return (
+    <>
+      {` · ${replicas} copies of each range`}
+      {minInSync > 1 && ` · ${minInSync} needed to write`}
+      {Number(missingCopies) > 0 && <span class="failure"> · {missingCopies} missing</span>}
+    </>
+  );
+}
+
+function Search({ cluster, keyspace }: { cluster: Cluster; keyspace: Keyspace }): VNode {
+  const [text, setText] = useState("");
+  const key = textToKey(text);
+  return (
+    <div class="search">
+      <input
+        type="search"
+        aria-label={`Find a key in ${keyspace.name}`}
+        placeholder="Who owns this key?"
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+      <output>
+        {!key.ok && <span class="failure">{key.error}</span>}
+        {key.ok && text !== "" && (
+          <Found cluster={cluster} keyspace={keyspace} hex={bytesToHex(key.value)} />
+        )}
+      </output>
+    </div>
+  );
+}
+
+function Found(props: { cluster: Cluster; keyspace: Keyspace; hex: string }): VNode {
+  const { name, kind, hashFunction } = props.keyspace;
+  const found = usePolled<{ route: { descriptor: Descriptor } }>("v1/directory/lookup", {
+    keyspace: name,
+    "key.hex": props.hex,
+    hashKey: kind === "HASH" && hashFunction !== "GIVEN" ? "true" : undefined,
+  });
+  if (found.value === undefined || found.problem !== undefined) return <Failure of={found} />;
+  const { owner, rangeId, epoch } = found.value.route.descriptor;
+  return (
+    <>
+      <NodeLink cluster={props.cluster} nodeId={owner?.nodeId} /> in range{" "}
+      <RangeLink rangeId={rangeId} />, epoch {epoch}
+    </>
+  );
+}

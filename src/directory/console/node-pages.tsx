@@ -1,0 +1,117 @@
+// The table of storage nodes, and the page of one node.
+// A node's page shows the map with the other owners dimmed.
+import type { VNode } from "preact";
+import { commandLine } from "../../common/base/text/command-line.ts";
+import { printableLine } from "../../common/base/text/printable.ts";
+import { Command, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
+import type { Cluster, StorageNode } from "./records.tsx";
+import { Strip } from "./strip.tsx";
+
+const STRIPS_MAX = 4;
+
+function stateOf(cluster: Cluster, { draining, nodeId }: StorageNode): VNode {
+  const state = healthOf(cluster, nodeId)?.state ?? "unknown";
+  return (
+    <>
+      {troubleOf(cluster, nodeId) ?? state}
+      {draining === true && state !== "left" && ", draining"}
+    </>
+  );
+}
+
+function rangesOf({ unavailableGroups }: Cluster, node: StorageNode): string | undefined {
+  return unavailableGroups.length === 0 ? node.rangesOwned : undefined;
+}
+
+function addressesOf({ addresses }: StorageNode): string {
+  return addresses.join(", ") || "none (worker)";
+}
+
+/** One cell for each value, with bars that compare them. */
+function bars(values: readonly (string | undefined)[]): (VNode | string)[] {
+  const most = Math.max(1, ...values.map((value) => Number(value ?? 0)));
+  return values.map((value) =>
+    value === undefined ? (
+      "–"
+    ) : (
+      <span class="node">
+        <progress aria-hidden="true" max={most} value={Number(value)} />{" "}
+        {Number(value).toLocaleString("en")}
+      </span>
+    ),
+  );
+}
+
+function labelsOf({ labels }: StorageNode): string {
+  return (
+    Object.entries(labels)
+      .map(([name, value]) => `${name}=${value}`)
+      .join(", ") || "–"
+  );
+}
+
+export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
+  const healths = cluster.nodes.map(({ nodeId }) => healthOf(cluster, nodeId));
+  const ranges = bars(cluster.nodes.map((node) => rangesOf(cluster, node)));
+  const loads = bars(healths.map((health) => health?.requestsPerSecond));
+  return (
+    <section>
+      <h2>Storage nodes</h2>
+      <Table
+        head={[
+          "Node",
+          "State",
+          "Ranges",
+          "Copies",
+          "Requests/s (1 min)",
+          "Address",
+          "Zone",
+          "Labels",
+        ]}
+        empty="No storage node has registered."
+        rows={cluster.nodes.map((node, at) => [
+          <NodeLink cluster={cluster} nodeId={node.nodeId} />,
+          stateOf(cluster, node),
+          ranges[at],
+          Number(healths[at]?.copies) || "–",
+          loads[at],
+          addressesOf(node),
+          node.zone || "–",
+          labelsOf(node),
+        ])}
+      />
+    </section>
+  );
+}
+
+export function NodePage({ cluster, nodeId }: { cluster: Cluster; nodeId: string }): VNode {
+  const node = cluster.nodes.find((one) => one.nodeId === nodeId);
+  if (node === undefined) return <p class="quiet">No node {printableLine(nodeId)} is listed.</p>;
+  return (
+    <>
+      <section>
+        <h2>Node {printableLine(nodeId)}</h2>
+        <Facts
+          of={{
+            State: stateOf(cluster, node),
+            Ranges: rangesOf(cluster, node) ?? "unknown",
+            Incarnation: node.incarnation,
+            Zone: node.zone || "–",
+            Addresses: addressesOf(node),
+            Labels: labelsOf(node),
+          }}
+        />
+        <Command line={commandLine("node can-stop", [nodeId])} />
+        <Command
+          line={commandLine(node.draining === true ? "node undrain" : "node drain", [nodeId])}
+        />
+      </section>
+      {cluster.keyspaces.slice(0, STRIPS_MAX).map(({ name }) => (
+        <section key={name}>
+          <h2>Its ranges in {name}</h2>
+          <Strip cluster={cluster} keyspace={name} nodeId={nodeId} />
+        </section>
+      ))}
+    </>
+  );
+}

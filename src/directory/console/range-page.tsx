@@ -1,0 +1,98 @@
+// The page of one range: its owner and why, its lease, replicas, load and history.
+// The command that it offers for a grant is a dry run.
+import type { VNode } from "preact";
+import { commandLine } from "../../common/base/text/command-line.ts";
+import { printableLine } from "../../common/base/text/printable.ts";
+import { usePolled } from "./api.tsx";
+import { History } from "./history.tsx";
+import { RangeLoad } from "./load.tsx";
+import {
+  Command,
+  Facts,
+  Failure,
+  isHashed,
+  linkTo,
+  NodeLink,
+  seconds,
+  spanText,
+} from "./parts.tsx";
+import type { Bucket, Cluster, Descriptor } from "./records.tsx";
+
+interface RangeAnswer {
+  readonly range: { readonly descriptor: Descriptor; readonly successor?: { nodeId: string } };
+  readonly leaseRemainingMs: string;
+}
+
+export function RangePage({ cluster, rangeId }: { cluster: Cluster; rangeId: string }): VNode {
+  const answer = usePolled<RangeAnswer>("v1/directory/getRange", { rangeId });
+  const { value, problem } = answer;
+  if (value === undefined && problem?.reason !== "NOT_FOUND") return <Failure of={answer} />;
+  const version = value?.range.descriptor.descriptorRevision ?? "retired";
+  return (
+    <>
+      {value === undefined ? (
+        <section>
+          <h2>
+            Range {printableLine(rangeId)} <small>does not exist now</small>
+          </h2>
+        </section>
+      ) : (
+        <Present cluster={cluster} rangeId={rangeId} answer={value} />
+      )}
+      <History key={rangeId} cluster={cluster} rangeId={rangeId} version={version} />
+    </>
+  );
+}
+
+function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer }): VNode {
+  const { cluster, rangeId, answer } = props;
+  const why = usePolled<{ message: string }>("v1/ownership/explainRange", { rangeId });
+  const { descriptor, successor } = answer.range;
+  const { keyspace, owner, replicas } = descriptor;
+  const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
+    keyspace,
+    "span.startKey.hex": descriptor.span?.startKey?.hex || undefined,
+    "span.endKey.hex": descriptor.span?.endKey?.hex || undefined,
+    buckets: "1",
+  });
+  const refusesWrites = summary.value?.buckets[0]?.owners.some((one) => one.refusingCount);
+  const other = cluster.health?.nodes.find(
+    (node) => node.state === "up" && node.nodeId !== owner?.nodeId,
+  );
+  const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
+  return (
+    <section>
+      <h2>
+        Range {rangeId}
+        <a href={linkTo({ page: "map", keyspace })}>in {keyspace}</a>
+      </h2>
+      {refusesWrites === true && (
+        <p class="failure">
+          This range refuses writes, because too few of its in-sync copies work.
+        </p>
+      )}
+      <Facts
+        of={{
+          Keys: <code>{spanText(descriptor.span, isHashed(cluster, keyspace))}</code>,
+          Owner: <NodeLink cluster={cluster} nodeId={owner?.nodeId} />,
+          Epoch: descriptor.epoch,
+          Lease: owner === undefined ? "–" : `${seconds(answer.leaseRemainingMs)} left`,
+          Successor: successor?.nodeId ?? "–",
+          Replicas: copies.join(", ") || "–",
+          Load: <RangeLoad cluster={cluster} keyspace={keyspace} rangeId={rangeId} />,
+        }}
+      />
+      {why.value !== undefined && (
+        <p>
+          <strong>Why:</strong> {printableLine(why.value.message)}
+        </p>
+      )}
+      <Command line={commandLine("explain range", [rangeId])} />
+      {other !== undefined && (
+        <Command
+          line={commandLine("grant", [], { range: rangeId, to: other.nodeId, "dry-run": true })}
+        />
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,132 @@
+// The parts of the JSON API's answers that the console reads. 64-bit numbers arrive as strings.
+// The proto files document each field.
+import type { Verdict } from "../../common/base/verdict.ts";
+
+export interface Key {
+  readonly hex: string;
+}
+
+export interface Span {
+  readonly startKey?: Key;
+  readonly endKey?: Key;
+}
+
+export interface Descriptor {
+  readonly rangeId: string;
+  readonly keyspace: string;
+  readonly span?: Span;
+  readonly epoch: string;
+  readonly descriptorRevision: string;
+  readonly owner?: { readonly nodeId: string };
+  readonly replicas: readonly { readonly nodeId: string; readonly inSync: boolean }[];
+}
+
+export interface Bucket {
+  readonly span?: Span;
+  readonly rangeCount: string;
+  readonly sampledCount: number;
+  readonly unownedCount: number;
+  readonly owners: readonly {
+    readonly nodeId: string;
+    readonly rangeCount: number;
+    readonly refusingCount?: number;
+  }[];
+  readonly firstRangeId: string;
+}
+
+export interface Keyspace {
+  readonly name: string;
+  readonly kind: string;
+  readonly hashFunction: string;
+  readonly placement: string;
+  readonly group: number;
+  /** Empty unless shard splits have divided it. */
+  readonly spans: readonly { readonly group: number; readonly span?: Span }[];
+  readonly leaseDurationMs: number;
+  readonly rangeCount: string;
+  readonly unownedCount: string;
+  readonly uncounted: boolean;
+  readonly replicas: number;
+  readonly minInSync: number;
+  readonly missingCopies: string;
+}
+
+export interface StorageNode {
+  readonly nodeId: string;
+  readonly incarnation: string;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly rangesOwned: string;
+  readonly draining?: boolean;
+}
+
+export interface Move {
+  readonly moveId: string;
+  readonly rangeId: string;
+  readonly fromNodeId: string;
+  readonly toNodeId: string;
+  readonly step: string;
+  readonly reason: string;
+  readonly waitingFor: string;
+  readonly elapsedMs: string;
+  readonly progress?: { readonly totalBytes: string; readonly copiedBytes: string };
+}
+
+export interface Group {
+  readonly group: number;
+  readonly term: string;
+  readonly revision: string;
+  readonly leaderServerId?: number;
+  readonly membership?: {
+    readonly voterServerIds: readonly number[];
+  };
+}
+
+export interface Status {
+  readonly header: { readonly serverId: number };
+  readonly clusterName: string;
+  readonly productVersion: string;
+  readonly servers: readonly {
+    readonly serverId: number;
+    readonly grpcAddress: string;
+    readonly httpAddress: string;
+    readonly reachable: boolean;
+  }[];
+  readonly groups: readonly Group[];
+}
+
+export interface ListedProblem {
+  readonly kind: string;
+  readonly severity: "critical" | "warning" | "notice";
+  readonly subject: string;
+  readonly keyspaces: readonly string[];
+  readonly summary: string;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+export interface NodeHealth {
+  readonly nodeId: string;
+  readonly state: string;
+  readonly copies: string;
+  readonly requestsPerSecond?: string;
+}
+
+export interface Health {
+  readonly verdict: Verdict;
+  readonly problems: readonly ListedProblem[];
+  readonly nodes: readonly NodeHealth[];
+  readonly groups: readonly Readonly<Record<"group" | "aliveReplicas" | "quorum", number>>[];
+}
+
+/** What every page knows. */
+export interface Cluster {
+  /** It is undefined while the server gives no verdict, because an old one would mislead. */
+  readonly health: Health | undefined;
+  readonly status: Status | undefined;
+  readonly keyspaces: readonly Keyspace[];
+  readonly nodes: readonly StorageNode[];
+  /** These shards do not answer, so totals over all shards are unknown. */
+  readonly unavailableGroups: readonly number[];
+}

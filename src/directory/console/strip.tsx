@@ -1,0 +1,187 @@
+// A span of a keyspace as a strip of buckets, coloured by owner. A bucket of several ranges zooms
+// in, and a bucket of one range opens its page.
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { printableLine } from "../../common/base/text/printable.ts";
+import { usePolled } from "./api.tsx";
+import { LoadBars } from "./load.tsx";
+import {
+  boundText,
+  count,
+  Failure,
+  isHashed,
+  linkTo,
+  NodeLink,
+  paintOf,
+  shardsOf,
+  spanText,
+  spansOf,
+  troubleOf,
+} from "./parts.tsx";
+import type { Bucket, Cluster } from "./records.tsx";
+
+const WIDE_PX = 700;
+const LABELLED_BUCKETS_MAX = 32;
+const WIDE_BUCKETS_MAX = 8;
+const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
+
+interface Props {
+  readonly cluster: Cluster;
+  readonly keyspace: string;
+  /** In hex. */
+  readonly start?: string | undefined;
+  readonly end?: string | undefined;
+  /** Other owners are dimmed. */
+  readonly nodeId?: string;
+}
+
+interface Share {
+  readonly nodeId: string | undefined;
+  readonly rangeCount: number;
+  readonly refusesWrites?: boolean;
+}
+
+function sharesOf(bucket: Bucket): readonly Share[] {
+  const unowned = { nodeId: undefined, rangeCount: bucket.unownedCount };
+  const owned = bucket.owners.flatMap(({ nodeId, rangeCount, refusingCount = 0 }) => [
+    { nodeId, rangeCount: rangeCount - refusingCount },
+    { nodeId, rangeCount: refusingCount, refusesWrites: true },
+  ]);
+  return [...owned, unowned].filter(({ rangeCount }) => rangeCount > 0);
+}
+
+function describe(bucket: Bucket, hashed: boolean): string {
+  const isOne = bucket.rangeCount === "1";
+  const owners = sharesOf(bucket).map(({ nodeId = "unowned", rangeCount, refusesWrites }) => {
+    const part = isOne ? "" : ` ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`;
+    return `${nodeId}${part}${refusesWrites ? " (refuses writes)" : ""}`;
+  });
+  const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
+  return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${owners.join(", ")}`);
+}
+
+function targetOf(keyspace: string, { rangeCount, firstRangeId, span }: Bucket): string {
+  if (rangeCount === "1") return linkTo({ page: "range", id: firstRangeId });
+  const [start, end] = [span?.startKey?.hex || undefined, span?.endKey?.hex || undefined];
+  return linkTo({ page: "map", keyspace, start, end });
+}
+
+export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
+  const summary = usePolled<{ buckets: Bucket[] }>("v1/directory/summarizeRanges", {
+    keyspace,
+    "span.startKey.hex": start,
+    "span.endKey.hex": end,
+    buckets: innerWidth < WIDE_PX ? "12" : "64",
+  });
+  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  const buckets = summary.value?.buckets ?? [];
+  const hashed = isHashed(cluster, keyspace);
+  const current = buckets[pointed ?? -1];
+  const isSampled = buckets.some((bucket) => bucket.sampledCount < Number(bucket.rangeCount));
+  const total = buckets.reduce((sum, bucket) => sum + Number(bucket.rangeCount), 0);
+  const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
+  const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
+  return (
+    <div>
+      <LoadBars cluster={cluster} keyspace={keyspace} buckets={buckets} />
+      <div
+        class="strip"
+        data-wide={buckets.length <= WIDE_BUCKETS_MAX}
+        role="group"
+        aria-label={`Ranges of ${keyspace}`}
+        onKeyDown={moveFocus}
+      >
+        {buckets.map((bucket, index) => (
+          <a
+            href={targetOf(keyspace, bucket)}
+            aria-label={describe(bucket, hashed)}
+            tabIndex={index === (current === undefined ? 0 : pointed) ? 0 : -1}
+            onFocus={() => setPointed(index)}
+            onPointerEnter={() => setPointed(index)}
+          >
+            {sharesOf(bucket).map((share) => (
+              <span
+                class={paintOf(cluster, share.nodeId)}
+                data-troubled={troubleOf(cluster, share.nodeId) !== undefined}
+                data-refusing={share.refusesWrites === true}
+                style={{
+                  flexGrow: share.rangeCount,
+                  opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,
+                }}
+              >
+                {buckets.length <= LABELLED_BUCKETS_MAX &&
+                  bucket.rangeCount === "1" &&
+                  share.nodeId}
+              </span>
+            ))}
+          </a>
+        ))}
+      </div>
+      <Shards cluster={cluster} keyspace={keyspace} buckets={buckets} />
+      <div class="axis">
+        <code>{boundText(buckets[0]?.span?.startKey?.hex, "-inf", hashed)}</code>
+        <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey?.hex, "", hashed)}</code>
+        <code>{boundText(buckets.at(-1)?.span?.endKey?.hex, "+inf", hashed)}</code>
+      </div>
+      <Legend cluster={cluster} shares={buckets.flatMap(sharesOf)} />
+      <p class="quiet">{current === undefined ? caption : describe(current, hashed)}</p>
+      <Failure of={summary} />
+    </div>
+  );
+}
+
+function Legend({ cluster, shares }: { cluster: Cluster; shares: readonly Share[] }): VNode {
+  const owners = new Set(shares.map((share) => share.nodeId));
+  return (
+    <p class="legend">
+      {[...owners].map((owner) => (
+        <span>
+          <NodeLink cluster={cluster} nodeId={owner} /> {troubleOf(cluster, owner)}
+        </span>
+      ))}
+      {shares.some((share) => share.refusesWrites) && (
+        <span>
+          <i class="swatch" data-refusing="true" aria-hidden="true" />
+          refuses writes: too few in-sync copies work
+        </span>
+      )}
+    </p>
+  );
+}
+
+/** A band that says which metadata shard holds which buckets, if the cluster has several. */
+function Shards({
+  buckets,
+  cluster,
+  keyspace,
+}: Props & { buckets: readonly Bucket[] }): VNode | null {
+  if (shardsOf(cluster).length + cluster.unavailableGroups.length < 2) return null;
+  const spans = cluster.keyspaces.filter(({ name }) => name === keyspace).flatMap(spansOf);
+  // Keys in hex sort like their bytes.
+  const homes = buckets.map((bucket) =>
+    spans.findLast(({ span }) => (span?.startKey?.hex ?? "") <= (bucket.span?.startKey?.hex ?? "")),
+  );
+  return (
+    <div class="shards">
+      {spans.map((one) => {
+        const flexGrow = homes.filter((home) => home === one).length;
+        const text = `shard ${one.group} ${spanText(one.span, isHashed(cluster, keyspace))}`;
+        return (
+          flexGrow > 0 && (
+            <small style={{ flexGrow }} title={text}>
+              {text}
+            </small>
+          )
+        );
+      })}
+    </div>
+  );
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  const step = ARROWS[event.key];
+  if (step === undefined || event.altKey || !(event.target instanceof HTMLElement)) return;
+  const next = step < 0 ? event.target.previousElementSibling : event.target.nextElementSibling;
+  if (next instanceof HTMLElement) next.focus();
+  event.preventDefault();
+}

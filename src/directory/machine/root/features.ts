@@ -1,0 +1,52 @@
+/**
+ * The list of the root's features. Its dispatch, codecs and snapshots are derived from it.
+ */
+
+import { oneOf, struct, text } from "../../../common/base/codec.ts";
+import { digestMark } from "../common/digest-mark.ts";
+import { Catalog } from "../common/feature.ts";
+import { requestsTable } from "../common/requests/requests-table.ts";
+import { BALANCING } from "./balancing.ts";
+import {
+  ROOT_REFUSALS,
+  type RootCommand,
+  type RootEvent,
+  type RootFeatures,
+  type RootResult,
+} from "./commands.ts";
+import { KEYSPACES } from "./keyspaces.ts";
+import { NODES } from "./nodes.ts";
+import { REBINDING } from "./rebinding.ts";
+import { SERVERS } from "./servers.ts";
+import { SHARDS } from "./shards.ts";
+import type { RootFeature, RootState } from "./state.ts";
+import { SPLITS } from "./splits.ts";
+import { SHARD_PLACEMENT } from "./shard-placement.ts";
+
+const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
+  common: {
+    commands: {},
+    results: {
+      done: { tag: 1, fields: struct({}) },
+      refused: {
+        tag: 4,
+        fields: struct({ reason: oneOf(ROOT_REFUSALS), subject: text }),
+        bytes: ({ subject }) => subject.length,
+      },
+    },
+  },
+  servers: SERVERS,
+  keyspaces: KEYSPACES,
+  nodes: NODES,
+  rebinding: REBINDING,
+  balancing: BALANCING,
+  shards: SHARDS,
+  splits: SPLITS,
+  shardPlacement: SHARD_PLACEMENT,
+  digestMark: digestMark(40),
+};
+
+export const ROOT: Catalog<RootState, RootEvent[], RootCommand, RootResult> = new Catalog(
+  Object.values(FEATURES),
+  (result) => requestsTable({ client: 4, answer: 5, floor: 6 }, result),
+);

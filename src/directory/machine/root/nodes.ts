@@ -1,0 +1,372 @@
+/**
+ * The registry of storage nodes: registration, addresses, an operator's updates, draining and
+ * removal (laws 13 and 33). Sessions and leases live in the shards.
+ */
+
+import type { Incarnation, Revision } from "../../../common/base/brands.ts";
+import {
+  COPIES_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../common/base/cluster-version.ts";
+import {
+  bool,
+  brandedUint,
+  list,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../common/base/codec.ts";
+import { compareStrings, stringMap } from "../../../common/base/collections/ordered-map.ts";
+import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
+import { mapTable, perState } from "../common/snapshot/table.ts";
+import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
+import { rebindingsOf } from "./rebinding.ts";
+import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
+import { nodesTable, profilesTable, registrationBytes, reportingTable } from "./stored-nodes.ts";
+import {
+  type Label,
+  labelCodec,
+  type NodeProfile,
+  type NodeRecord,
+  nodeRecordCodec,
+  type ProcessStart,
+  processStartCodec,
+} from "./types.ts";
+
+declare module "./commands.ts" {
+  interface RootFeatures {
+    nodes: {
+      command: RegisterNode | SetAddresses | UpdateNode | DrainNode | RemoveNode;
+      result: NodeRegistered | NodeUpdated | { readonly kind: "tooManyLabels" };
+    };
+  }
+}
+
+/** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
+export interface RegisterNode {
+  readonly kind: "registerNode";
+  readonly nodeId: string;
+  readonly dataUuid: string;
+  readonly start: ProcessStart | undefined;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: readonly Label[];
+  readonly capacity: number;
+  /** The keyspaces that it serves; undefined: all. From cluster version 2. */
+  readonly keyspaces?: readonly string[] | undefined;
+  /** From cluster version 4. */
+  readonly reportsReadiness?: boolean | undefined;
+  /** The rebinding that every shard has confirmed (rebinding.ts). From cluster version 4. */
+  readonly rebinding?: Revision | undefined;
+}
+
+/**
+ * Changes a registered node's labels and capacity. The changes outlast restarts: they are applied
+ * on top of every later registration, until they are reset or the node is removed.
+ */
+export interface UpdateNode {
+  readonly kind: "updateNode";
+  readonly nodeId: string;
+  readonly setLabels: readonly Label[];
+  /** Names. A label that is also set is not removed. */
+  readonly removeLabels: readonly string[];
+  readonly capacity: number | undefined;
+  /** Forgets earlier updates. The node's own values return when it next registers. */
+  readonly reset: boolean;
+}
+
+/** Starts or ends the draining of a storage node. From cluster version 2. */
+export interface DrainNode {
+  readonly kind: "drainNode";
+  readonly nodeId: string;
+  /** Set: only this process is meant, because it shuts down. Otherwise the node, over restarts. */
+  readonly incarnation: Incarnation | undefined;
+  readonly isDraining: boolean;
+}
+
+/** Frees a node id, after every shard has fenced this incarnation. From cluster version 2. */
+export interface RemoveNode {
+  readonly kind: "removeNode";
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+}
+
+export interface NodeRegistered {
+  readonly kind: "nodeRegistered";
+  readonly node: NodeRecord;
+}
+
+export interface NodeUpdated {
+  readonly kind: "nodeUpdated";
+  readonly node: NodeRecord;
+}
+
+/** The updates of one node, taken together. */
+type Overrides = Pick<UpdateNode, "setLabels" | "removeLabels" | "capacity">;
+
+const NO_OVERRIDES: Overrides = { setLabels: [], removeLabels: [], capacity: undefined };
+const overridesOf = perState(() => stringMap<Overrides>());
+
+/** Of one node. It also limits the labels that are remembered as removed. */
+export const NODE_LABELS_MAX = 32;
+export const NODES_MAX = 10_000;
+/** Labels and keyspace names of all nodes together. Addresses are bounded by the count of nodes. */
+export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
+
+const incarnation = brandedUint<Incarnation>();
+const registration = {
+  nodeId: text,
+  dataUuid: text,
+  start: optional(processStartCodec),
+  addresses: list(text),
+  zone: text,
+  labels: list(labelCodec),
+  capacity: uint,
+};
+
+const overrides = {
+  setLabels: list(labelCodec),
+  removeLabels: list(text),
+  capacity: optional(uint),
+};
+
+const overridesTable = mapTable({
+  tag: 20,
+  version: MOVES_VERSION,
+  map: (state: RootState) => overridesOf(state),
+  key: text,
+  value: struct<Overrides>(overrides),
+  loaded(state, nodeId, value) {
+    state.registryBytes += overrideBytes(value);
+    return state.nodes.has(nodeId) ? undefined : "a node is missing";
+  },
+});
+
+export const NODES: RootFeature<"nodes"> = {
+  commands: {
+    registerNode: {
+      tag: 4,
+      fields: struct(registration),
+      later: [
+        {
+          tag: 12,
+          version: PLACEMENT_VERSION,
+          when: "keyspaces",
+          fields: struct({ ...registration, keyspaces: list(text) }),
+        },
+        {
+          tag: 150,
+          version: COPIES_VERSION,
+          when: "reportsReadiness",
+          fields: struct({
+            ...registration,
+            keyspaces: optional(list(text)),
+            reportsReadiness: bool,
+          }),
+        },
+        {
+          tag: 151,
+          version: COPIES_VERSION,
+          when: "rebinding",
+          fields: struct({
+            ...registration,
+            keyspaces: optional(list(text)),
+            reportsReadiness: optional(bool),
+            rebinding: brandedUint<Revision>(),
+          }),
+        },
+      ],
+      asRequested: (command) => ({ ...command, reportsReadiness: undefined, rebinding: undefined }),
+      apply: registerNode,
+    },
+    setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
+    updateNode: {
+      tag: 20,
+      version: MOVES_VERSION,
+      fields: struct({ nodeId: text, ...overrides, reset: bool }),
+      apply: updateNode,
+    },
+    drainNode: {
+      tag: 15,
+      version: PLACEMENT_VERSION,
+      fields: struct({ nodeId: text, incarnation: optional(incarnation), isDraining: bool }),
+      apply: drainNode,
+    },
+    removeNode: {
+      tag: 16,
+      version: PLACEMENT_VERSION,
+      fields: struct({ nodeId: text, incarnation }),
+      apply: removeNode,
+    },
+  },
+  results: {
+    nodeRegistered: { tag: 3, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
+    tooManyLabels: { tag: 21, fields: struct({}) },
+    nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
+  },
+  tables: [nodesTable, profilesTable, overridesTable, reportingTable],
+};
+
+function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
+  const command = overridden(stated, overridesOf(state).get(stated.nodeId));
+  const { kind: _, keyspaces = [], rebinding, reportsReadiness, ...facts } = command;
+  const { nodeId, dataUuid } = facts;
+  const known = state.nodes.get(nodeId);
+  const isSameData = known?.dataUuid === dataUuid;
+  const mayRebind =
+    rebinding !== undefined && rebinding === rebindingsOf(state).get(nodeId)?.revision;
+  if (known !== undefined && !isSameData && !mayRebind) return refuse("nodeIdTaken", nodeId);
+  // Servers of version 1 apply it regardless. Until they are gone, only the proposer checks.
+  const isLimited = state.version >= PLACEMENT_VERSION;
+  if (isLimited && !fitsRegistry(state, command)) return refuse("registryFull", nodeId);
+  const incarnation = state.revision as number as Incarnation;
+  const predecessor = known?.incarnation ?? (0 as Incarnation);
+  const isProven = isSameData && provesEnd(known.start, command.start);
+  const provenSince = isProven ? known.provenSince : incarnation;
+  const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
+  state.registryBytes += registrationBytes(command) - storedBytes(state, nodeId);
+  state.nodes.set(nodeId, node);
+  putProfile(state, nodeId, { ...nodeProfile(state, nodeId), keyspaces, isLeaving: false });
+  state.addressSequences.delete(nodeId);
+  rebindingsOf(state).delete(nodeId);
+  if (reportsReadiness === true) state.reportingNodes.set(nodeId, nodeId);
+  else state.reportingNodes.delete(nodeId);
+  events.push({ kind: "nodeRegistered", node });
+  return { kind: "nodeRegistered", node };
+}
+
+function updateNode(state: RootState, _events: RootEvent[], command: UpdateNode): RootResult {
+  const { nodeId, reset } = command;
+  const known = state.nodes.get(nodeId);
+  if (known === undefined) return refuse("nodeNotFound", nodeId);
+  const stored = overridesOf(state).get(nodeId) ?? NO_OVERRIDES;
+  const earlier = reset ? NO_OVERRIDES : stored;
+  const setLabels = changedLabels(earlier.setLabels, command);
+  const removeLabels = [...new Set([...earlier.removeLabels, ...command.removeLabels])]
+    .filter((removed) => !setLabels.some(({ name }) => name === removed))
+    .toSorted(compareStrings);
+  const all = { setLabels, removeLabels, capacity: command.capacity ?? earlier.capacity };
+  const labels = changedLabels(known.labels, all);
+  const node = { ...known, labels, capacity: all.capacity ?? known.capacity };
+  const growth =
+    registrationBytes(node) - registrationBytes(known) + overrideBytes(all) - overrideBytes(stored);
+  if (Math.max(labels.length, removeLabels.length) > NODE_LABELS_MAX)
+    return { kind: "tooManyLabels" };
+  if (growth > 0 && state.registryBytes + growth > REGISTRY_BYTES_MAX)
+    return refuse("registryFull", nodeId);
+  state.registryBytes += growth;
+  state.nodes.set(nodeId, node);
+  if (overrideBytes(all) === 0 && all.capacity === undefined) overridesOf(state).delete(nodeId);
+  else overridesOf(state).set(nodeId, all);
+  return { kind: "nodeUpdated", node };
+}
+
+/**
+ * A restart is never refused for its labels: beyond the limit, the node's last ones are dropped.
+ */
+function overridden(stated: RegisterNode, by: Overrides | undefined): RegisterNode {
+  if (by === undefined) return stated;
+  const own = changedLabels(stated.labels, by).filter((label) => !by.setLabels.includes(label));
+  const labels = changedLabels(own.slice(0, NODE_LABELS_MAX - by.setLabels.length), by);
+  return { ...stated, labels, capacity: by.capacity ?? stated.capacity };
+}
+
+function changedLabels(labels: readonly Label[], change: Overrides): readonly Label[] {
+  const byName = stringMap<Label>();
+  for (const label of labels) byName.set(label.name, label);
+  for (const name of change.removeLabels) byName.delete(name);
+  for (const label of change.setLabels) byName.set(label.name, label);
+  return byName.toValues();
+}
+
+function overrideBytes({ setLabels, removeLabels }: Overrides = NO_OVERRIDES): number {
+  return registrationBytes({ labels: setLabels, keyspaces: removeLabels });
+}
+
+/** Everything of one node that counts toward the registry's limit. */
+export function registryBytesOf(state: RootState, nodeId: string): number {
+  return storedBytes(state, nodeId) + overrideBytes(overridesOf(state).get(nodeId));
+}
+
+/** A known node can always restart with what it had, even in a registry that is over its limits. */
+export function fitsRegistry(state: RootState, command: RegisterNode): boolean {
+  if (!state.nodes.has(command.nodeId) && state.nodes.size >= NODES_MAX) return false;
+  const growth = registrationBytes(command) - storedBytes(state, command.nodeId);
+  return growth <= 0 || state.registryBytes + growth <= REGISTRY_BYTES_MAX;
+}
+
+function setAddresses(state: RootState, _events: RootEvent[], command: SetAddresses): RootResult {
+  const { addresses, incarnation, nodeId, sequence } = command;
+  const { addressSequences, nodes } = state;
+  const node = nodes.get(nodeId);
+  if (node?.incarnation === incarnation && sequence > (addressSequences.get(nodeId) ?? 0)) {
+    nodes.set(nodeId, { ...node, addresses });
+    addressSequences.set(nodeId, sequence);
+  }
+  return { kind: "done" };
+}
+
+function drainNode(state: RootState, _events: RootEvent[], command: DrainNode): RootResult {
+  const { incarnation, isDraining, nodeId } = command;
+  const node = state.nodes.get(nodeId);
+  if (node === undefined) return refuse("nodeNotFound", nodeId);
+  const isOther = incarnation !== undefined && incarnation !== node.incarnation;
+  if (isOther) return refuse("nodeRestarted", nodeId);
+  const change = incarnation === undefined ? { isDrained: isDraining } : { isLeaving: isDraining };
+  putProfile(state, nodeId, { ...nodeProfile(state, nodeId), ...change });
+  return { kind: "done" };
+}
+
+/** A repeat changes nothing. */
+function removeNode(
+  state: RootState,
+  _events: RootEvent[],
+  { incarnation, nodeId }: RemoveNode,
+): RootResult {
+  const node = state.nodes.get(nodeId);
+  if (node === undefined) return { kind: "done" };
+  if (node.incarnation !== incarnation) return refuse("nodeRestarted", nodeId);
+  state.registryBytes -= registryBytesOf(state, nodeId);
+  overridesOf(state).delete(nodeId);
+  state.nodes.delete(nodeId);
+  state.nodeProfiles.delete(nodeId);
+  state.addressSequences.delete(nodeId);
+  state.reportingNodes.delete(nodeId);
+  rebindingsOf(state).delete(nodeId);
+  state.nodeRemovedRevision = state.revision;
+  return { kind: "done" };
+}
+
+function storedBytes(state: RootState, nodeId: string): number {
+  const { keyspaces } = nodeProfile(state, nodeId);
+  return registrationBytes({ labels: state.nodes.get(nodeId)?.labels ?? [], keyspaces });
+}
+
+/** The default is not stored, so that a snapshot at version 1 has no record of version 2. */
+function putProfile(state: RootState, nodeId: string, profile: NodeProfile): void {
+  const isDefault = profile.keyspaces.length === 0 && !profile.isDrained && !profile.isLeaving;
+  if (isDefault) state.nodeProfiles.delete(nodeId);
+  else state.nodeProfiles.set(nodeId, profile);
+}
+
+/**
+ * Whether the process that now starts shows that the one before it is dead (law 13): on the same
+ * boot of the same machine it has the kernel's exclusive lock of the same file, and no other
+ * process has started on these data in between. The caller compares the data's uuid.
+ */
+function provesEnd(before: ProcessStart | undefined, now: ProcessStart | undefined): boolean {
+  return (
+    before !== undefined &&
+    now !== undefined &&
+    now.bootId === before.bootId &&
+    now.lockFile === before.lockFile &&
+    now.startCount === before.startCount + 1
+  );
+}
+
+function nodeBytes({ node }: { readonly node: NodeRecord }): number {
+  const texts = [...node.addresses, ...node.labels.flatMap(({ name, value }) => [name, value])];
+  return texts.reduce((bytes, { length }) => bytes + length, RECORD_BYTES);
+}

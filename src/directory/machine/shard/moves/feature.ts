@@ -1,0 +1,291 @@
+/**
+ * Moves and range replicas as a feature of the shard: commands, results and stored tables.
+ */
+
+import type { Incarnation } from "../../../../common/base/brands.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  MOVES_VERSION as version,
+} from "../../../../common/base/cluster-version.ts";
+import {
+  bool,
+  brandedUint,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../../common/base/codec.ts";
+import { mapTable, table } from "../../common/snapshot/table.ts";
+import type { ShardFeature, ShardState } from "../state.ts";
+import {
+  epochCodec,
+  EXPECTED_FIELDS,
+  type ExpectedRange,
+  OWNER_FIELDS,
+  ownerCodec,
+  revisionCodec,
+} from "../types.ts";
+import { cleanUp } from "./cleanup.ts";
+import { COPY_EVENTS, type CopyReport } from "./commands.ts";
+import { copyEmpty, noteEmpty } from "./empty-copies.ts";
+import { checkIn, recordFindings, startCheck } from "./movers.ts";
+import { abortMove, startMove } from "./moves.ts";
+import {
+  dataFindingsCodec,
+  deletionCodec,
+  minimumCodec,
+  MOVE_CAUSES,
+  moveCodec,
+  moveOptionsCodec,
+  moverCodec,
+  type MoveRecord,
+  type MoverStatus,
+  moverStatusCodec,
+  nodeCheckCodec,
+  positionCodec,
+  progressCodec,
+  purgeCodec,
+  retiredCopyCodec,
+  stallsCodec,
+} from "./records.ts";
+import { reportCopies } from "./reports.ts";
+import { afterRestore } from "./hooks.ts";
+
+const MOVE_BYTES = 256;
+
+const copyReport = struct<CopyReport>({
+  rangeId: text,
+  epoch: epochCodec,
+  nodeId: text,
+  copyId: revisionCodec,
+  event: oneOf(COPY_EVENTS),
+  position: optional(positionCodec),
+  progress: optional(progressCodec),
+  handOverRevision: revisionCodec,
+  incarnation: brandedUint<Incarnation>(),
+  why: text,
+});
+
+function hasRange({ rangesById }: ShardState, rangeId: string): string | undefined {
+  return rangesById.has(rangeId) ? undefined : "a move or a retired copy has no range";
+}
+
+const byRange = { version, key: (move: MoveRecord) => move.rangeId, value: moveCodec };
+const byNode = { version, key: text };
+const byId = { version: COPIES_VERSION, key: text };
+
+const checkInFields = {
+  nodeId: text,
+  mover: moverCodec,
+  deleted: list(struct({ rangeId: text, deletionId: revisionCodec })),
+};
+
+/** Completes the movers, whose own stored form is that of cluster version 3. */
+const statusTable = table<ShardState, { kind: "status"; nodeId: string; status: MoverStatus }>({
+  position: 140,
+  records: {
+    status: {
+      tag: 140,
+      version: COPIES_VERSION,
+      fields: struct({ nodeId: text, status: moverStatusCodec }),
+    },
+  },
+  cut: ({ moves }) =>
+    [...moves.movers.entries()]
+      .filter(([, { protocol }]) => protocol !== undefined)
+      .map(([nodeId, status]) => ({ kind: "status", nodeId, status })),
+  load({ moves: { movers } }) {
+    let lastId = "";
+    return {
+      take({ nodeId, status }) {
+        const mover = movers.get(nodeId);
+        if (nodeId <= lastId) return "keys are not in order";
+        if (mover === undefined || status.protocol === undefined)
+          return "a status has no mover or no protocol";
+        lastId = nodeId;
+        movers.set(nodeId, { ...mover, ...status });
+        return undefined;
+      },
+    };
+  },
+});
+
+export const MOVES: ShardFeature<"moves"> = {
+  commands: {
+    startMove: {
+      tag: 60,
+      version,
+      fields: struct({
+        ...EXPECTED_FIELDS,
+        toNodeId: text,
+        fromNodeId: optional(text),
+        addsCopy: bool,
+        cause: oneOf(MOVE_CAUSES),
+        options: moveOptionsCodec,
+      }),
+      apply: startMove,
+    },
+    noteEmpty: {
+      tag: 200,
+      version: GROWTH_VERSION,
+      fields: struct({ ...OWNER_FIELDS, rangeIds: list(text) }),
+      apply: noteEmpty,
+    },
+    copyEmpty: {
+      tag: 201,
+      version: GROWTH_VERSION,
+      fields: struct({ toNodeId: text, ranges: list(struct<ExpectedRange>(EXPECTED_FIELDS)) }),
+      apply: copyEmpty,
+    },
+    abortMove: {
+      tag: 61,
+      version,
+      fields: struct({ moveId: revisionCodec, why: optional(text) }),
+      apply: abortMove,
+    },
+    reportCopies: {
+      tag: 62,
+      version,
+      fields: struct({ ...OWNER_FIELDS, reports: list(copyReport) }),
+      apply: reportCopies,
+    },
+    cleanUp: {
+      tag: 63,
+      version,
+      fields: struct({ ranges: list(struct({ rangeId: text, copyCount: uint })) }),
+      apply: cleanUp,
+    },
+    checkIn: {
+      tag: 64,
+      version,
+      fields: struct(checkInFields),
+      later: [
+        {
+          tag: 140,
+          version: COPIES_VERSION,
+          when: "status",
+          fields: struct({ ...checkInFields, status: moverStatusCodec }),
+        },
+      ],
+      apply: checkIn,
+    },
+    startCheck: {
+      tag: 65,
+      version,
+      fields: struct<object>({}),
+      later: [
+        {
+          tag: 141,
+          version: COPIES_VERSION,
+          when: "checksData",
+          fields: struct({ checksData: bool }),
+        },
+      ],
+      apply: startCheck,
+    },
+    recordFindings: {
+      tag: 66,
+      version,
+      fields: struct({ ...OWNER_FIELDS, check: nodeCheckCodec }),
+      later: [
+        {
+          tag: 142,
+          version: COPIES_VERSION,
+          when: "found",
+          fields: struct({ ...OWNER_FIELDS, check: nodeCheckCodec, found: dataFindingsCodec }),
+        },
+      ],
+      apply: recordFindings,
+    },
+  },
+  results: {
+    moveAnswered: {
+      tag: 60,
+      fields: struct({ move: moveCodec }),
+      bytes: ({ move }) => MOVE_BYTES + move.startKey.length + (move.endKey?.length ?? 0),
+    },
+  },
+  restored: afterRestore,
+  tables: [
+    mapTable({ tag: 60, ...byRange, map: (s: ShardState) => s.moves.active, loaded: hasRange }),
+    mapTable({ tag: 61, ...byRange, map: (s: ShardState) => s.moves.settling, loaded: hasRange }),
+    mapTable({
+      tag: 62,
+      version,
+      map: (state: ShardState) => state.moves.finished,
+      key: (move: MoveRecord) => move.moveId,
+      value: moveCodec,
+    }),
+    mapTable({ tag: 63, ...byNode, map: (s: ShardState) => s.moves.movers, value: moverCodec }),
+    mapTable({
+      tag: 64,
+      version,
+      map: (state: ShardState) => state.moves.retired,
+      key: text,
+      value: list(retiredCopyCodec),
+      loaded: hasRange,
+    }),
+    mapTable({
+      tag: 65,
+      ...byNode,
+      map: (state: ShardState) => state.moves.deletions,
+      value: list(deletionCodec),
+    }),
+    mapTable({ tag: 66, ...byNode, map: (s: ShardState) => s.moves.checks, value: nodeCheckCodec }),
+    statusTable,
+    mapTable({
+      tag: 141,
+      version: COPIES_VERSION,
+      map: (state: ShardState) => state.moves.minimums,
+      key: uint,
+      value: minimumCodec,
+      loaded: ({ keyspaces }, id) => (keyspaces.has(id) ? undefined : "a minimum has no keyspace"),
+    }),
+    mapTable({
+      tag: 142,
+      ...byId,
+      map: (s: ShardState) => s.moves.stalls,
+      value: stallsCodec,
+      loaded: hasRange,
+    }),
+    mapTable({
+      tag: 143,
+      ...byId,
+      map: (s: ShardState) => s.moves.lost,
+      value: list(ownerCodec),
+      loaded: hasRange,
+    }),
+    mapTable({ tag: 144, ...byId, map: (s: ShardState) => s.moves.stepDowns, value: uint }),
+    mapTable({
+      tag: 145,
+      ...byId,
+      map: (s: ShardState) => s.moves.purges,
+      value: list(purgeCodec),
+    }),
+    mapTable({
+      tag: 146,
+      ...byId,
+      map: (s: ShardState) => s.moves.dataChecks,
+      value: struct({ checksData: bool, found: dataFindingsCodec }),
+    }),
+    mapTable({
+      tag: 200,
+      version: GROWTH_VERSION,
+      map: (state: ShardState) => state.moves.emptyRanges,
+      key: text,
+      value: list(text),
+    }),
+    mapTable({
+      tag: 201,
+      version: GROWTH_VERSION,
+      map: (state: ShardState) => state.moves.emptyMoves,
+      key: text,
+      value: revisionCodec,
+      loaded: ({ moves }, id) =>
+        moves.active.has(id) ? undefined : "an exempt move is not active",
+    }),
+  ],
+};

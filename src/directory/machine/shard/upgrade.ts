@@ -1,0 +1,76 @@
+/**
+ * The cluster version in a shard (law 37). Raising it needs no entry of its own: the first command
+ * or stamp of a version shows that every server supports it.
+ */
+
+import {
+  FIRST_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../common/base/cluster-version.ts";
+import { list, struct, uint } from "../../../common/base/codec.ts";
+import { type Table, table } from "../common/snapshot/table.ts";
+import type { EntryScope, ShardState } from "./state.ts";
+import { keyspaceTermsCodec, revisionCodec, UNKNOWN_HOLDER } from "./types.ts";
+
+type SecondVersionField =
+  | "upgradedRevision"
+  | "registryFloor"
+  | "deletedKeyspaces"
+  | "deletedKeyspaceIdMax";
+
+type StoredVersion =
+  | ({ readonly kind: "upgrade" } & Pick<ShardState, SecondVersionField>)
+  | { readonly kind: "version"; readonly version: number };
+
+export const VERSION_TABLE: Table<ShardState> = table<ShardState, StoredVersion>({
+  position: 2,
+  records: {
+    upgrade: {
+      tag: 40,
+      version: PLACEMENT_VERSION,
+      after: ["start"],
+      fields: struct({
+        upgradedRevision: revisionCodec,
+        registryFloor: revisionCodec,
+        deletedKeyspaces: list(keyspaceTermsCodec),
+        deletedKeyspaceIdMax: uint,
+      }),
+    },
+    version: {
+      tag: 44,
+      version: MOVES_VERSION,
+      after: ["upgrade"],
+      fields: struct({ version: uint }),
+    },
+  },
+  cut({ version, upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax }) {
+    if (version === FIRST_VERSION) return [];
+    const fields = { upgradedRevision, registryFloor, deletedKeyspaces, deletedKeyspaceIdMax };
+    const upgrade = { kind: "upgrade", ...fields } as const;
+    return version === PLACEMENT_VERSION ? [upgrade] : [upgrade, { kind: "version", version }];
+  },
+  load: (state) => ({
+    take(stored) {
+      const { kind: _, ...fields } = stored;
+      Object.assign(state, { version: PLACEMENT_VERSION }, fields);
+      return state.upgradedRevision === 0 ? "an upgrade has a revision" : undefined;
+    },
+  }),
+});
+
+/** Called before each command, with the version that the command needs. */
+export function raiseVersion(state: ShardState, scope: EntryScope, version: number): void {
+  if (version <= state.version) return;
+  state.version = version;
+  if (state.upgradedRevision !== 0) return;
+  state.upgradedRevision = scope.revision;
+  // In version 1 a grant or a merge erased the node that an import had named, accepted or not.
+  for (const { importedBy, ranges, terms } of state.keyspaces.values()) {
+    if (importedBy === undefined || terms.dataKind !== "local") continue;
+    ranges.rows.rewrite(ranges.toRows(), ({ acceptedEpoch, intendedNodeId }) => {
+      const hasLostName = acceptedEpoch === 0 && intendedNodeId === undefined;
+      return hasLostName ? { holder: UNKNOWN_HOLDER } : {};
+    });
+  }
+}

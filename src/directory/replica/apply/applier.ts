@@ -1,0 +1,160 @@
+/**
+ * Applies committed entries to the machine of one replica, in log order, each once, and answers
+ * those who wait for an index.
+ *
+ * In slices: a long log after a restart must not make this server deaf, so what does not fit in a
+ * turn follows after the sockets were read, and nobody is answered before his index is applied.
+ */
+
+import { assert } from "../../../common/base/assert.ts";
+import {
+  type LogIndex,
+  type MonotonicMs,
+  REVISION_INDEX_LIMIT,
+  type Term,
+} from "../../../common/base/brands.ts";
+import type { AppliedEntry, GroupMachine } from "../../machine/group.ts";
+import { type Entry, entryBytes, LOG_START, type LogPosition } from "../../raft/types.ts";
+import { ApplyQueue } from "./apply-queue.ts";
+import { APPLY_SLICE_MS, type ApplySlices } from "./apply-slices.ts";
+import type { AppliedWork } from "../snapshots/checkpointer.ts";
+import type { Clock } from "../ports.ts";
+import { AppliedWaiters } from "./waiters.ts";
+
+export interface ApplierOptions<Request, Answer, Event> {
+  readonly machine: GroupMachine<Request, Answer, Event>;
+  readonly clock: Clock;
+  /** Shared by the groups of a server. */
+  readonly slices: ApplySlices;
+  readonly onApplied: (applied: AppliedEntry<Answer, Event>) => void;
+  readonly onAnswer: (index: LogIndex, term: Term, answer: Answer | undefined) => void;
+  /** An entry that this version cannot read, in one line. Nothing is applied from there on. */
+  readonly onUnreadable: (reason: string) => void;
+  /** Time for the next slice: a turn is to be begun. */
+  readonly onSliceDue: () => void;
+}
+
+export class Applier<Request, Answer, Event> {
+  readonly #options: ApplierOptions<Request, Answer, Event>;
+  readonly #committed = new ApplyQueue();
+  readonly #waiters = new AppliedWaiters();
+  #position: LogPosition = LOG_START;
+  /** When the present turn has applied enough. */
+  #sliceEndMs = 0;
+  #isSlicePlanned = false;
+  /** A slice was waited for, and is this replica's. */
+  #hasSlice = false;
+  #isStopped = false;
+
+  constructor(options: ApplierOptions<Request, Answer, Event>) {
+    this.#options = options;
+  }
+
+  /** Of the last applied entry, or of the snapshot that the machine was restored from. */
+  get position(): LogPosition {
+    return this.#position;
+  }
+
+  beginTurn(): void {
+    this.#sliceEndMs = this.#options.clock.nowMs() + APPLY_SLICE_MS;
+  }
+
+  /** Entries wait, and no slice is planned for them. */
+  get hasWork(): boolean {
+    return !this.#isStopped && !this.#isSlicePlanned && !this.#committed.isEmpty;
+  }
+
+  add(committed: readonly Entry[]): void {
+    this.#committed.push(committed);
+  }
+
+  /** Applies what the turn has time for. Returns what that took; undefined: nothing was applied. */
+  apply(): AppliedWork | undefined {
+    if (!this.hasWork) return undefined;
+    if (this.#options.slices.hasLine && !this.#hasSlice) {
+      this.#planSlice();
+      return undefined;
+    }
+    const startMs = this.#options.clock.nowMs();
+    let [nowMs, bytes] = [startMs, 0];
+    while (!this.#isStopped && !this.#isSlicePlanned) {
+      const entry = this.#committed.take();
+      if (entry === undefined) break;
+      this.#apply(entry);
+      bytes += entryBytes(entry);
+      nowMs = this.#options.clock.nowMs();
+      if (nowMs >= this.#sliceEndMs && !this.#committed.isEmpty) this.#planSlice();
+    }
+    return { bytes, ms: nowMs - startMs };
+  }
+
+  /**
+   * The machine's state is a snapshot's now. What still waited to be applied is in it; who waits
+   * for an index that it covers is answered.
+   */
+  replaced(position: LogPosition): void {
+    assert(position.index > this.#position.index, "a snapshot is ahead of what was applied");
+    const machineIndex = this.#options.machine.revision % REVISION_INDEX_LIMIT;
+    assert(machineIndex === position.index, "a snapshot holds the state of its position");
+    this.#committed.dropThrough(position.index);
+    this.#position = position;
+    this.#waiters.applied(position.index);
+  }
+
+  whenApplied(
+    index: LogIndex,
+    deadlineMs: MonotonicMs,
+    settle: (outcome: "ready" | "notLeader" | "deadlineExceeded") => void,
+  ): void {
+    if (index <= this.#position.index) settle("ready");
+    else if (this.#isStopped) settle("notLeader");
+    else {
+      const end = (isApplied: boolean): void => settle(isApplied ? "ready" : "deadlineExceeded");
+      this.#waiters.add({ index, deadlineMs, settle: end });
+    }
+  }
+
+  expire(nowMs: MonotonicMs): void {
+    this.#waiters.expire(nowMs);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#waiters.failAll();
+  }
+
+  #planSlice(): void {
+    this.#isSlicePlanned = true;
+    this.#options.slices.join(() => {
+      this.#isSlicePlanned = false;
+      this.#hasSlice = true;
+      this.#options.onSliceDue();
+      this.#hasSlice = false;
+    });
+  }
+
+  #apply(entry: Entry): void {
+    const { machine, onApplied, onAnswer, onUnreadable } = this.#options;
+    const { index, term, timeMs } = entry;
+    const isSuccession = entry.kind === "succession";
+    let request: Request | undefined;
+    if (entry.kind === "command") {
+      const decoded = machine.decodeRequest(entry.payload);
+      if (!decoded.ok) {
+        this.stop();
+        const problem = `the command at index ${index} is unknown: ${decoded.error}`;
+        onUnreadable(`${problem}; install a version that knows it`);
+        return;
+      }
+      request = decoded.value;
+    } else if (entry.kind === "configuration") {
+      // To a machine it is an entry of no effect: what is due at its time has ended (law 9).
+      request = machine.expireRequest();
+    }
+    const applied = machine.apply({ index, term, timeMs, isSuccession }, request);
+    this.#position = { index, term, timeMs };
+    onApplied(applied);
+    onAnswer(index, term, applied.answer);
+    this.#waiters.applied(index);
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * What a router answers: watches from its relay, other reads as reads.ts decides. Changes and
+ * the cluster's status are refused, so that its clients stay with the routers that they were given.
+ */
+
+import { failed } from "../../common/base/result.ts";
+import type { Clock } from "../../library/client/ports.ts";
+import { countdown } from "../server/peers/countdown.ts";
+import type { ApiServices, CallContext, DirectoryService } from "../../common/wire/api-services.ts";
+import { byMethod } from "../../common/wire/methods.ts";
+import { refusal } from "../../common/wire/refusal.ts";
+import type { Reads } from "./reads.ts";
+
+export function routerServices(
+  reads: Reads,
+  watch: DirectoryService["watch"],
+  clock: Clock,
+): ApiServices {
+  const refusing = refusingServices();
+  const timed = (context: CallContext): CallContext => countdown({ clock }, context);
+  return {
+    ...refusing,
+    directory: {
+      ...refusing.directory,
+      lookup: (request, context) => reads.lookup(request, timed(context)),
+      lookupBatch: (request, context) => reads.lookupBatch(request, timed(context)),
+      getRange: (request, context) => reads.getRange(request, timed(context)),
+      listRanges: (request, context) => reads.listRanges(request, timed(context)),
+      listNodes: (request, context) => reads.listNodes(request, timed(context)),
+      reportUnreachable: (request, context) => reads.reportUnreachable(request, timed(context)),
+      watch,
+    },
+    keyspaces: {
+      ...refusing.keyspaces,
+      listKeyspaces: (request, context) => reads.listKeyspaces(request, timed(context)),
+    },
+  };
+}
+
+function refusingServices(): ApiServices {
+  const denied = refusal("DENIED", "this is a router, which serves only the map; ask a server");
+  const unary = (): Promise<unknown> => Promise.resolve(failed(denied));
+  async function* stream(): AsyncGenerator {
+    yield failed(denied);
+  }
+  return byMethod(({ row }) => (row.kind === "unary" ? unary : stream));
+}

@@ -1,0 +1,57 @@
+// The `tls` and `auth` sections of the configuration, which servers and routers share. They name
+// files; server/transport/auth reads them.
+import { z } from "zod";
+import { failed, ok, type Result } from "../../../common/base/result.ts";
+import { type SubjectRule, subjectsSchema } from "./subjects.ts";
+
+export interface TlsSection {
+  readonly ca?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+export interface AuthSection {
+  readonly keySet?: string | undefined;
+  readonly issuer?: string | undefined;
+  readonly audience?: string | undefined;
+  readonly revoked?: string | undefined;
+  readonly subjects?: readonly SubjectRule[] | undefined;
+}
+
+/** With these, every port requires TLS and every call needs a role. */
+export interface SecuritySettings {
+  readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
+  readonly auth: AuthSection & { readonly audience: string };
+}
+
+const text = z.string().min(1).optional();
+
+export const tlsSchema: z.ZodType<TlsSection> = z.strictObject({ ca: text, cert: text, key: text });
+
+export const authSchema: z.ZodType<AuthSection> = z.strictObject({
+  keySet: text,
+  issuer: text,
+  audience: text,
+  revoked: text,
+  subjects: subjectsSchema.optional(),
+});
+
+/** Undefined: security is off. A partial section is an error, never a reason to run without TLS. */
+export function securityOf(
+  tls: TlsSection,
+  auth: AuthSection,
+): Result<SecuritySettings | undefined, readonly string[]> {
+  const { ca, cert, key } = tls;
+  if ((auth.subjects?.length ?? 0) > 0 && auth.keySet === undefined) {
+    return failed(["auth.keySet: must be given too; auth.subjects applies only to tokens"]);
+  }
+  if (ca !== undefined && cert !== undefined && key !== undefined) {
+    return ok({ tls: { ca, cert, key }, auth: { ...auth, audience: auth.audience ?? "cadastre" } });
+  }
+  const given: readonly unknown[] = Object.values({ ...tls, ...auth });
+  const isWanted = given.some((one) => one !== undefined);
+  if (!isWanted) return ok(undefined);
+  const missing = (["ca", "cert", "key"] as const).filter((name) => tls[name] === undefined);
+  const names = missing.map((name) => `tls.${name}`).join(", ");
+  return failed([`${names}: must be given too; TLS and auth need tls.ca, tls.cert and tls.key`]);
+}

@@ -1,0 +1,139 @@
+/**
+ * Scheduled backups into a folder, with retention. Each server that has `backup.dir` takes its own,
+ * so that no backup depends on who leads. Servers may share a folder: file names hold the cluster's
+ * and the server's ids, and a server deletes only files with its own.
+ */
+
+import { mkdir, readdir, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { BackupMetrics } from "../../../admin/port.ts";
+import { PARTIAL_SUFFIX, saveBackup } from "../../../backup/file.ts";
+import { InvariantError } from "../../../../common/base/assert.ts";
+import { Backoff } from "../../../../common/base/time/backoff.ts";
+import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
+import type { Result } from "../../../../common/base/result.ts";
+import type { Clock, Logger } from "../../../replica/ports.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
+import type { BackupSettings } from "../../config/schema.ts";
+import type { OpenBackup } from "./readers.ts";
+
+/** The wait after a failure doubles from here, up to the interval. */
+const RETRY_MS = 2_000;
+const STAMPED = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)\.(\d{3})Z\.backup$/;
+
+export interface ScheduleOptions extends Required<BackupSettings> {
+  /** What the names of this server's files begin with. */
+  readonly prefix: string;
+  /** False while the server is quarantined, or has not joined yet. */
+  readonly isActive: () => boolean;
+  readonly open: () => Promise<Result<OpenBackup, Refusal>>;
+  readonly clock: Clock;
+  readonly wallNowMs: () => number;
+  readonly logger: Logger;
+}
+
+export class BackupSchedule {
+  readonly #options: ScheduleOptions;
+  #dueAtMs = 0;
+  readonly #backoff: Backoff;
+  #hasLooked = false;
+  #running: Promise<void> | undefined;
+  #open: OpenBackup | undefined;
+  #isStopped = false;
+  #failures = 0;
+  #last: { readonly atMs: number; readonly bytes: number } | undefined;
+
+  constructor(options: ScheduleOptions) {
+    this.#options = options;
+    this.#backoff = new Backoff({ firstMs: RETRY_MS, maxMs: options.everyMs });
+  }
+
+  metrics(): BackupMetrics {
+    return { everyMs: this.#options.everyMs, failures: this.#failures, last: this.#last };
+  }
+
+  tick(): void {
+    if (this.#isStopped || this.#running || this.#options.clock.nowMs() < this.#dueAtMs) return;
+    if (this.#hasLooked && !this.#options.isActive()) return;
+    this.#running = (this.#hasLooked ? this.#save() : this.#resume())
+      .catch((error: unknown) => this.#onFailed(error))
+      .finally(() => (this.#running = undefined));
+  }
+
+  /** Resolves when no file is being written. */
+  async settled(): Promise<void> {
+    await this.#running;
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#open?.close();
+    return this.settled();
+  }
+
+  /** Keeps the rhythm over restarts, so that a crash loop cannot rotate the older backups away. */
+  async #resume(): Promise<void> {
+    const { clock, dir, everyMs, prefix, wallNowMs } = this.#options;
+    await mkdir(dir, { recursive: true });
+    for (const name of await readdir(dir)) {
+      const isLeftOver = name.startsWith(prefix) && name.endsWith(PARTIAL_SUFFIX);
+      if (isLeftOver) await rm(join(dir, name), { force: true });
+    }
+    const newest = (await this.#ownFiles()).findLast(({ atMs }) => atMs <= wallNowMs());
+    if (newest !== undefined) {
+      this.#last = { atMs: newest.atMs, bytes: (await stat(newest.path)).size };
+      this.#dueAtMs = clock.nowMs() + newest.atMs + everyMs - wallNowMs();
+    }
+    this.#hasLooked = true;
+  }
+
+  async #save(): Promise<void> {
+    const { clock, dir, everyMs, keep, logger, prefix, wallNowMs } = this.#options;
+    const startMs = clock.nowMs();
+    const opened = await this.#options.open();
+    if (!opened.ok) throw new Error(opened.error.message);
+    const atMs = wallNowMs();
+    const stamp = new Date(atMs).toISOString().replaceAll(/[-:]/g, "");
+    const file = join(dir, `${prefix}${stamp}.backup`);
+    this.#open = opened.value;
+    try {
+      if (this.#isStopped) return;
+      await mkdir(dir, { recursive: true });
+      const { bytes } = await saveBackup(file, opened.value.pieces);
+      this.#last = { atMs, bytes };
+      logger.info("backupSaved", { file, bytes, durationMs: Math.round(clock.nowMs() - startMs) });
+    } finally {
+      opened.value.close();
+    }
+    this.#dueAtMs = startMs + everyMs;
+    this.#backoff.reset();
+    // The new file stays even if the wall clock was set back, and its name is the oldest.
+    const others = (await this.#ownFiles()).filter(({ path }) => path !== file);
+    for (const { path } of others.toReversed().slice(keep - 1)) await rm(path, { force: true });
+  }
+
+  #onFailed(error: unknown): void {
+    if (error instanceof InvariantError) throw error;
+    if (this.#isStopped) return;
+    const { clock, logger } = this.#options;
+    const retryMs = this.#backoff.nextMs();
+    this.#failures++;
+    // A backup that was saved before its clean-up failed is not due again yet.
+    this.#dueAtMs = Math.max(this.#dueAtMs, clock.nowMs() + retryMs);
+    logger.warn("backupFailed", {
+      problem: error instanceof Error ? error.message : error,
+      retryMs,
+    });
+  }
+
+  /** Oldest first. */
+  async #ownFiles(): Promise<{ readonly path: string; readonly atMs: number }[]> {
+    const { dir, prefix } = this.#options;
+    return (await readdir(dir)).toSorted(compareStrings).flatMap((name) => {
+      const rest = name.slice(prefix.length);
+      if (!name.startsWith(prefix) || !STAMPED.test(rest)) return [];
+      const atMs = Date.parse(rest.replace(STAMPED, "$1-$2-$3T$4:$5:$6.$7Z"));
+      return [{ path: join(dir, name), atMs }];
+    });
+  }
+}

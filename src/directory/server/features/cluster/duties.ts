@@ -1,0 +1,108 @@
+/**
+ * The duties that keep the root's record of the cluster, and each server's view of it, current.
+ */
+
+import type { ServerId } from "../../../../common/base/brands.ts";
+import { FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
+import type { ClusterRecord } from "../../../machine/root/types.ts";
+import { askVersion } from "../../calls/versions.ts";
+import type { ClusterServers } from "../../groups/cluster-servers.ts";
+import {
+  type Duty,
+  everyServer,
+  rootLeader,
+  submitStep,
+  type Work,
+} from "../../groups/duty-runner.ts";
+import type { Serving } from "../serving.ts";
+import { type Access, accessesOf } from "./operated-group.ts";
+
+/** A server that is found has heard of the root within this time. */
+const UNFOUND_MS = 3_000;
+/** A call that takes longer shows a server that is cut off. The next one is due by then. */
+const CALL_TIMEOUT_MS = 900;
+
+/**
+ * The first leader records the cluster's identity. Leaders then record the stores of the founding
+ * servers, which a server that joins later must know (law 30).
+ */
+export function clusterFounder(
+  groups: Serving,
+  cluster: ClusterRecord,
+  rememberedStoreOf?: (server: ServerId) => string | undefined,
+): Duty {
+  const next = (): Work => {
+    const { root, rootState } = groups;
+    if (rootState.cluster === undefined) return submitStep(root, { kind: "initCluster", cluster });
+    for (const { serverId, isBorn, storeUuid: recorded, isRemoved } of rootState.servers.values()) {
+      if (!isBorn || recorded !== "" || isRemoved) continue;
+      const storeUuid = rememberedStoreOf?.(serverId);
+      if (storeUuid !== undefined)
+        return submitStep(root, { kind: "recordStore", serverId, storeUuid });
+    }
+    return undefined;
+  };
+  return { where: rootLeader(groups), followsRoot: true, next };
+}
+
+/**
+ * Raises the cluster version when every server supports the next one (law 37). Answers are not kept
+ * between attempts, because a server may have been rolled back since.
+ */
+export function versionRaiser(groups: Serving): Duty {
+  const { logger, root, supportedVersion } = groups;
+  const members = (): readonly ServerId[] =>
+    groups.rootState.servers.toValues().flatMap((one) => (one.isRemoved ? [] : [one.serverId]));
+  const next = async (): Promise<void> => {
+    if (groups.rootState.version >= supportedVersion || !groups.rootState.cluster) return;
+    const serverIds = members();
+    const versions = await Promise.all(serverIds.map((id) => askVersion(groups, id)));
+    const version = Math.min(...versions.map((one) => one ?? FIRST_VERSION));
+    if (version <= groups.rootState.version || !root.isLeader) return;
+    // A server that was added meanwhile might not be able to read the entry.
+    if (members().some((id) => !serverIds.includes(id))) return;
+    const command = { kind: "raiseVersion", version, serverIds } as const;
+    await root.submitOnce({ requestId: undefined, command }, 1_000);
+    if (groups.rootState.version === version) logger.info("clusterVersionRaised", { version });
+  };
+  return { where: rootLeader(groups), everyMs: 500, wakesOn: () => groups.rootState.cluster, next };
+}
+
+/**
+ * A server whose addresses have changed tells the root until the root agrees, since no other server
+ * knows that it has moved. If no peer finds it, it learns nothing of the root. It then reports its
+ * addresses too, through whichever server it can call.
+ */
+export function addressReporter({ facts, logger, root }: Serving, servers: ClusterServers): Duty {
+  const next = async (): Promise<void> => {
+    const { own, ownConfigured: server } = servers;
+    if (server === undefined || own?.isRemoved === true) return;
+    const fields = ["grpcAddress", "peerAddress", "httpAddress"] as const;
+    if (fields.every((field) => own?.[field] === server[field])) return;
+    if (own === undefined && facts.uptimeMs() < UNFOUND_MS) return;
+    const command = { kind: "addServer", server, storeUuid: "" } as const;
+    const outcome = await root.submit(
+      { requestId: undefined, command },
+      CALL_TIMEOUT_MS + root.slackMs,
+    );
+    if (outcome.kind === "failed" || outcome.answer.result.kind !== "done") return;
+    const { serverId: _, ...addresses } = server;
+    logger.info("ownAddressTold", addresses);
+  };
+  return { where: everyServer, everyMs: 1_000, wakesOn: () => servers.own === undefined, next };
+}
+
+/** Confirms a read of every group, also when nobody reads. Readiness and staleness rely on it. */
+export function readProbe(groups: Serving): Duty<Access> {
+  return {
+    where: () => accessesOf(groups),
+    everyMs: 1_000,
+    next: (access) => access.read({ kind: "linearizable" }, CALL_TIMEOUT_MS + access.slackMs),
+  };
+}
+
+/** Polls overlap, so that a frozen server does not delay the news from the others. */
+export function holderPoll({ holders }: Serving): Duty {
+  const where = (): readonly unknown[] => (holders.remote.length > 0 ? everyServer() : []);
+  return { where, everyMs: 500, next: () => void holders.poll() };
+}

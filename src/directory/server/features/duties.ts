@@ -1,0 +1,52 @@
+/**
+ * The background duties of a server, in one list. groups/duty-runner.ts runs them in this order.
+ */
+
+import type { ServerId } from "../../../common/base/brands.ts";
+import type { ClusterRecord } from "../../machine/root/types.ts";
+import type { ServerConfig } from "../config/schema.ts";
+import type { ClusterServers } from "../groups/cluster-servers.ts";
+import type { Duty } from "../groups/duty-runner.ts";
+import {
+  addressReporter,
+  clusterFounder,
+  holderPoll,
+  readProbe,
+  versionRaiser,
+} from "./cluster/duties.ts";
+import { holdPoll } from "./cluster/version-holds.ts";
+import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
+import { nodeExpiry } from "./nodes/node-expiry.ts";
+import type { Serving } from "./serving.ts";
+import { shardMover } from "./shards/shard-mover.ts";
+import { shardPlacer } from "./shards/shard-placer.ts";
+import { splitStarter, splitter } from "./splits/splitter.ts";
+
+export interface DutyOptions {
+  readonly config: ServerConfig;
+  readonly servers: ClusterServers;
+  readonly cluster: ClusterRecord;
+  readonly rememberedStoreOf?: (server: ServerId) => string | undefined;
+}
+
+export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
+  const { config } = options;
+  return [
+    clusterFounder(groups, options.cluster, options.rememberedStoreOf),
+    keyspaceCreator(groups),
+    keyspaceUpdater(groups),
+    keyspaceDeleter(groups),
+    versionRaiser(groups),
+    holdPoll(groups),
+    nodeExpiry(groups, config.nodes?.expireAfterMs ?? 0),
+    splitter(groups),
+    splitStarter(groups, config.splitAboveRanges ?? 0),
+    shardPlacer(groups, config.shardReplicas ?? 0),
+    shardMover(groups),
+    holderPoll(groups),
+    groups.backups.marker,
+    addressReporter(groups, options.servers),
+    readProbe(groups),
+    ...groups.vitals.duties(),
+  ];
+}

@@ -1,0 +1,226 @@
+/**
+ * Creating, changing and listing keyspaces. A creation or change is recorded at the root and
+ * finished by the root's leader (duties.ts).
+ */
+
+import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { failed, ok } from "../../../../common/base/result.ts";
+import type {
+  CopySettings,
+  KeyspaceProfile,
+  PlacementPolicy,
+} from "../../../machine/root/types.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { usesPlacement } from "../../../../common/wire/rpcs/keyspaces.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
+import { findKeyspace } from "../../calls/find-keyspace.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { headerOf, lacksQuorum, pause, POLL_MS, waitUntil } from "../../groups/cluster-groups.ts";
+import { nameToken, parseNameToken } from "../directory/lists.ts";
+import { costOfRecords } from "../../groups/read-slices.ts";
+import { shardsInUse } from "../../groups/shard-map.ts";
+import { awaitTurn } from "../../calls/reading.ts";
+import { toLabels } from "../../calls/records.ts";
+import { askRoot, unexpected } from "../../calls/group-calls.ts";
+import type { Phrases } from "../../calls/refusals.ts";
+import type { Handler, Serving } from "../serving.ts";
+import { badPageToken, pageLimit } from "../directory/range-pages.ts";
+import { partsOf, partsQuery } from "./keyspace-parts.ts";
+import { toKeyspaceRecord } from "./keyspace-record.ts";
+import { refuseMinInSync } from "./min-in-sync.ts";
+
+/**
+ * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
+ * make its first range (duties.ts), whoever leads by then.
+ */
+export const createKeyspace: Handler<"createKeyspace"> = async (groups, request, context) => {
+  const { requestId, name, kind, hashFunction, leaseMode, dataKind } = request;
+  const { leaseDurationMs, renewIntervalMs } = request;
+  const settings = {
+    name,
+    kind,
+    hashFunction,
+    leaseMode,
+    dataKind,
+    leaseDurationMs,
+    renewIntervalMs,
+  };
+  const profile = profileOf(request);
+  // A refusal would be remembered for the request id, so what will pass is waited for here.
+  await waitUntil(groups, context, () => groups.rootState.cluster);
+  const group = groups.rootState.cluster?.shardGroups[0];
+  if (group === undefined) {
+    const message = "the cluster is being initialised; try again";
+    return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
+  }
+  const replicas = request.replicas === 1 ? undefined : request.replicas;
+  const minInSync = request.minInSync === 1 ? undefined : request.minInSync;
+  if (minInSync !== undefined && !groups.rootState.keyspaceIds.has(name)) {
+    const unfit = await refuseMinInSync(groups, { keyspace: name, minInSync }, context);
+    if (unfit !== undefined) return failed(unfit);
+  }
+  const dead = shardsInUse(groups.rootState).filter((shard) => lacksQuorum(groups, shard));
+  const options = {
+    avoided: dead.length > 0 && groups.rootState.version >= COPIES_VERSION ? dead : undefined,
+    shard: request.shard,
+    profile,
+    replicas,
+    copies: copySettingsOf({ ...request, minInSync }),
+  };
+  const command = { kind: "createKeyspace", settings, group, ...options } as const;
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, replayed, result } = answered.value;
+  if (result.kind !== "keyspaceRecorded") return failed(unexpected(result.kind));
+  const { keyspaceId } = result.keyspace;
+  const ready = await waitUntil(groups, context, () => {
+    const keyspace = groups.rootState.keyspaces.get(keyspaceId);
+    const isDeleted = keyspace === undefined && keyspaceId <= groups.rootState.lastKeyspaceId;
+    if (isDeleted) return { ...result.keyspace, state: "ready" } as const;
+    return keyspace?.state === "ready" ? keyspace : undefined;
+  });
+  const parts = ready && (await partsOf(groups, keyspaceId, context));
+  if (ready === undefined || parts?.ok !== true) {
+    const message = `keyspace "${request.name}" is recorded but not ready yet; repeat the request`;
+    const more = { metadata: { keyspace: request.name }, retryAfterMs: 100 };
+    return failed(refusal("UNCERTAIN", message, more));
+  }
+  return ok({ header, keyspace: toKeyspaceRecord(groups, ready, parts.value), replayed });
+};
+
+/** As a creation: recorded at the root, and waited for until it is in force in every span. */
+export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request, context) => {
+  const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs, replicas } = request;
+  const policy = request.placement === undefined ? undefined : policyOf(request);
+  const place = await findKeyspace(groups, name, context.timeoutMs);
+  if (!place.ok) return place;
+  const { keyspaceId } = place.value;
+  const { dataKind, leaseMode } = groups.rootState.keyspaces.get(keyspaceId)?.settings ?? {};
+  if ((replicas ?? 1) > 1 && (dataKind !== "local" || leaseMode !== "exclusive")) {
+    const message = `replicas need local data and exclusive leases; keep ${name} at one copy`;
+    return failed(refusal("INVALID", message, { field: "replicas" }));
+  }
+  const unfit = await refuseMinInSync(groups, request, context);
+  if (unfit !== undefined) return failed(unfit);
+  const copies = copySettingsOf(request);
+  const terms = { leaseDurationMs, renewIntervalMs };
+  const command = {
+    kind: "updateKeyspace",
+    keyspaceId,
+    ...terms,
+    policy,
+    copies,
+    replicas,
+  } as const;
+  const answered = await askRoot(groups, { requestId, command }, context);
+  if (!answered.ok) return answered;
+  const { header, replayed } = answered.value;
+  const updated = await whenInForce(groups, keyspaceId, header.revision, context);
+  if (updated === undefined) {
+    const message = `the terms of "${name}" are recorded but not in force yet; repeat the request`;
+    const more = { metadata: { keyspace: name }, retryAfterMs: 100 };
+    return failed(refusal("UNCERTAIN", message, more));
+  }
+  return ok({ header, keyspace: updated, replayed });
+};
+
+async function whenInForce(
+  groups: Serving,
+  keyspaceId: number,
+  revision: number,
+  context: CallContext,
+): Promise<api.KeyspaceRecord | undefined> {
+  for (; context.timeoutMs > 0; await pause(groups, POLL_MS)) {
+    if (groups.rootState.revision < revision) continue;
+    const parts = await partsOf(groups, keyspaceId, context);
+    const keyspace = groups.rootState.keyspaces.get(keyspaceId);
+    const wanted = groups.rootState.keyspaceUpdates.get(keyspaceId) ?? 0;
+    const current = parts.ok ? parts.value.filter((part) => part.updatedRevision >= wanted) : [];
+    if (current.length === keyspace?.spans.length)
+      return toKeyspaceRecord(groups, keyspace, current);
+  }
+  return undefined;
+}
+
+/** undefined: nothing is asked for that servers of version 3 would not understand. */
+function copySettingsOf({ minInSync, repairAfterMs }: api.CopySettings): CopySettings | undefined {
+  return (minInSync ?? repairAfterMs) === undefined ? undefined : { minInSync, repairAfterMs };
+}
+
+function policyOf(request: api.PlacementSettings): PlacementPolicy {
+  const { placement = "manual", reassignAfterMs = 0, requiredLabels = {} } = request;
+  return { placement, reassignAfterMs, requiredLabels: toLabels(requiredLabels) };
+}
+
+/** undefined: nothing is asked for that servers of version 1 would not understand. */
+function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefined {
+  const { replicas = 1, splitKeys = [] } = request;
+  const isPlain = !usesPlacement(request) && splitKeys.length === 0 && replicas === 1;
+  return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
+}
+
+export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, context) => {
+  const { allowPartial, skipCounts } = request;
+  const unread = skipCounts ? await readBarrier(groups.root, context) : undefined;
+  if (unread !== undefined) return failed(unread);
+  const asked = { query: partsQuery(groups), question: 0, allowPartial };
+  const survey = skipCounts ? undefined : await surveyShards(groups, asked, context);
+  if (survey?.ok === false) return survey;
+  const parts = survey?.value.parts.flat();
+  const unavailableGroups = survey?.value.unavailableGroups;
+  const after = parseNameToken(request.pageToken);
+  if (!after.ok) return failed(badPageToken(after.error));
+  const limit = pageLimit(request);
+  const late = await awaitTurn(groups, costOfRecords(limit), context);
+  if (late !== undefined) return failed(late);
+  const keyspaces: api.KeyspaceRecord[] = [];
+  let nextPageToken = "";
+  const { keyspaceIds, keyspaces: records } = groups.rootState;
+  for (const [, keyspaceId] of keyspaceIds.entriesFrom(after.value, "exclusive")) {
+    const record = records.get(keyspaceId);
+    if (record === undefined) continue;
+    const previous = keyspaces.at(-1);
+    if (keyspaces.length === limit && previous !== undefined) {
+      nextPageToken = nameToken(previous.name);
+      break;
+    }
+    const lacksPart = record.spans.some(({ group }) => unavailableGroups?.includes(group));
+    keyspaces.push(toKeyspaceRecord(groups, record, lacksPart ? undefined : parts));
+  }
+  const shardGroups = shardsInUse(groups.rootState);
+  const header = headerOf(groups, groups.root.group);
+  const page = { header, keyspaces, nextPageToken, unavailableGroups };
+  return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
+};
+
+export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
+  keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },
+  keyspaceClosed: {
+    reason: "NOT_FOUND",
+    text: (name) => `keyspace ${name} is being deleted; create it again when it is gone`,
+  },
+};
+
+export const ROOT_ERRORS: Phrases<
+  "keyspaceExists" | "keyspaceNotFound" | "tooManyKeyspaces" | "tooFewReplicas" | "groupNotFound"
+> = {
+  keyspaceExists: {
+    reason: "ALREADY_EXISTS",
+    text: (name) => `keyspace "${name}" exists; choose another name`,
+    field: "name",
+  },
+  keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `there is no keyspace ${id}` },
+  tooManyKeyspaces: {
+    reason: "INVALID",
+    text: () => "the cluster has reached its limit of keyspaces; use an existing one",
+    field: "name",
+  },
+  tooFewReplicas: {
+    reason: "INVALID",
+    text: (name) => `${name} would have fewer replicas than min_in_sync; lower min_in_sync too`,
+    field: "replicas",
+  },
+  groupNotFound: { reason: "WRONG_GROUP", text: (group) => `there is no metadata shard ${group}` },
+};

@@ -1,0 +1,93 @@
+/**
+ * Whether a keyspace can have a minimum of in-sync copies. A storage node before 0.3.0, or one
+ * without a mover, would acknowledge writes with fewer (law 38).
+ */
+
+import type { ViewSource } from "../../../balancer/view.ts";
+import { list, oneOf, struct, text } from "../../../../common/base/codec.ts";
+import { nodeProfile, replicaCount } from "../../../machine/root/state.ts";
+import { hasCopiesProtocol, liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { surveyShards } from "../../calls/every-shard.ts";
+import { shardQuery } from "../../calls/shard-queries.ts";
+import type { Serving } from "../serving.ts";
+
+/** unknown: its last check-in was before cluster version 4, so its protocol is not on record. */
+const CAUSES = ["oldNode", "noMover", "unknown"] as const;
+const RETRY_MS = 250;
+
+interface OldNode {
+  readonly nodeId: string;
+  readonly cause: (typeof CAUSES)[number];
+}
+
+/** The running nodes that stand in the way, for the keyspace with this name. */
+const OLD_NODES = shardQuery(
+  "OldNodes",
+  text,
+  list(struct<OldNode>({ nodeId: text, cause: oneOf(CAUSES) })),
+  oldNodes,
+);
+
+function oldNodes({ root, shard }: ViewSource, name: string): readonly OldNode[] {
+  return shard.sessions.toValues().flatMap(({ held, nodeId }): OldNode[] => {
+    if (hasCopiesProtocol(shard, nodeId)) return [];
+    const owned = held.get(root.keyspaceIds.get(name) ?? 0);
+    const isServing = Boolean(
+      owned?.filter(({ status }) => status.acceptedEpoch === status.epoch).size,
+    );
+    const mover = liveMover(shard, nodeId);
+    // A new node checks in before it accepts a range. Until then it looks like one without a mover.
+    if (mover === undefined) return isServing ? [{ nodeId, cause: "noMover" }] : [];
+    const { keyspaces } = nodeProfile(root, nodeId);
+    if (!isServing && keyspaces.length > 0 && !keyspaces.includes(name)) return [];
+    return [{ nodeId, cause: mover.protocol === undefined ? "unknown" : "oldNode" }];
+  });
+}
+
+/** undefined: the keyspace, which need not exist yet, may have this minimum. */
+export async function refuseMinInSync(
+  groups: Serving,
+  {
+    keyspace,
+    minInSync = 1,
+  }: { readonly keyspace: string; readonly minInSync?: number | undefined },
+  context: CallContext,
+): Promise<Refusal | undefined> {
+  const root = groups.rootState;
+  const keyspaceId = root.keyspaceIds.get(keyspace);
+  if (minInSync <= (root.keyspaceCopies.get(keyspaceId ?? 0)?.minInSync ?? 1)) return undefined;
+  const replicas = keyspaceId === undefined ? Infinity : replicaCount(root, keyspaceId);
+  if (minInSync > replicas) {
+    const message = `min_in_sync is above the replicas of ${keyspace} (${replicas}); lower it`;
+    return refusal("INVALID", message, {
+      field: "min_in_sync",
+      metadata: { keyspace, replicas: String(replicas) },
+    });
+  }
+  // A new keyspace has no shard yet, and a running node has a session in each that answers.
+  const scope = { keyspaceId, allowPartial: keyspaceId === undefined };
+  const survey = await surveyShards(
+    groups,
+    { query: OLD_NODES, question: keyspace, ...scope },
+    context,
+  );
+  if (!survey.ok) return survey.error;
+  const nodes = survey.value.parts.flat();
+  const node = nodes.find(({ cause }) => cause !== "unknown") ?? nodes[0];
+  if (node === undefined) return undefined;
+  const { cause, nodeId } = node;
+  const metadata = { keyspace, node_id: nodeId };
+  if (cause === "unknown") {
+    const message = `storage node ${nodeId} has not checked in since the upgrade; try again`;
+    return refusal("TRANSIENT", message, { metadata, retryAfterMs: RETRY_MS });
+  }
+  const how =
+    cause === "oldNode"
+      ? "with a release before 0.3.0; upgrade or stop it first"
+      : "without a mover; restart it with one";
+  const message = `--min-in-sync cannot be above 1 while node ${nodeId} serves ${keyspace} ${how}`;
+  return refusal("DENIED", message, { metadata: { ...metadata, cause } });
+}

@@ -1,0 +1,190 @@
+/**
+ * ReportLoad and GetLoad. Both are answered from the memory of the shard's leader.
+ * A follower says that it is not the leader, and its header names the leader.
+ */
+
+import { LOAD_TUNING } from "../../../balancer/by-load/types.ts";
+import { type KeySample, namedHotKeys } from "../../../balancer/load/key-samples.ts";
+import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
+import { tenantLoads } from "../../../balancer/load/tenants.ts";
+import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import { largest } from "../../../../common/base/collections/largest.ts";
+import { failed, ok } from "../../../../common/base/result.ts";
+import {
+  isAmount,
+  REPORT_KEYS_MAX,
+  REQUESTS_PER_SECOND_MAX,
+  RESOURCES,
+  type Usage,
+} from "../../../../common/base/usage.ts";
+import { isHashed } from "../../../../common/keys/position.ts";
+import { balancingOf } from "../../../machine/root/balancing.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { findPart } from "../../calls/find-keyspace.ts";
+import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
+import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
+import type { Handler } from "../serving.ts";
+import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
+
+const ELAPSED_MS_MIN = 1_000;
+const SHOWN_BY_DEFAULT = 20;
+/** Hot keys and tenants are looked for in this many of the busiest ranges. */
+const ANALYZED_RANGES = 200;
+
+export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
+  const { group, owner, sequence } = report;
+  const found = shardOf(groups, group);
+  if (!found.ok) return found;
+  const shard = found.value;
+  const loads = shardLoads(groups, shard);
+  const flaw = flawOf(report);
+  if (flaw !== undefined) {
+    loads.rejectedCount++;
+    return failed(refusal("INVALID", `load report rejected: ${flaw}`));
+  }
+  const isLeader = shard.access.leaderServerId === groups.self;
+  const newest = loads.newest.get(owner.nodeId);
+  const isRepeat = newest?.owner.incarnation === owner.incarnation && sequence <= newest.sequence;
+  const hasSession = shard.state.sessions.get(owner.nodeId)?.incarnation === owner.incarnation;
+  // Every report is kept for a window, so their rate bounds the memory that a node can take.
+  const atMs = groups.clock.nowMs();
+  const isTooSoon = newest !== undefined && atMs - newest.atMs < ELAPSED_MS_MIN;
+  if (isLeader && hasSession && !isRepeat && !isTooSoon) {
+    loads.newest.set(owner.nodeId, { owner, sequence, atMs });
+    loads.windows.add(owner.nodeId, report);
+    const demand = (): number =>
+      busyNodes(groups, shard).reduce((sum, node) => sum + node.requestsPerSecond, 0);
+    if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
+  }
+  const rangesWanted = isLeader ? loads.windows.rangesWanted(owner.nodeId) : undefined;
+  const middlesWanted = isLeader ? oversized(groups.rootState, shard.state, report) : undefined;
+  return ok({ header: headerOf(groups, group), isLeader, rangesWanted, middlesWanted });
+};
+
+/** The largest ranges that should be split by size, and whose middle the report lacks. */
+function oversized(
+  root: RootState,
+  shard: ShardState,
+  { ranges }: api.ReportLoadRequest,
+): string[] | undefined {
+  const lacking = ranges.filter(({ findsMiddle, middleKey, rangeId, usage }) => {
+    if (findsMiddle !== true || middleKey !== undefined) return false;
+    const { balanceBy, splitBytes } = balancingOf(
+      root,
+      shard.rangesById.get(rangeId)?.keyspaceId ?? 0,
+    );
+    return balanceBy === "load" && splitBytes > 0 && usage.storedBytes > splitBytes;
+  });
+  const wanted = largest(lacking, LOAD_TUNING.splitsMax, ({ usage }) => usage.storedBytes);
+  return wanted.length === 0 ? undefined : wanted.map(({ rangeId }) => rangeId);
+}
+
+function flawOf(report: api.ReportLoadRequest): string | undefined {
+  const { elapsedMs, maxRequestsPerSecond, nodeRequests, ranges } = report;
+  if (!(elapsedMs >= ELAPSED_MS_MIN && elapsedMs <= LOAD_WINDOW_MS)) {
+    return `elapsed_ms must be ${ELAPSED_MS_MIN} to ${LOAD_WINDOW_MS}`;
+  }
+  const rates = [maxRequestsPerSecond, (1_000 * nodeRequests) / elapsedMs];
+  if (!rates.every((rate) => rate >= 0 && rate <= REQUESTS_PER_SECOND_MAX)) {
+    return "a node's requests per second must be 0 to 10^9";
+  }
+  let [keyCount, requests] = [0, 0];
+  for (const { keys, names = keys, rangeId, usage } of ranges) {
+    if (names.length !== keys.length)
+      return `range ${rangeId} must have a name for each key, or none`;
+    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
+    if (bad !== undefined) return `${bad} of range ${rangeId} must be 0 to 10^15`;
+    keyCount += keys.length;
+    requests += usage.requests;
+  }
+  for (const { keyspace, usage } of report.rests ?? []) {
+    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
+    if (bad !== undefined) return `${bad} of keyspace ${keyspace} must be 0 to 10^15`;
+    requests += usage.requests;
+  }
+  if (requests > nodeRequests) return "node_requests must include the requests of all its ranges";
+  return keyCount > REPORT_KEYS_MAX ? `send at most ${REPORT_KEYS_MAX} keys` : undefined;
+}
+
+export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
+  const { group, keyspace, limit, tenantSeparator } = request;
+  await groups.readSlices.turn(SLICE_COST);
+  const place = await findPart(groups, { keyspace, group }, context);
+  if (!place.ok) return place;
+  const { keyspaceId, shard } = place.value;
+  const loads = loadsOf(groups, shard);
+  const [accounts, nowMs] = [loads.accountsOf(keyspaceId), groups.clock.nowMs()];
+  const tracked = accounts.flatMap(({ windows }) => [...windows]);
+  const busiest = largest(tracked, ANALYZED_RANGES, ({ mean }) => mean[0] ?? 0).flatMap(
+    (window) => {
+      const record = shard.state.rangesById.get(window.rangeId)?.record;
+      const rates = record && loads.windowOf(record)?.rates(nowMs);
+      return record && rates ? [{ window, record, rates, requests: rates.requests }] : [];
+    },
+  );
+  busiest.sort((a, b) => b.requests - a.requests);
+  const hasNames = isHashed(groups.rootState.keyspaces.get(keyspaceId)?.settings.hashFunction);
+  const ranges: api.BusyRange[] = [];
+  const keys: api.BusyKey[] = [];
+  for (const { rates, record, requests, window } of busiest) {
+    await groups.readSlices.turn(costOfRecords(window.unanalyzedCount));
+    const { hotKeys, isAppendOnly, splitKey } = window.keyFacts();
+    const facts = { isAppendOnly, splitKey, isFull: window.isFull(nowMs) };
+    const { rangeId } = record;
+    const nodeId = record.owner?.nodeId ?? "";
+    const span = { startKey: record.startKey, endKey: record.endKey };
+    ranges.push({ ...facts, rangeId, nodeId, span, rates: rounded(rates) });
+    const samples = hasNames && hotKeys.length > 0 ? window.samples() : undefined;
+    if (samples !== undefined) await groups.readSlices.turn(costOfRecords(samples.length));
+    for (const { key, name, share } of samples ? namedHotKeys(samples) : hotKeys) {
+      keys.push({ key, name, rangeId, nodeId, requestsPerSecond: share * requests });
+    }
+  }
+  const shown = limit === 0 ? SHOWN_BY_DEFAULT : limit;
+  const separator = tenantSeparator?.[0];
+  const tenants =
+    separator === undefined
+      ? []
+      : tenantLoads(
+          busiest.map((one) => ({ ...one, samples: named(one.window.samples(), hasNames) })),
+          separator,
+        );
+  const growth = shardLoads(groups, shard).trend.growth();
+  return ok({
+    header: headerOf(groups, shard.access.group),
+    isLeader: shard.access.leaderServerId === groups.self,
+    isWarm: loads.isWarm(),
+    requestsPerSecond: Math.round(accounts.reduce((sum, { sums }) => sum + (sums.mean[0] ?? 0), 0)),
+    ranges: ranges.slice(0, shown),
+    keys: hottest(keys, shown),
+    tenants: hottest(tenants, shown),
+    forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
+    nodes: busyNodes(groups, shard, keyspace),
+  });
+};
+
+/** A position says nothing about its key's prefix, so a key without a name has no tenant. */
+function named(samples: readonly KeySample[], hasNames: boolean): readonly KeySample[] {
+  return hasNames
+    ? samples.map(({ name = EMPTY_BYTES, weight }) => ({ key: name, weight }))
+    : samples;
+}
+
+function rounded(rates: Usage): Usage {
+  const whole = { ...rates };
+  for (const resource of RESOURCES) whole[resource] = Math.round(rates[resource]);
+  return whole;
+}
+
+function hottest<T extends { readonly requestsPerSecond: number }>(
+  all: readonly T[],
+  count: number,
+): T[] {
+  return all
+    .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .slice(0, count)
+    .map((one) => ({ ...one, requestsPerSecond: Math.round(one.requestsPerSecond) }));
+}

@@ -1,0 +1,39 @@
+/**
+ * ReportReadiness, which the shard's leader answers from memory. A follower relays it, because a
+ * node behind a load balancer may never reach the leader.
+ */
+
+import { isOptional } from "../../../balancer/readiness/asks.ts";
+import { reportEveryMs } from "../../../balancer/readiness/types.ts";
+import { ok } from "../../../../common/base/result.ts";
+import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
+import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
+import { sourceOf } from "../moves/reading.ts";
+import type { Handler } from "../serving.ts";
+
+const BUSY_REPORT_MS = 100;
+
+export const reportReadiness: Handler<"reportReadiness"> = async (groups, report) => {
+  const found = shardOf(groups, report.group);
+  if (!found.ok) return found;
+  const source = sourceOf(groups, report.group);
+  const { nowMs, readiness, shard } = source;
+  const { incarnation, nodeId } = report.owner;
+  const answer = {
+    header: headerOf(groups, report.group),
+    isLeader: readiness !== undefined,
+    nextReportMs: reportEveryMs(found.value.access.isLeader ? shard.sessions.size : 0),
+    asks: [],
+  };
+  if (!readiness || shard.sessions.get(nodeId)?.incarnation !== incarnation) return ok(answer);
+  readiness.take(source, report, report.unready.length === UNREADY_RANGES_MAX);
+  const { asks, isBusy } = readiness.asks.listFor(nodeId, nowMs);
+  return ok({
+    ...answer,
+    nextReportMs: isBusy ? BUSY_REPORT_MS : answer.nextReportMs,
+    asks: asks.slice(0, ITEMS_MAX).map((ask) => {
+      const { askId, epoch, rangeId } = ask;
+      return { askId, rangeId, epoch, isOptional: isOptional(ask) };
+    }),
+  });
+};

@@ -1,0 +1,186 @@
+/**
+ * The placement controller of one shard (law 34). Every server observes; the shard's leader also
+ * runs the planner and has its steps carried out. Each command names the epoch and the
+ * descriptor revision that it expects, so a late or deposed controller changes nothing.
+ */
+
+import { SurplusCopies } from "../../../balancer/copies/surplus.ts";
+import type { CopiesView } from "../../../balancer/copies/types.ts";
+import { copiesView } from "../../../balancer/copies/view.ts";
+import type { Bytes } from "../../../../common/base/bytes.ts";
+import type { Revision } from "../../../../common/base/brands.ts";
+import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
+import { Observations } from "../../../balancer/observations.ts";
+import { plan, type Policy } from "../../../balancer/planner.ts";
+import { Readiness } from "../../../balancer/readiness/readiness.ts";
+import { TUNING } from "../../../balancer/types.ts";
+import {
+  automaticKeyspaces,
+  awayNodeIds,
+  clusterView,
+  type ViewSource,
+} from "../../../balancer/view.ts";
+import type { Logger } from "../../../replica/ports.ts";
+import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
+import type { Schedule, Work } from "../../groups/duty-runner.ts";
+import { loadsOf } from "../load/shard-loads.ts";
+import { Executor } from "./executor.ts";
+import { logAborts, moveUpkeep } from "./move-upkeep.ts";
+import { nextRegistrySync } from "./registry-sync.ts";
+import { RootContact } from "./root-contact.ts";
+
+/** The least time between two looks at the movers, and at their moves. */
+const UPKEEP_EVERY_MS = 200;
+
+export class PlacementController {
+  readonly shard: ShardGroup;
+  readonly executor: Executor;
+  readonly #groups: ClusterGroups;
+  readonly #logger: Logger;
+  readonly #contact: RootContact;
+  readonly #advisor: LoadAdvisor;
+  readonly #observations = new Observations();
+  readonly #surplus = new SurplusCopies();
+  readonly #policiesDueAtMs = new Map<Policy, number>();
+  readonly #copySearches = { cursors: new Map(), copyCursors: new Map() };
+  readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
+  #cursors = new Map<number, Bytes>();
+  #moversSeenAtMs = -Infinity;
+  #lastUpkeep: { readonly atMs: number; readonly logTimeMs: number } | undefined;
+  #schedule: Schedule | undefined;
+  #awaitsSlots = false;
+  #awaitsReview = false;
+  /** The events up to this revision have been observed. */
+  #observedRevision = 0;
+  #round = 0;
+
+  constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
+    this.#groups = groups;
+    this.shard = shard;
+    this.#logger = logger;
+    this.#contact = new RootContact(groups, shard, logger);
+    this.#advisor = new LoadAdvisor(() => loadsOf(groups, shard));
+    this.executor = new Executor(shard, this.#advisor, logger);
+  }
+
+  /** The state as it is now. Reading it does not disturb the plans. */
+  source(): ViewSource {
+    const { access, state } = this.shard;
+    const nowMs = this.#groups.clock.nowMs();
+    const observations = this.#observations;
+    const logTimeMs =
+      access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
+    const root = this.#groups.rootState;
+    const advisor = this.#advisor;
+    const source = { root, shard: state, observations, nowMs, logTimeMs, advisor };
+    const { isLeaderReady, term } = access.replica.core;
+    this.#readiness.noteTerm(source, isLeaderReady ? term : undefined);
+    return {
+      ...source,
+      cursors: new Map(),
+      readiness: isLeaderReady ? this.#readiness : undefined,
+    };
+  }
+
+  /** This runs on every tick, even during a round, because the ages of ranges derive from it. */
+  noteRevision(): undefined {
+    this.#observations.noteRevision(this.shard.state.revision, this.#groups.clock.nowMs());
+  }
+
+  runRound(schedule: Schedule): Work {
+    const { history, state } = this.shard;
+    this.#schedule = schedule;
+    this.noteRevision();
+    this.#observe(this.source());
+    if (!this.#contact.check(this.#groups.clock.nowMs())) return undefined;
+    const steps = this.#nextSteps();
+    if (steps.length === 0) return this.#awaitSlots();
+    const { revision } = state;
+    return Promise.all(steps).finally(() => {
+      // The ranges of a large node take hundreds of plans, which should not wait for a tick each.
+      if (history.looksAfter(revision) >= TUNING.grantsMax) schedule.runNow();
+      else this.#awaitSlots();
+    });
+  }
+
+  #observe(source: ViewSource): void {
+    const { history, state } = this.shard;
+    const sessions = new Map<string, Revision>();
+    for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
+    this.#observations.noteSessions(sessions, source.nowMs);
+    const seenRevision = Math.max(history.floor, this.#observedRevision) as Revision;
+    this.#observedRevision = history.revision;
+    for (const { events } of history.after(seenRevision)) {
+      for (const event of events) {
+        this.#readiness.noteEvent(source, event);
+        if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
+        this.#observations.crashes.noteEvent(event, source.nowMs);
+      }
+    }
+    this.#observations.crashes.observe(source.root, state, source.nowMs);
+    // Every server does this, so that a change of leader does not restart the repair delay.
+    if (source.nowMs - this.#moversSeenAtMs >= UPKEEP_EVERY_MS) {
+      this.#moversSeenAtMs = source.nowMs;
+      this.#observations.noteAway(awayNodeIds(source), source.nowMs);
+      this.#observations.attempts.prune(state);
+    }
+    this.#readiness.observe(source);
+    this.executor.review(source);
+  }
+
+  /** A range that is ready for its hand-over is closed, so its grant does not wait for a plan. */
+  #onReport(hasAnswers: boolean): void {
+    this.#schedule?.dueIn(0);
+    if (!hasAnswers || this.#awaitsReview) return;
+    this.#awaitsReview = true;
+    this.#groups.timers.afterReading(() => {
+      this.#awaitsReview = false;
+      this.executor.review(this.source());
+    });
+  }
+
+  /**
+   * Only a few moves run at a time, and that of a small range ends well within a tick. So during a
+   * repair the next plan follows when half of them have ended, and its moves share their syncs.
+   */
+  #awaitSlots(startedCount = this.shard.state.moves.active.size): undefined {
+    const moves = this.shard.state.moves.active.toValues();
+    if (this.#awaitsSlots || !moves.some(({ cause }) => cause === "repair")) return;
+    this.#awaitsSlots = true;
+    const stop = this.shard.onNews(() => {
+      stop();
+      this.#groups.timers.afterReading(() => {
+        this.#awaitsSlots = false;
+        if (this.shard.state.moves.active.size <= startedCount / 2) this.#schedule?.runNow();
+        else if (this.shard.access.isLeader) this.#awaitSlots(startedCount);
+      });
+    });
+  }
+
+  #nextSteps(): readonly Promise<unknown>[] {
+    const source = { ...this.source(), cursors: new Map(this.#cursors) };
+    const { cursors, root, shard } = source;
+    const sync = nextRegistrySync(root, shard);
+    if (sync !== undefined) return [this.executor.submit(sync)];
+    const hasMovers = shard.moves.movers.size > 0;
+    if (!hasMovers && automaticKeyspaces(root, shard).length === 0) return [];
+    const copies = hasMovers ? copiesView({ ...source, ...this.#copySearches }) : undefined;
+    const round = { number: this.#round++, source, copies, advisor: this.#advisor };
+    const { isPaced, steps } = plan(clusterView(source), round, this.#policiesDueAtMs);
+    // A large keyspace is searched for unowned ranges over several ticks.
+    const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
+    if (isPaced || isSearching) this.#schedule?.dueIn(0);
+    // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
+    if (!isPaced) this.#cursors = cursors;
+    return [...this.executor.start(source, steps), ...(copies ? this.#keepUp(source, copies) : [])];
+  }
+
+  #keepUp(source: ViewSource, copies: CopiesView): readonly Promise<unknown>[] {
+    const { atMs = -Infinity, logTimeMs = Infinity } = this.#lastUpkeep ?? {};
+    if (source.nowMs - atMs < UPKEEP_EVERY_MS) return [];
+    this.#lastUpkeep = { atMs: source.nowMs, logTimeMs: source.shard.timeMs };
+    logAborts(source, logTimeMs, this.#logger);
+    const commands = [...moveUpkeep(source, copies), ...this.#surplus.next(source, copies.cluster)];
+    return commands.map((command) => this.executor.submit(command));
+  }
+}

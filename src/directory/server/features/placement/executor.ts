@@ -1,0 +1,165 @@
+/**
+ * The executor, which turns the steps of all policies into commands. An owner that reports its
+ * readiness is asked before a hand-over, and the successor is recorded when the owner is ready (law
+ * 40). Any other owner learns of the hand-over from the recorded successor.
+ */
+
+import type { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
+import { reviewAsks } from "../../../balancer/readiness/review.ts";
+import {
+  causeOf,
+  type Grant,
+  isEmptyCopy,
+  isGrant,
+  shownKind,
+  type Step,
+} from "../../../balancer/step.ts";
+import type { ViewSource } from "../../../balancer/view.ts";
+import { defined } from "../../../../common/base/assert.ts";
+import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import { DEFAULT_MOVE_OPTIONS } from "../../../machine/shard/moves/records.ts";
+import { keyspaceOf, ownerOf } from "../../../machine/shard/ranges/ranges.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type { Owner, RangeSlot } from "../../../machine/shard/types.ts";
+import type { Logger } from "../../../replica/ports.ts";
+import type { ShardGroup } from "../../groups/cluster-groups.ts";
+import { STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
+
+export class Executor {
+  /** Ranges that this server's plans have granted or begun to hand over, by reason. */
+  readonly moveCounts: Record<string, number> = {};
+  readonly #shard: ShardGroup;
+  readonly #advisor: LoadAdvisor;
+  readonly #logger: Logger;
+
+  constructor(shard: ShardGroup, advisor: LoadAdvisor, logger: Logger) {
+    this.#shard = shard;
+    this.#advisor = advisor;
+    this.#logger = logger;
+  }
+
+  /** Returns a promise for each command that it has proposed. */
+  start(source: ViewSource, steps: readonly Step[]): Promise<unknown>[] {
+    const { nowMs, observations, readiness, shard } = source;
+    const direct: Step[] = [];
+    for (const step of steps) {
+      if (step.kind === "move") observations.attempts.note(shard, step.rangeId, step.toNodeId);
+      if (step.kind === "handOver" && readiness?.isReporter(source, step.fromNodeId ?? "")) {
+        const { record } = slotOf(shard, step.rangeId);
+        readiness.asks.add(record, step.reason, targetOf(shard, step), nowMs);
+      } else direct.push(step);
+    }
+    if (direct.length < steps.length) this.review(source);
+    return batches(shard, direct).map((batch) => this.#carryOut(source, batch));
+  }
+
+  /** Proposes the hand-overs whose owners need not be waited for any longer. */
+  review({ readiness, ...source }: ViewSource): void {
+    const due = readiness ? reviewAsks({ ...source, readiness }) : [];
+    for (const batch of batches(source.shard, due, ({ ask }) => ask.refusalCount > 0)) {
+      for (const { ask } of batch) ask.state = "proposed";
+      void this.#carryOut(source, batch).then((isDone) => {
+        for (const { ask } of batch) {
+          ask.state = isDone ? "recorded" : "ready";
+          if (!isDone) ask.refusalCount++;
+        }
+      });
+    }
+  }
+
+  /** Returns whether the shard has carried the command out. */
+  async submit(command: ShardCommand, reason?: string): Promise<boolean> {
+    const request = { requestId: undefined, command, actor: "planner", reason };
+    const outcome = await this.#shard.access.submitOnce(request, STEP_TIMEOUT_MS);
+    return outcome.kind === "applied" && outcome.answer.result.kind !== "refused";
+  }
+
+  /** If any step of the batch is outdated, none is carried out, and another plan follows. */
+  async #carryOut({ nowMs, shard }: ViewSource, batch: readonly Step[]): Promise<boolean> {
+    const step = defined(batch[0], "a batch is not empty");
+    const { kind, rangeId, reason } = step;
+    const slot = slotOf(shard, rangeId);
+    const keyspace = keyspaceOf(shard, slot).terms.name;
+    const ownerId = slot.status.owner?.nodeId;
+    const isForLoad = reason === "load" || kind === "split";
+    const grants = batch.filter(isGrant);
+    const why = isForLoad ? "load" : grants[0]?.reason;
+    if (!(await this.submit(commandOf(shard, step, batch), why))) return false;
+    if (reason === "rest") return true;
+    if (kind === "split") this.#advisor.noteSplit(keyspace, step.keys, nowMs);
+    if (isGrant(step)) this.moveCounts[reason] = (this.moveCounts[reason] ?? 0) + batch.length;
+    const from = listed(batch.map((one) => ("toNodeId" in one ? one.fromNodeId : ownerId)));
+    const to = listed(batch.map((one) => ("toNodeId" in one ? one.toNodeId : undefined)));
+    const fields = { keyspace, rangeId, from, to };
+    if (isForLoad) this.#logger.info("loadBalanced", { step: shownKind(step), ...fields });
+    else if (kind === "move") this.#logger.info("moveStarted", { cause: reason, ...fields });
+    else this.#logger.info("rangesPlaced", { reason, keyspace, ranges: batch.length, from, to });
+    return true;
+  }
+}
+
+/**
+ * Grants of one keyspace and one reason share a command. It is all or nothing, so a step that may
+ * well be refused goes alone. So do moves, except those of one keyspace's empty ranges to one node.
+ */
+function batches<T extends Step>(
+  shard: ShardState,
+  steps: readonly T[],
+  goesAlone?: (step: T) => boolean,
+): T[][] {
+  const byName = new Map<string, T[]>();
+  for (const step of steps) {
+    const { rangeId, reason } = step;
+    const isAlone = !isGrant(step) || reason === "load" || goesAlone?.(step) === true;
+    const shared = isEmptyCopy(step) ? `to ${step.toNodeId}` : isAlone ? undefined : reason;
+    const name = shared === undefined ? rangeId : `${shared} ${slotOf(shard, rangeId).keyspaceId}`;
+    const batch = byName.get(name) ?? [];
+    batch.push(step);
+    byName.set(name, batch);
+  }
+  return [...byName.values()];
+}
+
+/** The step is the first of its batch. */
+function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): ShardCommand {
+  const expected = (rangeId: string) => {
+    const { descriptorRevision, epoch } = slotOf(shard, rangeId).record;
+    return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
+  };
+  const range = expected(step.rangeId);
+  switch (step.kind) {
+    case "grant":
+    case "handOver": {
+      const grants = batch.filter(isGrant);
+      const items = grants.map((one) => Object.assign(expected(one.rangeId), targetOf(shard, one)));
+      const handOver = step.kind === "handOver";
+      return { kind: "grant", items, onlyUnowned: !handOver, handOver };
+    }
+    case "move": {
+      const { fromNodeId, toNodeId } = step;
+      if (step.isEmpty === true) {
+        return { kind: "copyEmpty", toNodeId, ranges: batch.map((one) => expected(one.rangeId)) };
+      }
+      const move = { ...range, toNodeId, fromNodeId, addsCopy: fromNodeId === undefined };
+      return { kind: "startMove", ...move, cause: causeOf(step), options: DEFAULT_MOVE_OPTIONS };
+    }
+    case "split": {
+      const splitKey = defined(step.keys[0], "a split has a key");
+      return { kind: "splitRange", ...range, splitKey, atOnce: false };
+    }
+    case "merge":
+      return { kind: "mergeRanges", left: range, right: expected(step.rightId), atOnce: false };
+  }
+}
+
+function slotOf({ rangesById }: ShardState, rangeId: string): RangeSlot {
+  return defined(rangesById.get(rangeId), "a step is planned from the present state");
+}
+
+function targetOf({ sessions }: ShardState, { toNodeId }: Grant): Owner {
+  return ownerOf(defined(sessions.get(toNodeId), "only a node with a session is a target"));
+}
+
+function listed(nodeIds: readonly (string | undefined)[]): string {
+  return [...new Set(nodeIds)].filter((id) => id !== undefined).join();
+}

@@ -1,0 +1,85 @@
+/**
+ * One shard's part of the list of problems. Its leader is asked, because only the leader receives
+ * the reports of nodes and clients.
+ */
+
+import { secondsText } from "../../../balancer/copies/explain.ts";
+import { clusterView } from "../../../balancer/view.ts";
+import { type Codec, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
+import { type Finding, inOrder } from "../../../verdict/problems.ts";
+import { restoreFindings } from "../../../verdict/restore.ts";
+import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
+import { generationUsedText } from "../backups/phrases.ts";
+import { RESTORE_WAITS } from "../backups/waits.ts";
+import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { loadsOf } from "../load/shard-loads.ts";
+import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
+import { rangeFindings } from "./range-findings.ts";
+
+export interface ShardFindings {
+  readonly findings: readonly Finding[];
+  readonly present: readonly Presence[];
+  readonly keyspaces: readonly { readonly name: string; readonly rangeCount: number }[];
+}
+
+const codec = struct<ShardFindings>({
+  findings: list(
+    struct<Finding>({
+      kind: text as Codec<Finding["kind"]>,
+      subject: text,
+      cause: text,
+      remedy: optional(text),
+      keyspace: optional(text),
+      count: optional(uint),
+      total: optional(uint),
+    }),
+  ),
+  present: list(
+    struct<Presence>({
+      nodeId: text,
+      trouble: optional(text),
+      copies: uint,
+      requestsPerSecond: optional(uint),
+    }),
+  ),
+  keyspaces: list(struct({ name: text, rangeCount: uint })),
+});
+
+export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
+  "Findings",
+  struct({}),
+  codec,
+  (source, _question, shard, groups) => {
+    const cluster = clusterView(source);
+    const nodes = nodeFindings(source, cluster, shard);
+    const { awaited, foreign, waitMs } = RESTORE_WAITS.run(source, {}, shard, groups);
+    const conflict = foreign
+      ? generationUsedText(`storage node ${foreign.nodeId}`, foreign.epoch)
+      : "";
+    const loads = loadsOf(groups, shard);
+    const found = new Set(nodes.findings.map(({ kind, subject }) => `${kind} ${subject}`));
+    return {
+      findings: inOrder([
+        ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
+        ...rangeFindings(source, cluster),
+        ...nodes.findings,
+      ]).slice(0, ITEMS_MAX),
+      present: nodes.presentIds.map((nodeId) => {
+        const load = loads.ofNode(nodeId);
+        let copies = 0;
+        for (const byNode of source.shard.moves.copies.values())
+          copies += byNode.get(nodeId)?.size ?? 0;
+        const trouble = [...NODE_STATES.keys()].find((kind) => found.has(`${kind} ${nodeId}`));
+        return {
+          nodeId,
+          trouble,
+          copies,
+          requestsPerSecond: load && Math.round(load.requestsPerSecond),
+        };
+      }),
+      keyspaces: source.shard.keyspaces
+        .toValues()
+        .map(({ ranges, terms }) => ({ name: terms.name, rangeCount: ranges.size })),
+    };
+  },
+);

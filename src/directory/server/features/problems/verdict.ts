@@ -1,0 +1,157 @@
+/**
+ * The handler of `GetVerdict`. It asks every server for its status and every shard's leader for its
+ * findings. It needs no quorum: whatever does not answer in time is listed as a problem.
+ */
+
+import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
+import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { verdictOf } from "../../../../common/base/verdict.ts";
+import { nodeProfile, replicaCount, type RootState } from "../../../machine/root/state.ts";
+import {
+  type ClusterHealth,
+  clusterHealth,
+  type ServerAnswer,
+} from "../../../verdict/cluster-health.ts";
+import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts";
+import { worstDelayMs } from "../../../verdict/slowness.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
+import { queryShard } from "../../calls/shard-queries.ts";
+import { countdown } from "../../peers/countdown.ts";
+import { callPeer } from "../../peers/failover.ts";
+import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
+import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
+import { SLICE_COST } from "../../groups/read-slices.ts";
+import type { Handler, Serving } from "../serving.ts";
+import { NODE_STATES, nodeHealths } from "./node-findings.ts";
+import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
+
+/** The servers get this long to answer, and then the shards do. */
+const STEP_MS = 1_500;
+/** The way to a shard's leader and its two reads take longer where disks or links are slow. */
+const DELAYS_PER_STEP = 4;
+
+export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
+  await groups.readSlices.turn(SLICE_COST);
+  const stepMs = STEP_MS + DELAYS_PER_STEP * worstDelayMs(groups.vitals.all());
+  const step = { timeoutMs: Math.min(stepMs, context.timeoutMs / 3) };
+  const health = clusterHealth(await askServers(groups, step));
+  const shardGroups = groups.rootState.cluster?.shardGroups ?? [];
+  const rest = { timeoutMs: Math.min(stepMs, context.timeoutMs / 2) };
+  const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, rest)));
+  const parts = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
+  const root = groups.rootState;
+  const findings = withTotals(root, parts);
+  const present = parts.flatMap((part) => part.present);
+  // While a restore keeps sessions from opening, a node without one need not be down.
+  const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");
+  const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
+  for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
+  for (const { nodeId: subject, state } of nodes) {
+    const cause = "it has no session, and did not announce that it was leaving";
+    if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
+  }
+  // The findings about its links already say why this server cannot ask one that runs.
+  const ofServers = health.problems.filter(({ kind }) => kind !== "serverNotDialled");
+  const problems = inOrder([...ofServers, ...problemsOf(findings)]).filter((problem) =>
+    maySee(context, concerned(root, problem)),
+  );
+  return ok({
+    header: headerOf(groups, ROOT_GROUP),
+    verdict: verdictOf(problems),
+    problems: problems.slice(0, ITEMS_MAX),
+    nodes: nodes.filter(({ nodeId }) => maySee(context, nodeProfile(root, nodeId).keyspaces)),
+    groups: health.groups.map(({ aliveReplicas, group, quorum }) => ({
+      group,
+      aliveReplicas,
+      quorum,
+    })),
+  });
+};
+
+/** Older servers are not asked (law 37), so during an upgrade a connection counts as an answer. */
+function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]> {
+  const own = measuredStatus(groups);
+  const ask = async ({
+    grpcAddress,
+    reachable,
+    serverId,
+  }: api.ServerStatus): Promise<ServerAnswer> => {
+    const row = { address: grpcAddress, elapsedMs: 0, status: undefined, error: undefined };
+    if (serverId === groups.self) return { ...row, status: own };
+    if (!reachable) return { ...row, error: "no connection" };
+    const call = { server: serverId, method: PEER_STATUS, request: {} };
+    const answer = await callPeer(groups, call, step);
+    if (answer.ok) return { ...row, status: answer.value };
+    return { ...row, error: answer.error.message };
+  };
+  const mayAsk = groups.rootState.version >= COPIES_VERSION;
+  const asked = own.servers.filter(
+    (one) => mayAsk || !one.reachable || one.serverId === groups.self,
+  );
+  return Promise.all(asked.map(ask));
+}
+
+/** Fails without a finding if the list already says that the shard or the root has no leader. */
+async function askShard(
+  groups: Serving,
+  health: ClusterHealth,
+  group: GroupId,
+  step: CallContext,
+): Promise<Result<ShardFindings, readonly Finding[]>> {
+  const subject = String(group);
+  const needed = health.groups.filter((one) => one.group === group || one.group === ROOT_GROUP);
+  if (needed.some((one) => one.leaderServerId === undefined || one.aliveReplicas < one.quorum)) {
+    return failed([]);
+  }
+  const mayAsk = groups.rootState.version >= COPIES_VERSION;
+  if (!mayAsk && isElsewhere(groups, group)) {
+    const cause = `its servers cannot be asked before cluster version ${COPIES_VERSION}`;
+    return failed([{ kind: "shardUnchecked", subject, cause }]);
+  }
+  const server = mayAsk ? needed.find((one) => one.group === group)?.leaderServerId : groups.self;
+  if (server === undefined) {
+    const holders = groups.holders.candidates(group).join(", ");
+    const cause = `none of its servers (${holders}) answers`;
+    return failed([
+      { kind: "noQuorum", subject, cause },
+      { kind: "shardSilent", subject, cause },
+    ]);
+  }
+  const part = await (server === groups.self
+    ? queryShard(groups, { group, query: FINDINGS, question: {} }, countdown(groups, step))
+    : callPeer(groups, { group, server, method: FINDINGS, request: {} }, step));
+  if (part.ok) return part;
+  const cause = `server ${server} did not answer for it in time`;
+  return failed([{ kind: "shardSilent", subject, cause }]);
+}
+
+/** A keyspace's total includes its ranges in the shards that have found nothing wrong. */
+function withTotals(root: RootState, parts: readonly ShardFindings[]): Finding[] {
+  const totals = new Map<string, number>();
+  for (const { name, rangeCount } of parts.flatMap(({ keyspaces }) => keyspaces)) {
+    totals.set(name, (totals.get(name) ?? 0) + rangeCount);
+  }
+  return parts
+    .flatMap(({ findings }) => findings)
+    .map((finding) => {
+      const { keyspace = "", kind } = finding;
+      const each =
+        kind === "copiesMissing" ? replicaCount(root, root.keyspaceIds.get(keyspace) ?? 0) : 1;
+      return { ...finding, total: each * (totals.get(keyspace) ?? 0) };
+    });
+}
+
+/** A problem of a whole node concerns the keyspaces that the node serves. */
+function concerned(root: RootState, { keyspaces, kind, subject }: api.Problem): readonly string[] {
+  if (!NODE_STATES.has(kind) || keyspaces.length > 0) return keyspaces;
+  return nodeProfile(root, subject).keyspaces;
+}
+
+/** A credential may be limited to some keyspaces. An empty list stands for all keyspaces. */
+function maySee({ caller }: CallContext, keyspaces: readonly string[]): boolean {
+  const names = caller?.identity.keyspaces;
+  return !names || keyspaces.length === 0 || keyspaces.some((one) => names.includes(one));
+}

@@ -1,0 +1,46 @@
+/**
+ * What every handler gets as its first argument: the server's groups, and the few other parts of
+ * the server that handlers share.
+ */
+
+import type { GroupId } from "../../../common/base/brands.ts";
+import type { Logger } from "../../replica/ports.ts";
+import type { Served } from "../../../common/wire/api-services.ts";
+import type * as api from "../../../common/wire/api.ts";
+import type { Rpcs } from "../../../common/wire/methods.ts";
+import type { CallHost } from "../calls/call-host.ts";
+import type { BackupDuties } from "./backups/duties.ts";
+import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
+import type { RenewalBatcher } from "./leases/renewal-batcher.ts";
+import type { Vitals } from "./problems/vitals.ts";
+import type { RouteMemo } from "../calls/records.ts";
+import type { Watches } from "./watch/watches.ts";
+
+export interface Serving extends CallHost {
+  readonly renewals: ReadonlyMap<GroupId, RenewalBatcher>;
+  readonly backups: BackupDuties;
+  /** By their secret, oldest first. */
+  readonly dataPasses: Map<string, api.IssueDataPassRequest & { readonly untilMs: number }>;
+  readonly routes: RouteMemo;
+  readonly watches: Watches;
+  readonly facts: ClusterFacts;
+  readonly pace: PaceGauge;
+  readonly vitals: Vitals;
+  readonly logger: Logger;
+}
+
+/** What a server knows of itself and of the others without its groups. */
+export interface ClusterFacts {
+  readonly clusterName: string;
+  readonly productVersion: string;
+  readonly uptimeMs: () => number;
+  readonly servers: () => readonly api.ServerStatus[];
+  readonly abstention: () => api.Abstention | undefined;
+  readonly storeUuid: string;
+}
+
+/** The last stage of an RPC's pipeline. Its request and answer follow from the declaration. */
+export type Handler<Name extends keyof Rpcs> =
+  Served<Rpcs[Name]> extends (request: infer Request, context: infer Context) => infer Out
+    ? (groups: Serving, request: Request, context: Context) => Out
+    : never;

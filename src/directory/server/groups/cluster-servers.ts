@@ -1,0 +1,142 @@
+/**
+ * The servers of the cluster as this one knows them: by its configuration, and, where it says more,
+ * by the root, whose word comes through its log, through peers, and from the last process.
+ * Addresses are attributes: a server that has moved tells the root itself (cluster/duties.ts).
+ */
+
+import type { ServerId } from "../../../common/base/brands.ts";
+import type { ServerEntry, ServerList, ServerRecord } from "../../machine/root/types.ts";
+import type { ServerConfig } from "../config/schema.ts";
+
+/**
+ * Of the removed servers only those with the largest ids are named: the list travels in every Hello
+ * and must not grow with the age of the cluster. Who has a smaller id dials the others by itself,
+ * and is told.
+ */
+const REMOVED_NAMED_MAX = 64;
+
+export class ClusterServers {
+  readonly self: ServerId;
+  readonly #configured: readonly ServerRecord[];
+  #list: ServerList | undefined;
+  #onChange: () => void = () => {};
+
+  constructor({ cluster, server }: Pick<ServerConfig, "cluster" | "server">) {
+    this.self = server.id as ServerId;
+    this.#configured = cluster.servers.map(({ id, grpc, peer, http }) => ({
+      serverId: id as ServerId,
+      grpcAddress: grpc,
+      peerAddress: peer,
+      httpAddress: http,
+    }));
+  }
+
+  onChange(run: () => void): void {
+    this.#onChange = run;
+  }
+
+  /**
+   * What the root held at a revision, by its own state, by a peer's word, or by what was kept of an
+   * earlier process. What is older than what is known says nothing.
+   */
+  learn({ revision, servers: all }: ServerList): void {
+    const known = this.#list;
+    if (known !== undefined && revision <= known.revision) return;
+    const servers = withoutForgotten(all);
+    const isSame =
+      known?.servers.length === servers.length &&
+      servers.every((entry, at) => isSameEntry(entry, known.servers[at]));
+    // The revision stays that of the change: peers are told of newer lists, not of each entry.
+    if (isSame) return;
+    this.#list = { revision, servers };
+    this.#onChange();
+  }
+
+  /**
+   * As learn, by somebody's word who may remember another cluster: one that had the same id and was
+   * made anew since. It knows this server with another store, and the others, too: to believe it
+   * would be to keep them out.
+   */
+  hear(list: ServerList, ownStoreUuid: string): void {
+    const own = list.servers.find(({ serverId }) => serverId === this.self);
+    const isOfOurs = own === undefined || own.storeUuid === "" || own.storeUuid === ownStoreUuid;
+    if (isOfOurs) this.learn(list);
+  }
+
+  /** undefined: nothing of the root is known. */
+  get list(): ServerList | undefined {
+    return this.#list;
+  }
+
+  /** What the configuration lists, this server included. */
+  get configured(): readonly ServerRecord[] {
+    return this.#configured;
+  }
+
+  /** Where this server listens, by its configuration. */
+  get ownConfigured(): ServerRecord | undefined {
+    return this.#configured.find(({ serverId }) => serverId === this.self);
+  }
+
+  /** All that are part of the cluster, ascending by id. */
+  get all(): readonly ServerRecord[] {
+    const known = new Set(this.#entries.map(({ serverId }) => serverId));
+    const present = this.#entries.filter(({ isRemoved }) => !isRemoved);
+    const others = this.#configured.filter(
+      ({ serverId }) => !known.has(serverId) && !this.isRemoved(serverId),
+    );
+    return [...present, ...others].toSorted((a, b) => a.serverId - b.serverId);
+  }
+
+  /** Those that were part of the cluster and are none any more. */
+  get removed(): readonly ServerRecord[] {
+    return this.#entries.filter(({ isRemoved }) => isRemoved);
+  }
+
+  get others(): readonly ServerId[] {
+    return this.all.map(({ serverId }) => serverId).filter((id) => id !== this.self);
+  }
+
+  /** What the root records of a server. */
+  entryOf(server: ServerId): ServerEntry | undefined {
+    return this.#entries.find(({ serverId }) => serverId === server);
+  }
+
+  /** Whether the root says that a server is no part of the cluster any more. */
+  isRemoved(server: ServerId): boolean {
+    const entry = this.entryOf(server);
+    if (entry !== undefined) return entry.isRemoved;
+    // Ids only rise: below the first that is named as removed, whoever is not named was removed.
+    const { removed } = this;
+    return removed.length === REMOVED_NAMED_MAX && server < (removed[0]?.serverId ?? 0);
+  }
+
+  /** This server's own entry in the root; undefined: none is known yet. */
+  get own(): ServerEntry | undefined {
+    return this.entryOf(this.self);
+  }
+
+  get #entries(): readonly ServerEntry[] {
+    return this.#list?.servers ?? [];
+  }
+}
+
+/** Ascending by id, as the root lists them. */
+function withoutForgotten(servers: readonly ServerEntry[]): readonly ServerEntry[] {
+  const removed = servers.filter(({ isRemoved }) => isRemoved);
+  const forgotten = new Set(removed.slice(0, -REMOVED_NAMED_MAX));
+  return forgotten.size === 0 ? servers : servers.filter((entry) => !forgotten.has(entry));
+}
+
+function isSameEntry(one: ServerEntry, other: ServerEntry | undefined): boolean {
+  return (
+    other !== undefined &&
+    one.serverId === other.serverId &&
+    one.grpcAddress === other.grpcAddress &&
+    one.peerAddress === other.peerAddress &&
+    one.httpAddress === other.httpAddress &&
+    one.storeUuid === other.storeUuid &&
+    one.isLeaving === other.isLeaving &&
+    one.isRemoved === other.isRemoved
+  );
+}

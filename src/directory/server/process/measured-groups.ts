@@ -1,0 +1,57 @@
+/**
+ * Starts a server's groups on a disk and a network that are measured (law 43). One clock and one
+ * probe serve both users of the figures: the pace, which must act within seconds, and the vitals,
+ * which must not raise a false alarm.
+ */
+
+import type { ServerId } from "../../../common/base/brands.ts";
+import { votersOf } from "../../raft/configuration.ts";
+import type { Pace } from "../../raft/types.ts";
+import { serversOf } from "../../replica/host.ts";
+import { accessesOf } from "../features/cluster/operated-group.ts";
+import { Vitals } from "../features/problems/vitals.ts";
+import type { ClusterGroups } from "../groups/cluster-groups.ts";
+import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
+import type { Load } from "../peers/pace/own-time.ts";
+import { PaceGauge } from "../peers/pace/pace-gauge.ts";
+
+export interface MeasuredGroups extends ServerGroups {
+  readonly pace: PaceGauge;
+  readonly vitals: Vitals;
+  /** One tick interval has passed. Returns the pace for the groups' own tick. */
+  tick(takesPart: boolean): Pace;
+}
+
+export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGroups {
+  const { config, servers } = options;
+  const { self } = servers;
+  const others = (): readonly ServerId[] => servers.others;
+  const voters = (): readonly ServerId[] => {
+    const { configuration } = started.groups.root.replica.core.configuration;
+    return serversOf(votersOf(configuration)).filter((server) => server !== self);
+  };
+  const shared = { ...options, tickMs: config.raft.tickMs, others };
+  const pace: PaceGauge = new PaceGauge({ ...shared, voters, probe: (one) => vitals.probe(one) });
+  const store = pace.timed(options.store);
+  const vitals = new Vitals({ ...shared, self, store, awakeMs: () => pace.ownMs() });
+  const { transport } = vitals;
+  const started = startGroups({ ...options, pace, store: vitals.store, transport });
+  started.host.onHeard = (from) => vitals.onHeard(from);
+  const tick = (takesPart: boolean): Pace => {
+    vitals.tick();
+    return pace.tick(loadOf(started.groups), takesPart);
+  };
+  return { ...started, pace, vitals, tick };
+}
+
+/** Entries count too, since peers bring requests. Large entries and reads count as several. */
+function loadOf(groups: ClusterGroups): Load {
+  const accesses = accessesOf(groups);
+  const requests = accesses.reduce((sum, { counts: { proposals, reads }, replica }) => {
+    const asked = proposals.applied + proposals.notApplied + proposals.unknown;
+    const read = reads.linearizable + reads.atLeast + reads.local;
+    const logged = replica.core.lastIndex + replica.core.logBytes / 1_024;
+    return sum + asked + read + replica.pendingProposals + logged;
+  }, groups.readSlices.totalCost / 16);
+  return { requests, groups: accesses.length };
+}

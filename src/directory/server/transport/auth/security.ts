@@ -1,0 +1,230 @@
+/**
+ * Authentication for one server or router: its TLS files, the key set for tokens and the revocation
+ * list. All are read again every second. A file that has become unusable is reported, and its last
+ * good version stays in use.
+ */
+
+import { LogLimit } from "../../../net/log-limit.ts";
+import type { Logger } from "../../../replica/ports.ts";
+import { issuerOf, periodOf } from "../../../../common/tls/chain.ts";
+import { identityText, type Role } from "../../../../common/tls/identity.ts";
+import type { Presented } from "../../../../common/tls/presented.ts";
+import { readText, TlsError } from "../../../../common/tls/read-text.ts";
+import { Revocations } from "../../../../common/tls/revocations.ts";
+import { ownPath, TlsFiles, type TlsMaterial } from "../../../../common/tls/tls-files.ts";
+import { Trust } from "../../../../common/tls/trust.ts";
+import type { SecuritySettings } from "../../config/security.ts";
+import { systemClock } from "../system.ts";
+import type { TokenVerifier } from "./tokens.ts";
+
+const REFRESH_EVERY_MS = 1_000;
+const NO_TOKENS: Presented = {
+  cause: "untrusted",
+  message: "tokens are not accepted here; use a certificate, or configure auth.keySet",
+};
+const NO_BEARER: Presented = {
+  cause: "untrusted",
+  message: "the authorization header must be `Bearer TOKEN`",
+};
+
+/** The identity that this process's own certificate must have. */
+export interface OwnIdentity {
+  readonly role: Extract<Role, "peer" | "router">;
+  readonly name?: string;
+}
+
+export interface SecurityMetrics {
+  readonly expirySeconds: { readonly own: number; readonly ca: number };
+  readonly isReloadOk: boolean;
+  readonly denials: Readonly<Record<string, number>>;
+}
+
+export class Security {
+  readonly trust: Trust;
+  readonly logger: Logger;
+  readonly #settings: SecuritySettings;
+  readonly #limitedLog: LogLimit;
+  readonly #revocations = new Revocations();
+  readonly #texts = new Map<string, string>();
+  readonly #onRefresh = new Set<() => void>();
+  readonly #denials: Record<string, number> = { noCredential: 0, expired: 0, role: 0 };
+  #tokens: TokenVerifier | undefined;
+  #problems: readonly string[] = [];
+  #logged: TlsFiles["current"] | undefined;
+  #isReloading = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  private constructor(settings: SecuritySettings, own: OwnIdentity, logger: Logger) {
+    this.#settings = settings;
+    this.logger = logger;
+    this.#limitedLog = new LogLimit(logger, systemClock);
+    this.trust = new Trust({
+      files: new TlsFiles(settings.tls, (material) => checkOwn(material, own, settings.tls.cert)),
+      revocations: this.#revocations,
+      wallMs: () => Date.now(),
+      onClosed: (identity, why) =>
+        this.#limitedLog.warn("connectionClosed", identity, { identity, why }),
+    });
+  }
+
+  /** Rejects with a TlsError if a file cannot be used. */
+  static async open(
+    settings: SecuritySettings,
+    own: OwnIdentity,
+    logger: Logger,
+  ): Promise<Security> {
+    const security = new Security(settings, own, logger);
+    await security.#reloadKeySet();
+    await security.#reloadRevocations();
+    security.#logCertificate();
+    security.#timer = setInterval(() => void security.#refresh(), REFRESH_EVERY_MS).unref();
+    return security;
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  /**
+   * Who is calling now: the token's identity if there is one, else the certificate's. Returns a
+   * promise only for a token that is not cached. Never rejects.
+   */
+  authenticate(connection: Presented, header: string | undefined): Presented | Promise<Presented> {
+    const isPlaintext = "cause" in connection && connection.cause === "plaintext";
+    if (header === undefined || isPlaintext) return this.#stillValid(connection);
+    const tokens = this.#tokens;
+    if (tokens === undefined) return NO_TOKENS;
+    if (header.slice(0, 7).toLowerCase() !== "bearer ") return NO_BEARER;
+    const token = header.slice(7);
+    const cached = tokens.cached(token);
+    if (cached !== undefined) return this.#stillValid(cached);
+    return tokens.verify(token, Date.now()).then((presented) => this.#stillValid(presented));
+  }
+
+  /** Calls `check` after every reload. */
+  onRefresh(check: () => void): void {
+    this.#onRefresh.add(check);
+  }
+
+  /** Counts every denial, and logs one per caller, method and cause in ten seconds. */
+  recordDenial(denial: Denial): void {
+    const { identity, method, cause, remote } = denial;
+    this.#denials[cause] = (this.#denials[cause] ?? 0) + 1;
+    const caller = identity ?? remote.slice(0, remote.lastIndexOf(":"));
+    this.#limitedLog.warn("denied", `${caller} ${method} ${cause}`, { ...denial });
+  }
+
+  metrics(): SecurityMetrics {
+    const { current } = this.trust.files;
+    const own = periodOf(ownPath(current, Date.now())).expiryMs / 1_000;
+    const ca = periodOf(current.authorities).expiryMs / 1_000;
+    const isReloadOk = this.#problems.length === 0;
+    return { expirySeconds: { own, ca }, isReloadOk, denials: this.#denials };
+  }
+
+  #stillValid(presented: Presented): Presented {
+    return "cause" in presented ? presented : (this.trust.lapseOf(presented) ?? presented);
+  }
+
+  /** Expiry is enforced even while a read of the files hangs. */
+  async #refresh(): Promise<void> {
+    if (!this.#isReloading) {
+      this.#isReloading = true;
+      await this.#reload();
+      this.#isReloading = false;
+    }
+    this.trust.refresh();
+    for (const check of this.#onRefresh) check();
+  }
+
+  async #reload(): Promise<void> {
+    const results = await Promise.allSettled([
+      this.trust.files.reload().finally(() => this.#logCertificate()),
+      this.#reloadKeySet(),
+      this.#reloadRevocations(),
+    ]);
+    const problems = results.flatMap((result) => {
+      if (result.status === "fulfilled") return [];
+      if (result.reason instanceof TlsError) return [result.reason.message];
+      throw result.reason;
+    });
+    for (const problem of problems.filter((one) => !this.#problems.includes(one))) {
+      this.logger.warn("reloadFailed", { problem, effect: "the previous version stays in use" });
+    }
+    this.#problems = problems;
+  }
+
+  async #reloadKeySet(): Promise<void> {
+    const { auth } = this.#settings;
+    if (auth.keySet === undefined) return;
+    // The JWT library is loaded only where tokens are accepted.
+    const { TokenVerifier } = await import("./tokens.ts");
+    return this.#ifChanged(auth.keySet, (text, path) => {
+      this.#tokens = new TokenVerifier(text, path, auth);
+    });
+  }
+
+  #reloadRevocations(): Promise<void> {
+    const { revoked } = this.#settings.auth;
+    return this.#ifChanged(revoked, (text, path) => this.#revocations.replace(text, path));
+  }
+
+  async #ifChanged(
+    path: string | undefined,
+    load: (text: string, path: string) => void,
+  ): Promise<void> {
+    if (path === undefined) return;
+    const text = await readText(path);
+    if (text === this.#texts.get(path)) return;
+    load(text, path);
+    this.#texts.set(path, text);
+    this.logger.info("authFileLoaded", { file: path });
+  }
+
+  /** Logs each version once. A new connection to a peer may have loaded it first. */
+  #logCertificate(): void {
+    if (this.#logged === this.trust.files.current) return;
+    this.#logged = this.trust.files.current;
+    const { certificate, authorities } = this.#logged;
+    const nowMs = Date.now();
+    const path = ownPath(this.#logged, nowMs);
+    const { startMs, expiryMs } = periodOf(path);
+    const fields = {
+      serial: certificate?.serialNumber,
+      expires: new Date(expiryMs).toISOString(),
+      authorities: authorities.length,
+    };
+    if (expiryMs <= nowMs) {
+      this.logger.error("certificateExpired", { ...fields, remedy: "replace the files" });
+    } else this.logger.info("certificateLoaded", fields);
+    if (startMs > nowMs) {
+      const starts = new Date(startMs).toISOString();
+      this.logger.warn("certificateNotYetValid", { starts, remedy: "wait, or check the clocks" });
+    }
+    const [, issuer] = path;
+    if (issuer === undefined || issuer.checkIssued(issuer)) return;
+    if (path.length > 2 || issuerOf(issuer, authorities, nowMs) !== undefined) {
+      this.logger.warn("parentAuthorityTrusted", {
+        effect: "every other CA under the same parent can issue admins for this cluster",
+        remedy: "put only this cluster's intermediate CA into tls.ca",
+      });
+    }
+  }
+}
+
+export interface Denial {
+  /** Undefined if the caller has proved none. */
+  readonly identity: string | undefined;
+  readonly method: string;
+  readonly cause: string;
+  readonly message: string;
+  /** address:port. */
+  readonly remote: string;
+}
+
+function checkOwn({ identity }: TlsMaterial, own: OwnIdentity, path: string): void {
+  if (identity?.role === own.role && identity.name === (own.name ?? identity.name)) return;
+  const found = identity === undefined ? "has no identity" : `is for ${identityText(identity)}`;
+  const needed = `cadastre://${own.role}/${own.name ?? "NAME"}`;
+  throw new TlsError(`${path} ${found}; this process needs a certificate with the URI ${needed}`);
+}

@@ -1,0 +1,223 @@
+/**
+ * The connections of the client port, and the memory that they may hold. A connection that reaches
+ * its own limit affects only its own calls. When all connections together reach a limit, the one
+ * that holds the most is closed, so a modest client is never the one that pays.
+ *
+ * Answers get backpressure first, because a healthy client can ask for many large ones at once: see
+ * stream-meter.ts. While they have no room, streams that nobody reads are reset.
+ */
+
+import type { Http2Server, ServerHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
+import type { ConnectionInjector } from "@grpc/grpc-js";
+import { LogLimit } from "../../../net/log-limit.ts";
+import type { Logger } from "../../../replica/ports.ts";
+import type { Presented } from "../../../../common/tls/presented.ts";
+import type { Gate } from "../auth/gate.ts";
+import { ConnectionLimit } from "../connection-limit.ts";
+import { systemClock } from "../system.ts";
+import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
+import { Budget } from "./budget.ts";
+import type { EarlyRefusal } from "./early-refusal.ts";
+import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
+import { WaitingFrames } from "./streams/waiting-frames.ts";
+
+export interface ConnectionLimits {
+  /** HTTP/2 streams: calls and watches. */
+  readonly streamsMax: number;
+  /** Announced to clients, which queue further calls. */
+  readonly streamsPerConnectionMax: number;
+  /** Applies to requests and to answers, each by themselves. */
+  readonly bufferedBytesMax: number;
+  readonly bufferedBytesPerConnectionMax: number;
+  /** While answers have no room, a stream that has taken none for this long is reset. */
+  readonly unreadMsMax: number;
+}
+
+const MIB = 1024 * 1024;
+
+export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = {
+  streamsMax: 32_768,
+  // Above a connection's watches and the server's calls, whose limits give a clearer refusal.
+  streamsPerConnectionMax: 8_192,
+  bufferedBytesMax: 256 * MIB,
+  // 256 concurrent calls with the largest part of an import.
+  bufferedBytesPerConnectionMax: 80 * MIB,
+  unreadMsMax: 10_000,
+};
+
+/** Small answers and answers to changes are sent without room, up to this multiple of the limit. */
+const OVERDRAFT = 2;
+
+interface Connection extends MeteredConnection {
+  readonly socket: Socket;
+  readonly flow: Flow;
+  isAnnouncing: boolean;
+  readonly streams: Set<StreamMeter>;
+}
+
+export class ClientConnections {
+  readonly #http2: Http2Server;
+  readonly #limit: ConnectionLimit;
+  readonly #refuseEarly: EarlyRefusal;
+  readonly #log: LogLimit;
+  readonly #all = new Set<Connection>();
+  readonly #streams: Budget<Connection>;
+  readonly #requests: Budget<Connection>;
+  readonly #answers: Budget<Connection>;
+  readonly #waiting: WaitingFrames;
+  readonly #sweeper: NodeJS.Timeout;
+  readonly #reviewer = setInterval(() => this.#review(), REVIEW_MS).unref();
+  #refusedCount = 0;
+
+  constructor(
+    http2: Http2Server,
+    limits: ConnectionLimits & { readonly connectionsMax: number },
+    logger: Logger,
+    refuseEarly: EarlyRefusal,
+  ) {
+    const { connectionsMax, unreadMsMax } = limits;
+    this.#http2 = http2;
+    this.#refuseEarly = refuseEarly;
+    this.#limit = new ConnectionLimit({ port: "grpc", connectionsMax, clock: systemClock, logger });
+    this.#log = new LogLimit(logger, systemClock);
+    const bytes = {
+      eachMax: limits.bufferedBytesPerConnectionMax,
+      totalMax: limits.bufferedBytesMax,
+    };
+    this.#streams = new Budget({
+      eachMax: limits.streamsPerConnectionMax,
+      totalMax: limits.streamsMax,
+    });
+    this.#requests = new Budget(bytes);
+    this.#answers = new Budget(bytes);
+    this.#waiting = new WaitingFrames(bytes.eachMax);
+    this.#sweeper = setInterval(() => this.#resetUnread(unreadMsMax), unreadMsMax / 10).unref();
+  }
+
+  /**
+   * Hands a new socket to gRPC if there is room for it, after the TLS handshake if there is one.
+   */
+  accept(raw: Socket, injector: ConnectionInjector, gate: Gate | undefined): void {
+    if (!this.#limit.admit(raw)) return;
+    const inject = (socket: Socket, presented?: Presented): void => {
+      // Node makes the session before `injectConnection` returns.
+      const onSession = (session: ServerHttp2Session): void => {
+        if (presented !== undefined) gate?.guard(session, presented);
+        this.#open(raw, session);
+      };
+      this.#http2.on("session", onSession);
+      injector.injectConnection(socket);
+      this.#http2.off("session", onSession);
+    };
+    if (gate === undefined) inject(raw);
+    else gate.handshake(raw, inject);
+  }
+
+  close(): void {
+    clearInterval(this.#sweeper);
+    clearInterval(this.#reviewer);
+  }
+
+  #open(socket: Socket, session: ServerHttp2Session): void {
+    const connection: Connection = {
+      socket,
+      flow: new Flow(() => this.#announce(connection, session)),
+      isAnnouncing: false,
+      streams: new Set(),
+      waiting: this.#waiting,
+      bytesMax: this.#requests.eachMax,
+      addRequestBytes: (bytes) => this.#addRequestBytes(connection, bytes),
+      addAnswerBytes: (bytes) => this.#addAnswerBytes(connection, bytes),
+      hasAnswerRoom: () => this.#answers.hasRoom(connection),
+      onStreamClosed: (meter) => {
+        connection.streams.delete(meter);
+        this.#streams.add(connection, -1);
+        if (connection.streams.size === 0) this.#limit.onIdle(socket);
+      },
+    };
+    this.#all.add(connection);
+    for (const budget of [this.#streams, this.#requests, this.#answers]) budget.open(connection);
+    session.once("close", () => this.#forget(connection));
+    // Before grpc-js sees the stream, its headers or its data.
+    session.prependListener("stream", (stream, headers) => {
+      if (this.#refuseEarly(stream, headers, connection.flow)) return this.#onRefused();
+      if (connection.streams.size === 0) this.#limit.onBusy(socket);
+      connection.streams.add(new StreamMeter(stream, connection));
+      this.#streams.add(connection, 1);
+      this.#shed(this.#streams, this.#streams.totalMax, "streams");
+    });
+  }
+
+  #flows(): Flow[] {
+    return Array.from(this.#all, ({ flow }) => flow);
+  }
+
+  #review(): void {
+    this.#refusedCount = 0;
+    review(this.#flows(), systemClock.nowMs());
+  }
+
+  #onRefused(): void {
+    if (++this.#refusedCount === FLOOD_REFUSALS) pace(this.#flows(), true, systemClock.nowMs());
+  }
+
+  /** Node closes a session that has ten unacknowledged settings, so one is sent at a time. */
+  #announce(connection: Connection, session: ServerHttp2Session): void {
+    if (session.closed || session.destroyed || connection.isAnnouncing) return;
+    const { streamsMax } = connection.flow;
+    if (streamsMax < Infinity)
+      this.#log.warn("connectionLimited", "", { client: addressOf(connection) });
+    connection.isAnnouncing = true;
+    session.settings({ maxConcurrentStreams: Math.min(streamsMax, this.#streams.eachMax) }, () => {
+      connection.isAnnouncing = false;
+      if (connection.flow.streamsMax !== streamsMax) this.#announce(connection, session);
+    });
+  }
+
+  #addRequestBytes(connection: Connection, bytes: number): boolean {
+    this.#requests.add(connection, bytes);
+    if (bytes <= 0) return true;
+    if (this.#requests.heldBy(connection) > this.#requests.eachMax) return false;
+    this.#shed(this.#requests, this.#requests.totalMax, "bytes of requests");
+    return true;
+  }
+
+  #addAnswerBytes(connection: Connection, bytes: number): void {
+    this.#answers.add(connection, bytes);
+    if (bytes < 0) this.#waiting.onRoom();
+    else this.#shed(this.#answers, OVERDRAFT * this.#answers.totalMax, "bytes of answers");
+  }
+
+  #shed(budget: Budget<Connection>, limit: number, what: string): void {
+    while (budget.total > limit) {
+      const largest = budget.largestHolder();
+      if (largest === undefined) return;
+      const fields = { client: addressOf(largest), what, held: budget.heldBy(largest), limit };
+      this.#log.warn("largestConnectionClosed", what, fields);
+      this.#forget(largest);
+      // Not from within the callbacks of its own session.
+      setImmediate(() => largest.socket.destroy());
+    }
+  }
+
+  #resetUnread(unreadMsMax: number): void {
+    for (const connection of this.#all) {
+      if (this.#answers.hasRoom(connection)) continue;
+      for (const meter of connection.streams) {
+        if (!meter.resetIfUnread(unreadMsMax)) continue;
+        this.#log.warn("unreadStreamReset", "", { client: addressOf(connection), unreadMsMax });
+      }
+    }
+  }
+
+  #forget(connection: Connection): void {
+    this.#all.delete(connection);
+    for (const budget of [this.#streams, this.#requests, this.#answers]) budget.close(connection);
+    this.#waiting.onRoom();
+  }
+}
+
+function addressOf({ socket }: Connection): string {
+  return `${socket.remoteAddress}:${socket.remotePort}`;
+}

@@ -1,0 +1,221 @@
+/**
+ * The public gRPC port of a server: every method of wire/methods.ts, answered by services that know
+ * nothing of gRPC, and gRPC's own health and reflection. Sizes, deadlines, slots and shutdown are
+ * decided here.
+ */
+
+import {
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
+import { type Listener, BindError, listen } from "../../../net/connect/listener.ts";
+import { type ApiServices, methodOf } from "../../../../common/wire/api-services.ts";
+import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../../../common/wire/limits.ts";
+import { LOOKUP_STREAM } from "../../../../common/wire/streams/lookup-stream.ts";
+import { methodRows } from "../../../../common/wire/methods.ts";
+import { MUTATION_STREAM } from "../../../../common/wire/streams/mutation-stream.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import type { HealthApi } from "../../../../common/wire/standard/health.ts";
+import { WATCH_MANY } from "../../../../common/wire/streams/watch-many.ts";
+import { Gate } from "../auth/gate.ts";
+import { guardedServices } from "../auth/guarded-services.ts";
+import { rulesByPath } from "../auth/rpc-roles.ts";
+import type { Security } from "../auth/security.ts";
+import { connectionCounts } from "../descriptor-limit.ts";
+import { systemClock, systemTimers } from "../system.ts";
+import { Admission, callClassOf, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
+import type { BugReports } from "./bugs.ts";
+import { bytesMethod } from "./bytes-method.ts";
+import {
+  ClientConnections,
+  type ConnectionLimits,
+  DEFAULT_CONNECTION_LIMITS,
+} from "./client-connections.ts";
+import { earlyRefusal } from "./early-refusal.ts";
+import { serveDirectly } from "./direct-unary.ts";
+import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
+import { lookupStreamHandler } from "./streams/lookup-stream-handler.ts";
+import { mutationStreamHandler } from "./streams/mutation-stream-handler.ts";
+import type { UnaryMethod } from "./serve-call.ts";
+import { unaryHandler } from "./unary-handler.ts";
+import { addStandardServices } from "./standard-services.ts";
+import {
+  type OpenStream,
+  SHARD_MAP_RULES,
+  WATCH_RULES,
+  watchHandler,
+} from "./streams/watch-handler.ts";
+import { watchManyHandler } from "./streams/watch-many-handler.ts";
+
+export interface GrpcServerOptions extends BugReports {
+  readonly services: ApiServices;
+  /** Its watches must have ended, or be about to end, when the server is closed. */
+  readonly health: HealthApi;
+  /** host:port; port 0 takes any free one. */
+  readonly listen: string;
+  /** Absent: no TLS, and every caller may do everything. */
+  readonly security?: Security | undefined;
+  /** See `AdmissionHost`. */
+  readonly proposalDelayMs?: () => number;
+  /** `connectionsMax` is lowered to what the descriptor limit allows. */
+  readonly limits?: Partial<GrpcLimits & ConnectionLimits & { readonly connectionsMax: number }>;
+}
+
+export interface GrpcServer {
+  /** host:port as bound. */
+  readonly address: string;
+  /** Unary calls and watches under way, and the calls that admission has refused so far. */
+  readonly load: () => Pick<Admission, "calls" | "watches" | "refusedCalls">;
+  /**
+   * Takes no new calls, ends watches, lets unary calls finish for up to graceMs and then cuts them.
+   * A second call answers the same promise. Never rejects.
+   */
+  readonly close: (graceMs: number) => Promise<void>;
+}
+
+const SERVER_OPTIONS = {
+  "grpc.max_receive_message_length": REQUEST_BYTES_MAX,
+  "grpc.max_send_message_length": ANSWER_BYTES_MAX,
+  // A client that is gone without a word is noticed, and its watches end.
+  "grpc.keepalive_time_ms": 20_000,
+  "grpc.keepalive_timeout_ms": 10_000,
+  "grpc.enable_channelz": 0,
+} as const;
+
+/** Rejects with BindError when the address cannot be had; nothing is left open then. */
+export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcServer> {
+  const { security } = given;
+  const rules = rulesByPath();
+  const options = security
+    ? { ...given, services: guardedServices(given.services, security) }
+    : given;
+  const connectionsMax = connectionCounts(options.limits?.connectionsMax).grpc;
+  const limits = {
+    ...DEFAULT_LIMITS,
+    ...DEFAULT_CONNECTION_LIMITS,
+    ...options.limits,
+    connectionsMax,
+  };
+  const admission = new Admission(limits, {
+    clock: systemClock,
+    timers: systemTimers,
+    proposalDelayMs: options.proposalDelayMs,
+  });
+  const streams = new Set<OpenStream>();
+  const server = new Server({
+    ...SERVER_OPTIONS,
+    "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
+  });
+  const methods = addMethods(server, options, admission, streams);
+  const duplex = { service: options.services.directory, admission, reports: options, streams };
+  const bothWays = { requestStream: true, responseStream: true };
+  server.addService(
+    {
+      lookups: bytesMethod(LOOKUP_STREAM.path, bothWays),
+      watches: bytesMethod(WATCH_MANY.path, bothWays),
+      mutations: bytesMethod(MUTATION_STREAM.path, bothWays),
+    },
+    {
+      lookups: lookupStreamHandler(duplex),
+      watches: watchManyHandler(duplex),
+      mutations: mutationStreamHandler({ methods, admission, streams }),
+    },
+  );
+  addStandardServices(server, { health: options.health, admission, reports: options, streams });
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
+  const connections = new ClientConnections(
+    http2ServerOf(server),
+    limits,
+    options.logger,
+    earlyRefusal(admission),
+  );
+  const gate = security && new Gate(security, rules);
+  const listener = await listenForClients(options.listen, (socket) =>
+    connections.accept(socket, injector, gate),
+  ).catch((error: unknown) => {
+    connections.close();
+    throw error;
+  });
+  let closing: Promise<void> | undefined;
+  return {
+    address: listener.address,
+    load: () => ({
+      calls: admission.calls,
+      watches: admission.watches,
+      refusedCalls: admission.refusedCalls,
+    }),
+    close: (graceMs) =>
+      (closing ??= closeServer(server, listener, streams, graceMs).then(() => connections.close())),
+  };
+}
+
+type Listen = typeof listen;
+
+async function listenForClients(...[address, onConnection]: Parameters<Listen>): Promise<Listener> {
+  try {
+    return await listen(address, onConnection, { takesBursts: true });
+  } catch (error) {
+    if (!(error instanceof BindError)) throw error;
+    const remedy =
+      error.code === "addressInUse"
+        ? "another process uses the port; stop it, or give another port in listen.grpc"
+        : "give an address of this machine, written host:port, and a port this user may open";
+    throw new BindError(
+      error.code,
+      `cannot listen for clients on ${address}: ${remedy}`,
+      error.cause,
+    );
+  }
+}
+
+/** Returns the unary methods by path. */
+function addMethods(
+  server: Server,
+  options: GrpcServerOptions,
+  admission: Admission,
+  streams: Set<OpenStream>,
+): ReadonlyMap<unknown, UnaryMethod> {
+  const methods = new Map<unknown, UnaryMethod>();
+  const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
+  const handlers: UntypedServiceImplementation = {};
+  for (const named of methodRows()) {
+    const { row } = named;
+    const service = methodOf(options.services, named);
+    definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
+    const common = { row, service, admission, reports: options };
+    if (row.kind === "unary") {
+      const method = { ...common, admissionClass: callClassOf(row) };
+      methods.set(row.path, method);
+      handlers[row.path] = unaryHandler(method);
+    } else {
+      const rules = named.method === "watchShardMap" ? SHARD_MAP_RULES : WATCH_RULES;
+      handlers[row.path] = watchHandler({ ...common, rules, streams });
+    }
+  }
+  server.addService(definitions, handlers);
+  return methods;
+}
+
+async function closeServer(
+  server: Server,
+  listener: Listener,
+  streams: ReadonlySet<OpenStream>,
+  graceMs: number,
+): Promise<void> {
+  const stopped = listener.stop();
+  const goodbye = refusal("TRANSIENT", "this server is shutting down; resume at another one");
+  for (const stream of streams) stream.end(goodbye);
+  await new Promise<void>((resolve) => {
+    const timer = setTimeout(resolve, graceMs);
+    server.tryShutdown(() => {
+      clearTimeout(timer);
+      resolve();
+    });
+  });
+  server.forceShutdown();
+  listener.cutAll();
+  await stopped;
+}

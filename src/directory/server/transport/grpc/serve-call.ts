@@ -1,0 +1,49 @@
+/**
+ * One unary call, from the bytes of its request to those of its answer: admission, decoding, the
+ * service, encoding. Every way in which a call can arrive ends here.
+ */
+
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
+import type { CallContext, Unary } from "../../../../common/wire/api-services.ts";
+import { ANSWER_BYTES_MAX } from "../../../../common/wire/limits.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import type { MethodRow } from "../../../../common/wire/rpc.ts";
+import type { Admission, AdmissionClass } from "./admission.ts";
+import { type BugReports, bugToRefusal } from "./bugs.ts";
+
+export interface UnaryMethod {
+  readonly row: MethodRow<unknown, unknown>;
+  readonly service: Unary<unknown, unknown>;
+  readonly admission: Admission;
+  readonly admissionClass: AdmissionClass;
+  readonly reports: BugReports;
+}
+
+/** Never rejects. */
+export async function serveCall(
+  { admission, admissionClass, reports, row, service }: UnaryMethod,
+  bytes: Uint8Array,
+  context: CallContext,
+): Promise<Result<Buffer, Refusal>> {
+  const full = admission.enter(admissionClass, context);
+  if (full !== undefined) return failed(full);
+  try {
+    const request = row.decodeRequest(bytes);
+    if (!request.ok) return request;
+    const mask = row.masker?.(bytes);
+    if (mask?.ok === false) return mask;
+    const answer = await service(request.value, context);
+    if (!answer.ok) return answer;
+    const whole = row.encodeAnswer(answer.value);
+    const encoded = mask?.value(whole) ?? whole;
+    if (encoded.length <= ANSWER_BYTES_MAX) return ok(encoded);
+    reports.logger.error("answerTooLarge", { path: row.path, bytes: encoded.length });
+    const text = `the response has ${encoded.length} bytes; request smaller pages`;
+    return failed(refusal("INTERNAL", text));
+  } catch (error) {
+    return failed(bugToRefusal(error, row.path, reports));
+  } finally {
+    admission.leave(admissionClass);
+  }
+}

@@ -1,0 +1,241 @@
+/**
+ * The list of problems (decision 0053): every kind, its severity and its words. `status`, the
+ * console, the metrics and the alerts all show what {@link problemsOf} returns.
+ */
+
+import { SLOW_NODE } from "../../common/base/cluster-version.ts";
+import { commandLine } from "../../common/base/text/command-line.ts";
+import { compareStrings } from "../../common/base/collections/ordered-map.ts";
+import type { Problem } from "../../common/wire/api.ts";
+
+/** What one server or shard has seen. Findings of one kind about one subject make one problem. */
+export interface Finding {
+  readonly kind: ProblemKind;
+  readonly subject: string;
+  readonly cause: string;
+  /** Replaces the usual remedy of its kind. */
+  readonly remedy?: string | undefined;
+  /** The keyspace that it is about, if it is about only one. */
+  readonly keyspace?: string | undefined;
+  /** The ranges, copies or moves that are affected, and how many there are in all. */
+  readonly count?: number | undefined;
+  readonly total?: number | undefined;
+}
+
+export type ProblemKind =
+  | "noQuorum"
+  | "noLeader"
+  | "shardSilent"
+  | "restoreWaits"
+  | "rangesUnowned"
+  | "writesRefused"
+  | "nodeUnreachable"
+  | "nodeUnready"
+  | "nodeSilent"
+  | "storeFails"
+  | "copiesMissing"
+  | "moveStuck"
+  | "serverDown"
+  | "serverBehind"
+  | "nodeDown"
+  | "shardUnchecked"
+  | "diskHung"
+  | "diskSlow"
+  | "serverStalls"
+  | "linkCut"
+  | "linkSlow"
+  | "clusterSlow"
+  | "serverNotDialled";
+
+type Words = (
+  finding: Finding,
+) => readonly [severity: "critical" | "warning" | "notice", summary: string, remedy: string];
+
+/** Problems are listed in this order, so that causes come before their effects. */
+const WORDS: Readonly<Record<ProblemKind, Words>> = {
+  diskHung: ({ subject }) => [
+    "warning",
+    `the disk of server ${subject} hangs`,
+    "repair or replace that disk, and stop no other server until then",
+  ],
+  serverDown: ({ subject }) => [
+    "warning",
+    `server ${subject} is out of service`,
+    "start it, or read its log if it runs",
+  ],
+  linkCut: ({ subject }) => [
+    "warning",
+    `server ${subject} is cut off from a peer`,
+    "check the firewalls and routes between the peer ports, in both directions",
+  ],
+  serverStalls: ({ subject }) => [
+    "warning",
+    `server ${subject} keeps pausing`,
+    "check its CPU limit, swapping, and other processes on its machine",
+  ],
+  diskSlow: ({ subject }) => [
+    "warning",
+    `the disk of server ${subject} is slow`,
+    "look for other users of that disk, or replace it",
+  ],
+  linkSlow: ({ subject }) => [
+    "warning",
+    `server ${subject} has a slow link`,
+    "check its network for congestion and packet loss",
+  ],
+  clusterSlow: ({ subject }) => [
+    "notice",
+    `all servers' ${subject} are slow alike`,
+    "no single server is at fault, so look at what they share",
+  ],
+  noQuorum: ({ subject }) => [
+    "critical",
+    `${groupName(subject)} has no quorum`,
+    "start any missing servers on their own data directories, or repair their disks or the network",
+  ],
+  noLeader: ({ subject }) => [
+    "critical",
+    `${groupName(subject)} has no leader`,
+    "if this lasts, check that the servers reach each other's peer ports",
+  ],
+  shardSilent: ({ subject }) => [
+    "critical",
+    `shard ${subject} does not answer, so its ranges are not checked`,
+    "check that its servers run, and that they reach each other's peer ports",
+  ],
+  serverBehind: ({ subject }) => [
+    "warning",
+    `server ${subject} is behind`,
+    "if it does not catch up, check its disk and its network",
+  ],
+  restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
+  storeFails: ({ subject }) => [
+    "warning",
+    `the store of ${subject} fails`,
+    "free or replace its disk",
+  ],
+  nodeSilent: ({ count, subject }) => [
+    "warning",
+    `node ${subject} is silent${count ? ` and still owns ${counted(count, "range")}` : ""}`,
+    "check that its process runs and reaches the servers",
+  ],
+  nodeUnreachable: ({ subject }) => [
+    "critical",
+    `node ${subject} is unreachable`,
+    "correct the address that it advertises or the network, or move its ranges with " +
+      `\`${commandLine("node drain", [subject])}\``,
+  ],
+  nodeUnready: ({ count, keyspace, subject }) => [
+    "warning",
+    `node ${subject} is not ready for ${count ? `${counted(count, "range")} of ` : ""}${keyspace}`,
+    "fix that cause on the node, which is then used again without a restart",
+  ],
+  nodeDown: ({ subject }) => [
+    "notice",
+    `node ${subject} is down`,
+    `start it, or run \`${commandLine("node remove", [subject])}\` if it is gone for good`,
+  ],
+  rangesUnowned: ({ count, subject, total }) => [
+    "critical",
+    `keyspace ${subject}: no owner for ${digits(count)} of ${counted(total, "range")}`,
+    `if this lasts, see \`${commandLine("range list", [subject], { unowned: true })}\` ` +
+      "and `explain range`",
+  ],
+  writesRefused: ({ count, subject }) => [
+    "critical",
+    `keyspace ${subject}: writes are refused in ${counted(count, "range")}`,
+    "start or add a storage node, or lower --min-in-sync",
+  ],
+  copiesMissing: ({ count, subject, total }) => [
+    "warning",
+    `keyspace ${subject}: ${digits(count)} of ${digits(total)} copies missing`,
+    "start any node that is down, and follow the repair with `cadastre move list`",
+  ],
+  moveStuck: ({ count, subject }) => [
+    "warning",
+    `keyspace ${subject}: ${counted(count, "move")} stuck`,
+    "check the nodes' disks and transfer addresses, and see `cadastre move list`",
+  ],
+  shardUnchecked: ({ subject }) => [
+    "notice",
+    `shard ${subject} is not checked`,
+    "finish the upgrade, or ask a server that holds the shard",
+  ],
+  serverNotDialled: ({ subject }) => [
+    "notice",
+    `server ${subject} runs, but cannot be dialled from here`,
+    "if clients run here, check their way to that address",
+  ],
+};
+
+export const PROBLEM_KINDS = Object.keys(WORDS) as readonly ProblemKind[];
+
+/** A slow node reports that as an error of its store, so both have one kind and one alert. */
+const slowNode: Words = ({ subject }) => [
+  "warning",
+  `node ${subject} is much slower than its peers`,
+  "fix that cause on the node, which is then used again without a restart",
+];
+
+/** Adds up the findings of several shards. The first one's cause stands for all. */
+export function problemsOf(findings: readonly Finding[]): Problem[] {
+  const merged = new Map<string, Finding>();
+  for (const finding of findings) {
+    const key = `${finding.kind} ${finding.subject} ${finding.keyspace}`;
+    const first = merged.get(key);
+    merged.set(key, { ...(first ?? finding), count: (first?.count ?? 0) + (finding.count ?? 0) });
+  }
+  const problems = [...merged.values()].map((finding) => {
+    const { cause, count = 0, keyspace, kind, subject } = finding;
+    const isSlowNode = kind === "storeFails" && cause.startsWith(SLOW_NODE);
+    const [severity, summary, usual] = (isSlowNode ? slowNode : WORDS[kind])(finding);
+    const keyspaces = keyspace === undefined ? [] : [keyspace];
+    const remedy = finding.remedy ?? usual;
+    return { kind, severity, subject, keyspaces, count, summary, cause, remedy };
+  });
+  return inOrder(problems);
+}
+
+/** Further problems of a kind go to the end, so that a list that is cut short has every kind. */
+const LEADING_PER_KIND = 5;
+
+export function inOrder<T extends Pick<Problem, "kind" | "subject">>(problems: readonly T[]): T[] {
+  const rank = ({ kind }: T): number => PROBLEM_KINDS.indexOf(kind as ProblemKind);
+  const all = problems.toSorted(
+    (a, b) => rank(a) - rank(b) || compareStrings(a.subject, b.subject),
+  );
+  const leads = ({ kind }: T, at: number): boolean => all[at - LEADING_PER_KIND]?.kind !== kind;
+  return [...all.filter(leads), ...all.filter((one, at) => !leads(one, at))];
+}
+
+/** The reasons of `ExplainRange` whose messages end with a remedy. */
+const WITH_REMEDY = new Set([
+  "awaitingData",
+  "dataUnknown",
+  "dataUntrusted",
+  "noEligibleNode",
+  "noLegalTarget",
+  "restored",
+]);
+
+/** Divides the explanation of a range into its cause and its remedy. */
+export function causeOf(
+  why: { readonly reason: string; readonly message: string } | undefined,
+): Pick<Finding, "cause" | "remedy"> {
+  if (why === undefined) return { cause: "the cause was not looked up" };
+  const at = WITH_REMEDY.has(why.reason) ? why.message.lastIndexOf("; ") : -1;
+  if (at === -1) return { cause: why.message };
+  return { cause: why.message.slice(0, at), remedy: why.message.slice(at + 2) };
+}
+
+function groupName(group: string): string {
+  return group === "0" ? "the root group" : `shard ${group}`;
+}
+
+function digits(count = 0): string {
+  return String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
+}
+
+function counted(count: number | undefined, noun: string): string {
+  return `${digits(count)} ${noun}${count === 1 ? "" : "s"}`;
+}

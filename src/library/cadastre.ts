@@ -1,0 +1,162 @@
+/**
+ * The handle that `connect` returns. It owns one client of the cluster, and the storage nodes and
+ * route caches that were opened through it.
+ */
+
+import type { Client } from "./client/client.ts";
+import { untilAvailable, type WaitOptions } from "./client/until-available.ts";
+import { linkAborts } from "./client/wait.ts";
+import type { KeyspaceRecord } from "../common/wire/api.ts";
+import { ensureKeyspace } from "./ensure-keyspace.ts";
+import { localError, toError } from "./errors.ts";
+import type { Host } from "./host.ts";
+import type { KeyspaceOptions } from "./keyspace-terms.ts";
+import type { JoinOptions } from "./node/join-options.ts";
+import { StorageNode } from "./node/storage-node.ts";
+import {
+  warnOfDeduplication,
+  warnOfJoinOptions,
+  warnOfKeyspaceOptions,
+  warnOfShardingOptions,
+  warnOfWorkOptions,
+} from "./option-names.ts";
+import { Front } from "./proxy/front.ts";
+import { proxyListener } from "./proxy/listeners.ts";
+import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
+import { Routes, type RoutesOptions } from "./routes.ts";
+import type { WorkFunction } from "./work/runs.ts";
+import { Worker } from "./work/worker.ts";
+import type { WorkOptions } from "./work/work-options.ts";
+
+/**
+ * A connection to a cluster; one is enough for a process. Its methods throw a CoordinationError
+ * when the cluster rejects a call.
+ */
+export class Cadastre {
+  /** The full API of `cadastre/client`, on the same connections. */
+  readonly client: Client;
+  readonly #host: Host;
+  /** Includes the nodes that are still joining. */
+  readonly #nodes = new Set<Promise<StorageNode | Worker>>();
+  readonly #closed = new AbortController();
+  #closing: Promise<void> | undefined;
+
+  constructor(host: Host) {
+    this.client = host.client;
+    this.#host = host;
+  }
+
+  /**
+   * Creates the keyspace unless it exists. Every process may call it at every start, also at the
+   * same time. Throws ALREADY_EXISTS if it exists with another kind, hash function, data or mode.
+   * It never changes a keyspace, and warns of each other given term that the keyspace lacks.
+   */
+  async ensureKeyspace(
+    name: string,
+    options: KeyspaceOptions & WaitOptions = {},
+  ): Promise<KeyspaceRecord> {
+    warnOfKeyspaceOptions(options, this.#host.log);
+    this.#checkOpen();
+    const { timers } = this.#host;
+    return this.#waiting(options, (signal) =>
+      untilAvailable(() => ensureKeyspace(this.#host, name, options, signal), {
+        ...options,
+        signal,
+        timers,
+      }),
+    );
+  }
+
+  /**
+   * Registers this process as a storage node. Ranges follow in the background, so add listeners
+   * before the next `await`. Also throws a NodeDataError if the data directory cannot be used.
+   */
+  async join(options: JoinOptions): Promise<StorageNode> {
+    warnOfJoinOptions(options, this.#host.log);
+    warnOfDeduplication(options.deduplication, this.#host.log);
+    return this.#add(options, (signal, forget) =>
+      StorageNode.join(this.#host, { ...options, signal }, forget),
+    );
+  }
+
+  /**
+   * Registers this process as a worker, which has no address, and calls `work` once for each range
+   * of the keyspace that it owns. A call that throws is restarted with backoff, and after three
+   * failures its range goes to another worker. Throws as `join` does.
+   *
+   * @example
+   * await cadastre.work("jobs", async ({ partition, stopping, signal }) => {
+   *   while (!stopping.aborted) await step(partition);
+   *   await flush({ signal });
+   * }, { id: "w1" });
+   */
+  async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
+    warnOfWorkOptions(options, this.#host.log);
+    return this.#add({ ...options }, (signal, forget) =>
+      Worker.start(this.#host, { keyspace, work, options: { ...options, signal } }, forget),
+    );
+  }
+
+  #add<Node extends StorageNode | Worker>(
+    options: WaitOptions,
+    start: (signal: AbortSignal, onStopped: () => void) => Promise<Node>,
+  ): Promise<Node> {
+    this.#checkOpen();
+    const forget = (): void => void this.#nodes.delete(joining);
+    const joining = this.#waiting(options, (signal) => start(signal, forget));
+    this.#nodes.add(joining);
+    joining.catch(forget);
+    return joining;
+  }
+
+  /** Opens a cache of the keyspace's routes, which a watch keeps current. */
+  async routes(keyspace: string, options: RoutesOptions = {}): Promise<Routes> {
+    this.#checkOpen();
+    return Routes.open(this.#host, keyspace, options);
+  }
+
+  /**
+   * A request listener that passes plain HTTP requests to the owners of their keys, as
+   * `cadastre gateway` does. A request without a key gets status 400.
+   *
+   * @example http.createServer(cadastre.gateway({ keyspace: "tenants", key: "/tenants/:key" }));
+   */
+  gateway(options: ShardingOptions): ProxyListener {
+    warnOfShardingOptions(options, this.#host.log);
+    this.#checkOpen();
+    const { log } = this.#host;
+    const warn = (error: unknown): void =>
+      log
+        ? log.write("warn", "gateway warning", { err: error })
+        : process.emitWarning(toError(error));
+    return proxyListener(new Front({ host: this.#host, warn }, options));
+  }
+
+  /** Lets the remaining nodes leave, then closes all routes and connections. Never rejects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#closed.abort();
+    await Promise.allSettled([...this.#nodes].map(async (node) => (await node).leave()));
+    this.client.close();
+    this.#host.agent.destroy();
+    this.#host.log?.close();
+  }
+
+  /** `close` ends a wait for the cluster. Once the call has returned, its signal never aborts. */
+  #waiting<T>(
+    { signal, wait }: WaitOptions,
+    call: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const link = linkAborts(signal, wait === true ? this.#closed.signal : undefined);
+    return call(link.signal).finally(() => link.release());
+  }
+
+  #checkOpen(): void {
+    if (this.#closing === undefined) return;
+    throw localError("INVALID", "this connection is closed; call connect() again");
+  }
+}

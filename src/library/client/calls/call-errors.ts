@@ -1,0 +1,110 @@
+/**
+ * The errors with which a call can end. Each is made from the history of the call's attempts, and
+ * says whether a mutation may have been applied.
+ */
+
+import type { Refusal, RequestId } from "../../../common/wire/api.ts";
+import { type Attempt, CoordinationError, localRefusal } from "../errors.ts";
+
+export interface History {
+  readonly name: string;
+  readonly requestId: RequestId | undefined;
+  readonly deadlineMs: number;
+  readonly attempts: Attempt[];
+  mayBeApplied: boolean;
+  lastRefusal: Refusal | undefined;
+  /** The last shard that a refusal was about. The last attempt may just meet a dead server. */
+  failedShard: string | undefined;
+  /** The last answer of any server, if it said that the credential is not valid at this time. */
+  denial: Refusal | undefined;
+}
+
+export function newHistory(
+  { name, requestId }: Pick<History, "name" | "requestId">,
+  deadlineMs: number,
+): History {
+  return {
+    name,
+    requestId,
+    deadlineMs,
+    attempts: [],
+    mayBeApplied: false,
+    lastRefusal: undefined,
+    failedShard: undefined,
+    denial: undefined,
+  };
+}
+
+export function noteRefusal(history: History, refusal: Refusal): void {
+  const { address, cause, group } = refusal.metadata;
+  history.lastRefusal = refusal;
+  if (Number(group) > 0) history.failedShard = group;
+  if (cause === "expired") history.denial = refusal;
+  // Only an attempt that got no answer names an address.
+  else if (address === undefined) history.denial = undefined;
+}
+
+/** Called when no attempt is open any more, because only then is the outcome known. */
+export type Ending = (history: History) => CoordinationError;
+
+export function refused(refusal: Refusal): Ending {
+  return ({ attempts, mayBeApplied, requestId }) => {
+    const outcome = mayBeApplied ? "unknown" : "notApplied";
+    return new CoordinationError({ refusal, outcome, attempts, requestId });
+  };
+}
+
+/** The deadline is over, or the stated delay would outlast it. */
+export function deadlineEnded(history: History): CoordinationError {
+  const { attempts, deadlineMs, lastRefusal: last, mayBeApplied, name, requestId } = history;
+  if (history.denial !== undefined && !mayBeApplied) return refused(history.denial)(history);
+  const servers = new Set(attempts.map((attempt) => attempt.address)).size;
+  const tried = `${attempts.length} attempt(s) at ${servers} server(s)`;
+  const lastAttempt = attempts.at(-1);
+  const lastWords =
+    lastAttempt === undefined ? "" : `; last ${lastAttempt.reason}: ${lastAttempt.message}`;
+  const remedy = mayBeApplied
+    ? `it may have been applied: ${repeatAdvice(requestId)}`
+    : "nothing was changed: try again later, or check that the servers are running and reachable";
+  const shard = last?.metadata["group"] === undefined ? history.failedShard : undefined;
+  const earlier = shard === undefined ? "" : `; shard ${shard} was unavailable`;
+  const lastReason = lastAttempt?.reason ?? "TRANSIENT";
+  const settled = lastReason === "UNCERTAIN" ? "TRANSIENT" : lastReason;
+  return new CoordinationError({
+    refusal: localRefusal(
+      mayBeApplied ? "UNCERTAIN" : settled,
+      `${name} did not succeed within ${Math.round(deadlineMs)} ms, after ${tried};` +
+        ` ${remedy}${earlier}${lastWords}`,
+      {
+        metadata: last?.metadata ?? {},
+        retryAfterMs: last?.retryAfterMs,
+        descriptors: last?.descriptors ?? [],
+      },
+    ),
+    outcome: mayBeApplied ? "unknown" : "notApplied",
+    attempts,
+    requestId,
+  });
+}
+
+export function cancelled(history: History): CoordinationError {
+  const { attempts, mayBeApplied, name, requestId } = history;
+  const remedy = mayBeApplied
+    ? `it may have been applied: ${repeatAdvice(requestId)}`
+    : "nothing was changed";
+  return new CoordinationError({
+    refusal: localRefusal(
+      mayBeApplied ? "UNCERTAIN" : "TRANSIENT",
+      `${name} was cancelled; ${remedy}`,
+    ),
+    outcome: mayBeApplied ? "unknown" : "notApplied",
+    attempts,
+    requestId,
+  });
+}
+
+function repeatAdvice(requestId: RequestId | undefined): string {
+  return requestId === undefined
+    ? "repeat the same call"
+    : `repeat it with request id ${requestId.clientId}/${requestId.sequence}`;
+}

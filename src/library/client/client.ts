@@ -1,0 +1,394 @@
+/**
+ * The client of the directory: its services as methods that answer or throw a CoordinationError,
+ * with retries, request ids, the leader's address and the floors of law 19 taken care of.
+ *
+ * It knows no gRPC: channels, clock, timers and randomness come in, so that the simulator runs it
+ * as it is. One client may be shared by a whole process.
+ */
+
+import { type GroupId, type Revision, ROOT_GROUP } from "../../common/base/brands.ts";
+import { RECENT_REVISION_MS } from "../../common/base/time/request-timing.ts";
+import type * as api from "../../common/wire/api.ts";
+import { reasonRow } from "../../common/wire/errors.ts";
+import type { CallOptions } from "./calls/call.ts";
+import { Caller } from "./calls/caller.ts";
+import type { ClientOptions } from "./options/client-options.ts";
+import { CoordinationError, localRefusal, noSuchKeyspace } from "./errors.ts";
+import { type MethodCore, readStatus, stubs } from "./methods.ts";
+import {
+  warnOfCallOptions,
+  warnOfClientOptions,
+  warnOfMapWatchOptions,
+  warnOfScanInput,
+  warnOfWatchInput,
+  warnOfWatchOptions,
+} from "./options/option-names.ts";
+import { isDecided, randomClientId, RequestIds } from "./calls/request-ids.ts";
+import type {
+  ClientCluster,
+  ClientDirectory,
+  ClientKeyspaces,
+  ClientMoves,
+  ClientOwnership,
+  WatchInput,
+} from "./requests.ts";
+import { RouteCache } from "./routing/route-cache.ts";
+import type { RouteCacheOptions } from "./routing/types.ts";
+import { type ScanInput, scanRanges } from "./scan.ts";
+import { SeenRevisions } from "./calls/seen-revisions.ts";
+import { Servers } from "./servers.ts";
+import { type ReadStatus, shareStatusReads } from "./calls/status-reads.ts";
+import { warnOfSpan } from "./options/unknown-fields.ts";
+import { VersionGate } from "./calls/version-gate.ts";
+import { type WatchContext, watchFrames, type WatchOptions } from "./watch/watch.ts";
+import { CallWindow } from "./calls/window.ts";
+import { ShardMapCache } from "./shards/map-cache.ts";
+import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
+import { type Destination, Redirects } from "./shards/redirects.ts";
+
+const DEFAULT_DEADLINE_MS = 5_000;
+const BACKGROUND_STATUS_MS = 2_000;
+/** How often an unknown leader's address is asked for. */
+const STATUS_INTERVAL_MS = 10_000;
+/** How often it is asked who is there while the known servers are of no use. */
+const SEARCH_INTERVAL_MS = 1_000;
+
+/**
+ * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
+ * errors.proto until its deadline, and then throws a {@link CoordinationError}. The client rejects
+ * a response that is older than one it has seen, or that comes from another cluster than the first.
+ */
+export class Client {
+  readonly directory: ClientDirectory;
+  readonly ownership: ClientOwnership;
+  readonly keyspaces: ClientKeyspaces;
+  readonly moves: ClientMoves;
+  readonly cluster: ClientCluster;
+  /** Where warnings of ignored options go; undefined: to `process.emitWarning`. */
+  readonly warningLog: ClientOptions["warningLog"];
+  readonly #options: ClientOptions;
+  readonly #methods: MethodCore;
+  readonly #readStatus: ReadStatus;
+  readonly #servers: Servers;
+  readonly #seen: SeenRevisions;
+  readonly #ids: RequestIds;
+  readonly #redirects: Redirects;
+  readonly #context: WatchContext;
+  readonly #shardMap: ShardMapCache;
+  readonly #window: CallWindow;
+  readonly #closing = new AbortController();
+  #lastStatusMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ClientOptions) {
+    this.warningLog = options.warningLog;
+    warnOfClientOptions(options, this.warningLog);
+    this.#options = options;
+    this.#servers = new Servers({ ...options, onLost: () => this.#searchServers() });
+    this.#seen = new SeenRevisions(options.clock);
+    this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
+    this.#redirects = new Redirects(this.clientId);
+    const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = options;
+    const { signal: closed } = this.#closing;
+    this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
+    this.#shardMap = new ShardMapCache(this.#context);
+    this.#window = new CallWindow({ clock, timers, defaultDeadlineMs });
+    this.#methods = this.#core();
+    this.#readStatus = shareStatusReads(options, defaultDeadlineMs, (group, limits) =>
+      readStatus(this.#methods, group, limits),
+    );
+    const { cluster, directory, keyspaces, moves, ownership } = stubs(this.#methods);
+    this.directory = directory;
+    this.ownership = ownership;
+    this.moves = moves;
+    this.keyspaces = this.#notingGroups(keyspaces);
+    this.cluster = {
+      ...cluster,
+      getStatus: async (_request, limits = {}) => {
+        warnOfCallOptions(limits, this.warningLog);
+        const status = await readStatus(this.#methods, undefined, limits);
+        this.#noteStatus(status);
+        return status;
+      },
+    };
+  }
+
+  /** The client id in every request id of this client. */
+  get clientId(): string {
+    return this.#ids.clientId;
+  }
+
+  /** The id of the cluster that answered first; undefined: none has answered yet. */
+  get clusterId(): string | undefined {
+    return this.#seen.clusterId;
+  }
+
+  /** The highest revision of a group that this client has seen; undefined: none yet. */
+  seenRevision(group: GroupId): Revision | undefined {
+    return this.#seen.revision(group);
+  }
+
+  /**
+   * Creates a request id for one mutation of a group, so that the caller can retry the mutation
+   * after a call's deadline. Reads the group's revision first unless a recent one is known.
+   *
+   * Use the id within ten minutes. After that the group rejects it with EXPIRED_ID, as it also does
+   * once 1,000 later ids were created while no call with this one was in flight. Until a call with
+   * the id succeeds or is rejected, or the id is abandoned, the group keeps the responses for all
+   * later ids of this client.
+   */
+  async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
+    warnOfCallOptions(options, this.warningLog);
+    if (!this.#knowsRevision(group)) await this.#readRevision(group, options);
+    return this.#makeRequestId(group);
+  }
+
+  #knowsRevision(group: GroupId): boolean {
+    return this.#seen.recentRevision(group, RECENT_REVISION_MS) !== undefined;
+  }
+
+  async #readRevision(group: GroupId, options: CallOptions): Promise<void> {
+    this.#noteStatus(await this.#readStatus(group, options), group);
+  }
+
+  #makeRequestId(group: GroupId): api.RequestId {
+    const seenRevision = this.#seen.revision(group);
+    if (seenRevision === undefined) {
+      throw new CoordinationError({
+        refusal: localRefusal(
+          "NOT_FOUND",
+          `no server names group ${group}; use a group that cluster.getStatus lists`,
+          { metadata: { group: String(group) } },
+        ),
+        outcome: "notApplied",
+        attempts: [],
+        requestId: undefined,
+      });
+    }
+    return this.#ids.make(group, seenRevision);
+  }
+
+  /** Declares that the id will not be retried, so that the group can drop its response. */
+  abandonRequestId(group: GroupId, id: api.RequestId): void {
+    this.#ids.abandon(group, id);
+  }
+
+  /**
+   * Watches ranges. Yields a snapshot (or continues after a resume token), and then every change in
+   * order, without gaps or duplicates. Snapshots and revisions that the server sent in several
+   * frames are reassembled, so every frame has a token and can be acted on.
+   *
+   * When a stream ends or goes silent, the watch resumes on another server from the last token. It
+   * has no deadline, and ends without an error when the signal is aborted. Throws a
+   * CoordinationError for errors that every server would return: COMPACTED (with
+   * `failIfCompacted`), INVALID, DENIED, NOT_FOUND, CLUSTER_MISMATCH.
+   */
+  watch(request: WatchInput = {}, options: WatchOptions = {}): AsyncIterable<api.WatchFrame> {
+    warnOfSpan(request.span, this.warningLog);
+    warnOfWatchInput(request, this.warningLog);
+    warnOfWatchOptions(options, this.warningLog);
+    return watchFrames(this.#context, request, options);
+  }
+
+  /**
+   * Yields which shard has which keys and which servers have which shard, at once and after each
+   * change. A map may repeat, and is never older than the last. Resumes and ends as {@link watch}
+   * does; a router answers DENIED. Calls do not need this: the client keeps a copy of its own.
+   */
+  watchShardMap(options: Pick<WatchOptions, "signal"> = {}): AsyncIterable<WatchedShardMap> {
+    warnOfMapWatchOptions(options, this.warningLog);
+    return watchShardMap(this.#context, options.signal);
+  }
+
+  /**
+   * Yields every range of a span in key order, at one revision per shard. `options` are per page.
+   * If the scan ends without an error, the ranges were checked to leave no gap. Throws COMPACTED if
+   * the scan took so long that its revision is no longer kept; start it again.
+   */
+  scan(input: ScanInput, options: CallOptions = {}): AsyncIterable<api.RangeRecord> {
+    warnOfScanInput(input, this.warningLog);
+    return scanRanges(this, input, options);
+  }
+
+  /**
+   * Opens a cache of a keyspace's routes. With a saved map it resolves at once, even if the cluster
+   * is unavailable. Otherwise it reads the keyspace, which can throw like any call, and waits for
+   * the watch's snapshot until the deadline, or until a part of a split keyspace turns out to be
+   * unavailable. Keys that have not arrived by then are looked up on demand.
+   */
+  routes(options: RouteCacheOptions, limits: CallOptions = {}): Promise<RouteCache> {
+    const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
+    const own = { client: this, clientId: randomClientId(prng), closed: this.#closing.signal };
+    return RouteCache.open({ ...own, clock, timers, prng, defaultDeadlineMs }, options, limits);
+  }
+
+  /** Ends all watches and calls in flight, and closes all channels. */
+  close(): void {
+    this.#closing.abort();
+    this.#window.close();
+    this.#servers.close();
+  }
+
+  #core(): MethodCore {
+    const { clock, timers } = this.#options;
+    const defaultDeadlineMs = this.#options.defaultDeadlineMs ?? DEFAULT_DEADLINE_MS;
+    const caller = new Caller({ ...this.#context, defaultDeadlineMs });
+    const gate = new VersionGate({
+      clock,
+      timers,
+      closed: this.#closing.signal,
+      defaultDeadlineMs,
+      readStatus: (options) => this.#readStatus(ROOT_GROUP, options),
+      reachQuorum: (options) =>
+        this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, options),
+    });
+    return {
+      requireVersion: (need, options) => gate.require(need, options),
+      call: async (spec, options) => {
+        const answer = await caller.call(spec, options);
+        this.#learnLeaderAddresses();
+        return answer;
+      },
+      withRequestId: (given, group, options, run) =>
+        this.#withRequestId(given, group, options, run),
+      groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
+      shardMap: this.#shardMap,
+      window: this.#window,
+      warningLog: this.warningLog,
+    };
+  }
+
+  /** Remembers the group of every keyspace that an answer names. */
+  #notingGroups(keyspaces: ClientKeyspaces): ClientKeyspaces {
+    return {
+      ...keyspaces,
+      createKeyspace: async (input, options) => {
+        const answer = await keyspaces.createKeyspace(input, options);
+        this.#shardMap.noteKeyspaces(answer.header, [answer.keyspace]);
+        return answer;
+      },
+      listKeyspaces: async (input, options) => {
+        const answer = await keyspaces.listKeyspaces(input, options);
+        this.#shardMap.noteKeyspaces(answer.header, answer.keyspaces);
+        return answer;
+      },
+    };
+  }
+
+  #withRequestId<Answer>(
+    given: api.RequestId | undefined,
+    group: GroupId,
+    options: CallOptions,
+    run: (requestId: api.RequestId, options: CallOptions, group: GroupId) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { clock, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
+    const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
+    const left = (): CallOptions =>
+      Object.assign({}, options, { deadlineMs: Math.max(0, endMs - clock.nowMs()) });
+    const send = (to: Destination, onId?: (id: api.RequestId) => void): Promise<Answer> =>
+      this.#inGroup(to, left, (id) => {
+        onId?.(id);
+        return run(id, left(), to.group);
+      });
+    const first = { group, id: given };
+    return options.stayInGroup ? send(first) : this.#redirects.follow(first, send);
+  }
+
+  async #inGroup<Answer>(
+    { group, id: given }: Destination,
+    left: () => CallOptions,
+    run: (requestId: api.RequestId) => Promise<Answer>,
+  ): Promise<Answer> {
+    for (;;) {
+      if (given === undefined && !this.#knowsRevision(group))
+        await this.#readRevision(group, left());
+      // No await before `begin`: a burst of calls would give up ids that have not started yet.
+      const id = given ?? this.#makeRequestId(group);
+      this.#ids.begin(group, id);
+      let isResolved = false;
+      try {
+        const answer = await run(id);
+        isResolved = true;
+        return answer;
+      } catch (error) {
+        if (!(error instanceof CoordinationError)) throw error;
+        isResolved = isDecided(error, given === undefined);
+        if (given !== undefined || !this.#hasExpiredUnused(error, group, id)) throw error;
+      } finally {
+        this.#ids.end(group, id, isResolved);
+      }
+    }
+  }
+
+  /**
+   * Whether an id had expired before any attempt could have been applied: it was made from the
+   * revision of a server that was far behind. Then nothing was run by it, and a new one may be made
+   * from the revision that the refusal tells. That is noted even if this id may not be replaced.
+   */
+  #hasExpiredUnused(error: CoordinationError, group: GroupId, id: api.RequestId): boolean {
+    if (error.reason !== "EXPIRED_ID") return false;
+    const revision = Number(error.refusal.metadata["revision"]);
+    if (!Number.isSafeInteger(revision) || revision <= id.seenRevision) return false;
+    this.#seen.observe(group, revision as Revision, true);
+    return error.attempts
+      .slice(0, -1)
+      .every(({ reason }) => reasonRow(reason).outcome !== "unknown");
+  }
+
+  async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {
+    let pageToken = "";
+    for (;;) {
+      const known = this.#shardMap.groupOf(keyspace);
+      if (known !== undefined) return known;
+      const page = await this.keyspaces.listKeyspaces({ pageToken, skipCounts: true }, options);
+      pageToken = page.nextPageToken;
+      if (pageToken === "" && this.#shardMap.groupOf(keyspace) === undefined) break;
+    }
+    throw noSuchKeyspace(keyspace);
+  }
+
+  /** Only the revision of `caughtUpGroup` is recent: the server may be replaying the others. */
+  #noteStatus(status: api.ClusterStatus, caughtUpGroup?: GroupId): void {
+    // One that takes no part may have known the others long ago.
+    const isCurrent = status.abstention === undefined;
+    this.#servers.noteServers(status.servers, { isCurrent });
+    for (const { group, revision } of status.groups) {
+      this.#seen.observe(group, revision, group === caughtUpGroup);
+    }
+  }
+
+  /** In the background, and rarely: a leader's address saves a hop, nothing depends on it. */
+  #learnLeaderAddresses(): void {
+    if (!this.#servers.missesLeaderAddress || !this.#takeStatusTurn(STATUS_INTERVAL_MS)) return;
+    this.cluster.getStatus({}, { deadlineMs: BACKGROUND_STATUS_MS }).catch((error: unknown) => {
+      if (!(error instanceof CoordinationError)) throw error;
+    });
+  }
+
+  /**
+   * Every known server is asked, not the first that answers: each that has left the cluster knows
+   * only those of its own time, and the way to today's leads through the one that left last.
+   */
+  #searchServers(): void {
+    if (!this.#takeStatusTurn(SEARCH_INTERVAL_MS)) return;
+    for (const address of this.#servers.addresses) void this.#askForServers(address);
+  }
+
+  async #askForServers(address: string): Promise<void> {
+    const { cluster } = this.#servers.channel(address).services;
+    const answer = await cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS });
+    if (!answer.ok || this.#closing.signal.aborted) return;
+    const { abstention, header, servers } = answer.value;
+    const claim = { presentState: false, isCurrent: false };
+    if (this.#seen.judge(header, this.#seen.floors(), claim) !== "accepted") return;
+    // One that hears no leader may have been removed without knowing it.
+    const isCurrent = abstention === undefined && header.leaderServerId !== undefined;
+    this.#servers.noteServers(servers, { isCurrent });
+  }
+
+  #takeStatusTurn(intervalMs: number): boolean {
+    const nowMs = this.#options.clock.nowMs();
+    if (this.#closing.signal.aborted || nowMs - this.#lastStatusMs < intervalMs) return false;
+    this.#lastStatusMs = nowMs;
+    return true;
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * The clock and the timers of an ordinary process.
+ */
+
+import { performance } from "node:perf_hooks";
+import type { MonotonicMs } from "../../../common/base/brands.ts";
+import { startTimer } from "../../../common/base/time/long-timer.ts";
+import type { Clock, Timers } from "../ports.ts";
+
+/** The process's monotonic clock. It stops during a suspend, so a seat needs an `OwnerClock`. */
+export const processClock: Clock = { nowMs: () => performance.now() as MonotonicMs };
+
+/** The process's timers, for clients and seats. */
+export const processTimers: Timers = {
+  after: startTimer,
+  afterReading: (run) => {
+    setImmediate(() => setImmediate(run));
+  },
+  soon: (run) => {
+    queueMicrotask(run);
+  },
+};
+
+export const PROCESS_TIME: { readonly clock: Clock; readonly timers: Timers } = {
+  clock: processClock,
+  timers: processTimers,
+};

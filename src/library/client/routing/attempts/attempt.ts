@@ -1,0 +1,70 @@
+/**
+ * One call of an operation's `send`, with its timeout. The transport sees it as an
+ * {@link AttemptControl}.
+ */
+
+import type { Result } from "../../../../common/base/result.ts";
+import { localRefusal } from "../../errors.ts";
+import type { Clock } from "../../ports.ts";
+import type { Signal } from "../../signals.ts";
+import type { AttemptControl, Destination } from "../types.ts";
+
+/** A call that ends by its own deadline knows whether it was sent, so it is given time to. */
+const OVERDUE_MS = 50;
+/** No handler is slow enough to explain a failure that comes sooner than this. */
+const PROMPT_FAILURE_MS = 250;
+
+/** The `cause` with which a replica answers the repeat of a read that it is still running. */
+export const STILL_RUNNING = "running";
+
+export class Attempt implements AttemptControl {
+  readonly to: Destination;
+  readonly sentMs: number;
+  /** When it counts as unanswered, even if `send` has not returned. */
+  readonly endMs: number;
+  /** When the last part of its response arrived. */
+  progressMs: number = -Infinity;
+  isSpare = false;
+  readonly #clock: Clock;
+  #cancel: (() => void) | undefined;
+  #isAbandoned = false;
+
+  constructor(to: Destination, clock: Clock) {
+    this.to = to;
+    this.sentMs = clock.nowMs();
+    this.endMs = this.sentMs + to.timeoutMs + OVERDUE_MS;
+    this.#clock = clock;
+  }
+
+  onAbandoned(cancel: () => void): void {
+    if (this.#isAbandoned) cancel();
+    else this.#cancel = cancel;
+  }
+
+  noteProgress(): void {
+    this.progressMs = this.#clock.nowMs();
+  }
+
+  abandon(): void {
+    this.#isAbandoned = true;
+    this.#cancel?.();
+  }
+
+  /** Whether the failure, which has just come, shows that the node is not at this address. */
+  showsUnreachable({ isAnswered, refusal }: Signal): boolean {
+    if (isAnswered) return refusal.reason === "WRONG_NODE";
+    if (refusal.reason !== "TRANSIENT" && refusal.reason !== "UNCERTAIN") return false;
+    const { connected } = refusal.metadata;
+    if (connected !== undefined) return connected === "false";
+    return this.#clock.nowMs() - this.sentMs < Math.min(PROMPT_FAILURE_MS, this.to.timeoutMs / 2);
+  }
+}
+
+export function noAnswer(address: string): Signal {
+  return { refusal: localRefusal("UNCERTAIN", `${address} did not answer`), isAnswered: false };
+}
+
+/** Whether the response came from the node that the attempt was meant for. */
+export function isOfNode(answer: Result<unknown, Signal>): boolean {
+  return answer.ok || (answer.error.isAnswered && answer.error.refusal.reason !== "WRONG_NODE");
+}

@@ -1,0 +1,156 @@
+/**
+ * When the directory may be asked about a route that has failed. It is kept for all operations of
+ * a cache: they do not each ask, and those that are too short to wait still get somewhere together.
+ *
+ * A range is asked about less and less often while the directory knows no better. A silent node is
+ * asked about once after a third of its lease, for all its ranges, and if it still owns them, next
+ * when that lease must be over. Beside a watch it is asked about only when the watch is overdue
+ * with the end of that lease (decision 0028). A node that outlives it may only be slow, so one
+ * range again stands for all (decision 0051).
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import type { Bytes } from "../../../common/base/bytes.ts";
+import { GRACE_MS } from "../../../common/base/time/lease-timing.ts";
+import { Recent } from "../../../common/base/collections/recent.ts";
+import type { Descriptor } from "../../../common/wire/api.ts";
+import { DELAYS, Retry } from "../retry.ts";
+import type { Knowledge } from "./knowledge.ts";
+import type { CachedRoute } from "./map/packed-route.ts";
+import type { Silence } from "./map/targets.ts";
+import type { Refresher } from "./refresher.ts";
+
+const DOUBTS_KEPT = 4_096;
+/** After the end of a lease: time for the next grant, and for many clients to come one by one. */
+const REGRANT_MS = { min: 400, max: 900 };
+const RECHECK_MS_MIN = 250;
+/** Under a long lease the node may come back elsewhere, or an operator may step in. */
+const SILENT_PAUSE_MS_MAX = 10_000;
+/** For a watch to bring what has happened at the directory. */
+export const WATCH_LAG_MS = 1_000;
+
+/** About one descriptor. */
+export interface Doubt {
+  /** Of the first failure since the directory was last asked. */
+  sinceMs: number;
+  /** undefined: nothing has called for the directory yet. */
+  askAtMs: number | undefined;
+  readonly retry: Retry;
+}
+
+export interface Question {
+  readonly position: Bytes;
+  readonly route: CachedRoute;
+  readonly doubt: Doubt;
+  /** What a storage node has named; 0: nothing. */
+  readonly floor: Revision;
+  /** The owner's, if that is why it is asked. */
+  readonly silence: Silence | undefined;
+}
+
+export class Doubts {
+  readonly #known: Knowledge;
+  readonly #refresher: Refresher;
+  readonly #doubts = new Recent<string, Doubt>(DOUBTS_KEPT);
+
+  constructor(known: Knowledge, refresher: Refresher) {
+    this.#known = known;
+    this.#refresher = refresher;
+  }
+
+  about({ descriptorRevision, rangeId }: Descriptor): Doubt {
+    const { world } = this.#known;
+    const name = `${rangeId} ${descriptorRevision}`;
+    let doubt = this.#doubts.get(name);
+    if (doubt === undefined) {
+      const retry = new Retry(DELAYS.directory, world);
+      doubt = { sinceMs: world.clock.nowMs(), askAtMs: undefined, retry };
+      this.#doubts.set(name, doubt);
+    }
+    return doubt;
+  }
+
+  /** The descriptor has served after all. */
+  lift(doubt: Doubt): void {
+    doubt.sinceMs = Number.POSITIVE_INFINITY;
+    doubt.askAtMs = undefined;
+    doubt.retry.reset();
+  }
+
+  /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
+  isLeftToWatch({ floor, position, route }: Question): boolean {
+    const { descriptorRevision, group } = route.descriptor;
+    const revision = Math.max(floor, descriptorRevision);
+    return this.#known.isWatched(position) && revision <= (this.#known.watchedTo.get(group) ?? 0);
+  }
+
+  /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */
+  waitMs(question: Question): number {
+    const { doubt, silence } = question;
+    const earliestMs = this.isLeftToWatch(question) ? this.#overdueMs(silence) : 0;
+    const atMs = Math.max(earliestMs, doubt.askAtMs ?? 0, silence?.askAtMs ?? 0);
+    return atMs - this.#known.world.clock.nowMs();
+  }
+
+  /** Resolves with whether the directory has answered. */
+  async ask(question: Question): Promise<boolean> {
+    const { doubt, floor, position, route, silence } = question;
+    const { clock } = this.#known.world;
+    const askedMs = clock.nowMs();
+    if (silence !== undefined) this.#putOffNext(question, silence);
+    const refusal = await this.#refresher.refresh(position, floor);
+    // Without the directory even a hint that has failed is better than what it was laid over.
+    if (refusal === undefined) this.#known.map.dropHint(route.descriptor);
+    const isChanged = !isSameRoute(this.#known.map.find(position), route);
+    if (silence !== undefined && (isChanged || refusal !== undefined)) {
+      silence.askAtMs = 0;
+      silence.watchedAskAtMs = 0;
+      if (isChanged) silence.lostRangeAtMs = clock.nowMs();
+    }
+    const nowMs = clock.nowMs();
+    if (refusal === undefined) doubt.sinceMs = nowMs;
+    if (silence !== undefined && refusal === undefined && !isChanged) {
+      silence.hasOutlivedLease ||= askedMs >= this.#leaseEndMs(silence);
+      // The node's timer sets the pace. A backoff for each range would only delay the failover.
+      doubt.askAtMs = askedMs + RECHECK_MS_MIN;
+    } else if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) {
+      // Of many who have waited for one answer, the first sets the time of the next.
+      doubt.askAtMs = nowMs + doubt.retry.nextMs();
+    }
+    return refusal === undefined;
+  }
+
+  /** The answer about one range of a silent node will do for all, unless that one has changed. */
+  #putOffNext(question: Question, silence: Silence): void {
+    const { clock, prng } = this.#known.world;
+    const [nowMs, leaseEndMs] = [clock.nowMs(), this.#leaseEndMs(silence)];
+    const thirdMs = this.#known.terms.leaseDurationMs / 3;
+    if (nowMs - silence.lostRangeAtMs < thirdMs) return;
+    if (this.isLeftToWatch(question)) {
+      silence.watchedAskAtMs = nowMs + SILENT_PAUSE_MS_MAX;
+    } else if (nowMs < leaseEndMs) {
+      const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
+      silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);
+    } else if (silence.hasOutlivedLease) {
+      // Once a new leader's grace cannot explain that either, the node is probably only slow.
+      const pauseMs = Math.min((nowMs - leaseEndMs - GRACE_MS) / 2, thirdMs, SILENT_PAUSE_MS_MAX);
+      silence.askAtMs = nowMs + this.#known.jittered(Math.max(RECHECK_MS_MIN, pauseMs));
+    }
+  }
+
+  /** When a watch should have told of a silent node's end. */
+  #overdueMs(silence: Silence | undefined): number {
+    if (silence === undefined) return Infinity;
+    return Math.max(this.#leaseEndMs(silence) + WATCH_LAG_MS, silence.watchedAskAtMs);
+  }
+
+  /** At the latest, if the node died when it fell silent. */
+  #leaseEndMs({ sinceMs }: Silence): number {
+    return sinceMs + this.#known.terms.leaseDurationMs;
+  }
+}
+
+/** Whether a request would be the same by both. */
+export function isSameRoute(a: CachedRoute | undefined, b: CachedRoute | undefined): boolean {
+  return a?.epoch === b?.epoch && a?.nodeId === b?.nodeId && a?.addresses === b?.addresses;
+}

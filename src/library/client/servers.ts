@@ -1,0 +1,257 @@
+/**
+ * The servers that a client knows: their channels, and which one to ask next. Endpoints given by
+ * the user always stay; addresses learnt from the cluster's status come after them.
+ *
+ * All of it is hints: any server answers any call. The group's leader comes first when its address
+ * is known. Then come the servers that hold the group, then the others, and those that failed
+ * within FAILURE_MEMORY_MS last. Among equals, the one that answered last comes first.
+ */
+
+import { assert } from "../../common/base/assert.ts";
+import type { GroupId, MonotonicMs, ServerId } from "../../common/base/brands.ts";
+import type { Prng } from "../../common/base/prng.ts";
+import type { Header, Refusal, ServerStatus, ShardServers } from "../../common/wire/api.ts";
+import type { ChannelFactory, ServerChannel } from "./channel.ts";
+import type { Clock, Timers } from "./ports.ts";
+import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
+
+/** Long enough that calls don't queue up at a dead server, short enough to notice its return. */
+const FAILURE_MEMORY_MS = 5_000;
+
+export type WatchPlace = "spread" | "lastGood";
+
+/** Whether the server that refused is no part of the cluster any more. */
+export function isRemoved(refusal: Refusal): boolean {
+  return refusal.metadata["cause"] === "removed";
+}
+
+export class Servers {
+  readonly #endpoints: readonly string[];
+  readonly #makeChannel: ChannelFactory;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  readonly #onLost: () => void;
+  readonly #channels = new Map<string, RedialingChannel>();
+  readonly #failedAt = new Map<string, MonotonicMs>();
+  /** The group that a server's last failure was about, if it answered and named one. */
+  readonly #failedFor = new Map<string, string | undefined>();
+  readonly #heardAt = new Map<string, MonotonicMs>();
+  /** When a watch was left that it had told nothing. It may still be good for calls. */
+  readonly #silentAt = new Map<string, MonotonicMs>();
+  readonly #leaders = new Map<GroupId, ServerId>();
+  /** Where a server answered from; better than what it says of itself, which we may not reach. */
+  readonly #answeredFrom = new Map<ServerId, string>();
+  #stated: ReadonlyMap<ServerId, string> = new Map();
+  #holders: ReadonlyMap<GroupId | undefined, readonly ServerId[]> = new Map();
+  #addresses: readonly string[];
+  #lastGood: string | undefined;
+  /** Reads stay at one replica, because another may lag behind what the first has shown. */
+  readonly #lastGoodFor = new Map<GroupId | undefined, string>();
+  /** Where the turn starts: a random endpoint at first, so that clients spread. */
+  #turn: number;
+
+  constructor(options: {
+    readonly endpoints: readonly string[];
+    readonly channels: ChannelFactory;
+    readonly clock: Clock;
+    readonly timers: Timers;
+    readonly prng: Prng;
+    /** The cluster may have other servers by now: one was removed, or none had an answer. */
+    readonly onLost: () => void;
+  }) {
+    assert(options.endpoints.length > 0, "a client needs at least one endpoint");
+    this.#endpoints = [...new Set(options.endpoints)];
+    this.#addresses = this.#endpoints;
+    this.#makeChannel = options.channels;
+    this.#clock = options.clock;
+    this.#timers = options.timers;
+    this.#onLost = options.onLost;
+    this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
+  }
+
+  /** Endpoints first, then what the cluster's status named of servers that no endpoint leads to. */
+  get addresses(): readonly string[] {
+    return this.#addresses;
+  }
+
+  /** How many servers are known. One may have two addresses: an endpoint, and the one it states. */
+  get count(): number {
+    return this.#stated.size || this.#endpoints.length;
+  }
+
+  channel(address: string): ServerChannel {
+    let channel = this.#channels.get(address);
+    if (channel === undefined) {
+      channel = new RedialingChannel(address, {
+        channels: this.#makeChannel,
+        clock: this.#clock,
+        timers: this.#timers,
+        onReplaced: () => this.#noteReplaced(address),
+      });
+      this.#channels.set(address, channel);
+    }
+    return channel;
+  }
+
+  /**
+   * The best server that is not excluded; undefined when all are. A `watch` shuns servers whose
+   * watches were silent; one that is "spread" ignores the last good one: every replica serves it.
+   */
+  pick(options: {
+    readonly group: GroupId | undefined;
+    readonly exclude: ReadonlySet<string>;
+    readonly watch?: WatchPlace;
+    /** Any replica will do, so the leader is no better than the others. */
+    readonly mayLag?: boolean | undefined;
+  }): string | undefined {
+    const leader = options.mayLag ? undefined : this.#leaderAddress(options.group);
+    if (leader !== undefined && options.watch === undefined && !this.#failedAt.has(leader)) {
+      if (!options.exclude.has(leader) && this.addresses.includes(leader)) return leader;
+    }
+    const addresses = this.addresses.filter((address) => !options.exclude.has(address));
+    const troubles =
+      options.watch === undefined ? [this.#failedAt] : [this.#failedAt, this.#silentAt];
+    let healthy = addresses.filter((one) => !troubles.some((at) => this.#isRecent(at.get(one))));
+    // Calls to a dead shard fail at every server. Other calls must still find those that run.
+    if (healthy.length === 0 && options.group !== undefined && options.watch === undefined) {
+      const group = String(options.group);
+      healthy = addresses.filter((one) => (this.#failedFor.get(one) ?? group) !== group);
+    }
+    if (leader !== undefined && healthy.includes(leader)) return leader;
+    const best = this.#holdersAmong(healthy, options.group);
+    const last = best === healthy ? this.#lastGood : this.#lastGoodFor.get(options.group);
+    if (options.watch !== "spread" && last !== undefined && best.includes(last)) return last;
+    const candidates = best.length > 0 ? best : addresses;
+    const all = this.addresses;
+    for (let step = 0; step < all.length; step++) {
+      const address = all[(this.#turn + step) % all.length];
+      if (address !== undefined && candidates.includes(address)) {
+        this.#turn = (this.#turn + step + 1) % all.length;
+        return address;
+      }
+    }
+    return undefined;
+  }
+
+  /** Whether a leader is named whose address nobody has told us. */
+  get missesLeaderAddress(): boolean {
+    for (const leader of this.#leaders.values()) {
+      if (this.#addressOf(leader) === undefined) return true;
+    }
+    return false;
+  }
+
+  /** Whether the server has answered no call for so long. */
+  isSilent(address: string, forMs: number): boolean {
+    return this.#clock.nowMs() - (this.#heardAt.get(address) ?? -Infinity) >= forMs;
+  }
+
+  /** It has answered a call, if only to refuse it. */
+  noteHeard(address: string): void {
+    this.#heardAt.set(address, this.#clock.nowMs());
+  }
+
+  noteAnswer(address: string, header: Header): void {
+    this.noteHeard(address);
+    this.#failedAt.delete(address);
+    this.#lastGood = address;
+    this.#lastGoodFor.set(header.group, address);
+    if (this.#answeredFrom.get(header.serverId) !== address) {
+      this.#answeredFrom.set(header.serverId, address);
+      this.#listAddresses();
+    }
+    if (header.leaderServerId === undefined) this.#leaders.delete(header.group);
+    else this.#leaders.set(header.group, header.leaderServerId);
+  }
+
+  /** It did not answer, or can't at present: others are asked first for a while. */
+  noteFailure(address: string, refusal: Refusal): void {
+    if (isRedialled(refusal)) return;
+    if (isRemoved(refusal)) this.#onLost();
+    this.#failedFor.set(address, refusal.metadata["group"]);
+    this.#failedAt.set(address, this.#clock.nowMs());
+    if (this.#lastGood === address) this.#lastGood = undefined;
+  }
+
+  /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */
+  noteSilentWatch(address: string): void {
+    this.#silentAt.set(address, this.#clock.nowMs());
+  }
+
+  noteHolders(shards: readonly ShardServers[]): void {
+    this.#holders = new Map(shards.map(({ group, serverIds }) => [group, serverIds]));
+  }
+
+  noteNoneAnswers(): void {
+    this.#onLost();
+  }
+
+  /**
+   * The cluster's own list; servers that left it and are no endpoint are dropped. One that may be
+   * old only adds.
+   */
+  noteServers(
+    servers: readonly ServerStatus[],
+    { isCurrent }: { readonly isCurrent: boolean },
+  ): void {
+    const stated = servers
+      .filter((server) => server.grpcAddress !== "")
+      .map((server) => [server.serverId, server.grpcAddress] as const);
+    this.#stated = new Map(isCurrent ? stated : [...stated, ...this.#stated]);
+    this.#listAddresses();
+    const known = new Set(this.#addresses);
+    for (const [address, channel] of this.#channels) {
+      if (known.has(address)) continue;
+      channel.close();
+      this.#channels.delete(address);
+      this.#failedAt.delete(address);
+      this.#failedFor.delete(address);
+      this.#silentAt.delete(address);
+      this.#heardAt.delete(address);
+    }
+  }
+
+  close(): void {
+    for (const channel of this.#channels.values()) channel.close();
+    this.#channels.clear();
+  }
+
+  /** The server was not to blame, and whatever forgot this connection may have forgotten all. */
+  #noteReplaced(address: string): void {
+    this.#failedAt.delete(address);
+    this.#silentAt.delete(address);
+    this.#lastGood = address;
+    for (const channel of this.#channels.values()) channel.suspect();
+  }
+
+  #listAddresses(): void {
+    const others = [...this.#stated].filter(([server]) => {
+      const answered = this.#answeredFrom.get(server);
+      return answered === undefined || !this.#endpoints.includes(answered);
+    });
+    this.#addresses = [...new Set([...this.#endpoints, ...others.map(([, address]) => address)])];
+  }
+
+  /** All of them, if none is known to hold the group. */
+  #holdersAmong(addresses: readonly string[], group: GroupId | undefined): readonly string[] {
+    const holders = this.#holders.get(group)?.map((server) => this.#addressOf(server));
+    const among = holders && addresses.filter((address) => holders.includes(address));
+    return among?.length ? among : addresses;
+  }
+
+  #leaderAddress(group: GroupId | undefined): string | undefined {
+    const leader = group === undefined ? undefined : this.#leaders.get(group);
+    return leader === undefined ? undefined : this.#addressOf(leader);
+  }
+
+  #addressOf(server: ServerId): string | undefined {
+    const answered = this.#answeredFrom.get(server);
+    return answered !== undefined && this.addresses.includes(answered)
+      ? answered
+      : this.#stated.get(server);
+  }
+
+  #isRecent(failedAt: MonotonicMs | undefined): boolean {
+    return failedAt !== undefined && this.#clock.nowMs() - failedAt < FAILURE_MEMORY_MS;
+  }
+}

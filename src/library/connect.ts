@@ -1,0 +1,86 @@
+/**
+ * `connect`: the entry point for an ordinary process, with gRPC to the cluster, a LevelDB store in
+ * each node's data directory, and the process's own clocks and signals.
+ */
+
+import { optionCheck } from "../common/base/text/unknown-options.ts";
+import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
+import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
+import { openNodeData } from "./fence/stores/node-data.ts";
+import { OwnerClock } from "./fence/process/owner-clock.ts";
+import { openTransfer } from "./replication/grpc/transfer.ts";
+import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
+import { Cadastre } from "./cadastre.ts";
+import { isAddress } from "./claim.ts";
+import { checkLimits } from "./errors.ts";
+import { NodeAgent } from "./http/node-agent.ts";
+import { type Logger, openLog } from "./observe/log.ts";
+import { onSignals } from "./signals.ts";
+
+const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
+  timeoutMs: true,
+  tls: true,
+  logger: true,
+});
+
+/** Below the 5 s after which Node's HTTP server closes an idle connection. */
+const IDLE_CONNECTION_MS = 4_000;
+
+/** The options of `connect`. */
+export interface ConnectOptions {
+  /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
+  readonly timeoutMs?: number | undefined;
+  /** Connects with TLS, and identifies this process by certificate or token. */
+  readonly tls?: TlsOptions | undefined;
+  /**
+   * Receives changes of ownership, lease trouble, failed requests and warnings. Default: no log.
+   *
+   * @example
+   * connect("127.0.0.1:7400", { logger: pino().child({ name: "cadastre" }) });
+   */
+  readonly logger?: Logger | undefined;
+}
+
+/**
+ * Returns a handle to a cluster. Nothing is sent until the handle is used.
+ *
+ * @param endpoints One or more servers as `host:port`, in an array or separated by commas. The
+ *   other servers are discovered from these.
+ */
+export function connect(
+  endpoints: string | readonly string[],
+  options: ConnectOptions = {},
+): Cadastre {
+  const { logger, timeoutMs = 10_000, tls } = options;
+  const servers = [endpoints]
+    .flat()
+    .join(",")
+    .trim()
+    .split(/\s*,\s*/);
+  const bad = servers.find((one): boolean => !isAddress(one));
+  if (bad !== undefined) {
+    throw new TypeError(`"${bad}" is not a server address; give host:port, as in 127.0.0.1:7400`);
+  }
+  checkLimits({ timeoutMs });
+  const clock = new OwnerClock();
+  const log = openLog(logger, clock, processTimers);
+  warnOfConnectOptions(options, log);
+  warnOfTlsOptions(tls, log);
+  const files = tls && tlsFilesOf(tls);
+  if (files !== undefined && log !== undefined) {
+    files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
+  }
+  return new Cadastre({
+    log,
+    client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls, warningLog: log }),
+    clock,
+    timers: processTimers,
+    agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
+    tls: files,
+    openNodeData,
+    openTransfer: (address, serve, ...rest) => openTransfer(address, serve, files, ...rest),
+    startRenewalThread: () => startRenewalThread(servers, { tls }),
+    onSignals,
+    onHttpListener: () => {},
+  });
+}

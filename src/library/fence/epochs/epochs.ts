@@ -1,0 +1,51 @@
+/**
+ * The port to the owner's durable memory of epochs: per key span, the largest epoch under which its
+ * data were ever used here (law 17). It lives with the data it fences, never with the directory.
+ */
+
+import type { Epoch } from "../../../common/base/brands.ts";
+import type { Span } from "../../../common/base/span.ts";
+
+/** An epoch about to be used for a span. */
+export interface RememberedEpoch {
+  readonly keyspace: string;
+  readonly span: Span;
+  readonly epoch: Epoch;
+}
+
+/** A high-water mark as a restored cluster gets it. A mover adds the optional fields by itself. */
+export interface ReportedEpoch extends RememberedEpoch {
+  /** The node did not own the span under that epoch, or has dropped the data since. */
+  readonly isCopy?: boolean;
+  /** What the store has of the span. "unrecorded": the store has no record of this epoch. */
+  readonly holds?: "complete" | "partial" | "nothing" | "unrecorded";
+  /** Tells keyspaces of the same name apart. */
+  readonly epochFloor?: Epoch;
+  /** The last write that a complete copy has. */
+  readonly position?: { readonly epoch: Epoch; readonly offset: number } | undefined;
+}
+
+/**
+ * A storage node's fencing high-water marks: the highest epoch it has used for each key. {@link
+ * openNodeData} and {@link openEpochFile} implement it. Only one process may use it at a time.
+ */
+export interface EpochMemory {
+  /**
+   * Stores the epochs atomically, and resolves when they are durable. An epoch never lowers the
+   * mark of any part of its span. Rejects if the storage fails: the node must then serve nothing
+   * under these epochs, and the seat stops.
+   */
+  remember(epochs: readonly RememberedEpoch[]): Promise<void>;
+  /** The highest epoch stored for any span that overlaps this one; 0: none. */
+  highWater(keyspace: string, span: Span): Epoch;
+  /**
+   * The lowest {@link highWater} of any single key in the span; 0: this node never owned some key
+   * of it. The node's data for the span is at least that recent.
+   */
+  lowWater(keyspace: string, span: Span): Epoch;
+  /**
+   * Everything that is stored, for a cluster that was restored from a backup (law 31). Without it,
+   * ranges with local data wait for the operator after a restore.
+   */
+  marks?(): Iterable<ReportedEpoch>;
+}

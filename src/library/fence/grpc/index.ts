@@ -1,0 +1,8 @@
+/**
+ * The public entry point `cadastre/fence/grpc`: answer the clients of your own gRPC service with
+ * the contract's signals, and renew from a thread of its own.
+ */
+
+export { type FailedStatus, refusalToStatus } from "../../../common/wire/status-details.ts";
+export { type RenewalThread, startRenewalThread } from "./renewal-thread.ts";
+export { unary } from "./unary.ts";

@@ -1,0 +1,48 @@
+/**
+ * The first step of a graceful shutdown: the node asks to be drained, and waits while the planner
+ * hands its ranges to other nodes. The hand-overs themselves are ordinary ones (hand-over.ts).
+ */
+
+import { CoordinationError } from "../client/errors.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+import type { Owner } from "../../common/wire/api.ts";
+import type { SeatOptions } from "./seat-options.ts";
+
+/** Below the 30 s that Kubernetes and most service managers allow before SIGKILL. */
+const LEAVE_MS = 20_000;
+/** A cluster that does not answer within this is not waited for. */
+const CALL_MS = 3_000;
+
+/** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
+export async function handRangesOver(
+  { client, clock, timers, users }: Pick<SeatOptions, "client" | "clock" | "timers" | "users">,
+  owner: Owner,
+  timeoutMs: number | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  if (signal.aborted) return;
+  const endMs = clock.nowMs() + (timeoutMs ?? LEAVE_MS);
+  const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
+  try {
+    await client.ownership.drainNode(owner, limits);
+  } catch (error) {
+    // Such a cluster has no auto keyspaces.
+    const isOld =
+      error instanceof CoordinationError && error.refusal.metadata["cause"] === "clusterVersion";
+    if (isOld) return;
+    throw error;
+  }
+  // A shard that does not answer hands nothing over, so it is not waited for.
+  const request = { nodeId: owner.nodeId, allowPartial: true };
+  // The limit is for other nodes, so it does not cut the queue of this node's flushes short.
+  const hasTime = (): boolean => clock.nowMs() < endMs || users?.isFlushing === true;
+  // Two looks in a row: a plan that was made before the drain may still grant this node a range.
+  const retry = new Retry(DELAYS.urgent, { timers }, signal);
+  let emptyLooks = 0;
+  await retry.until(async () => {
+    if (!hasTime()) return "timedOut";
+    const node = await client.ownership.describeNode(request, limits);
+    emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
+    return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;
+  });
+}

@@ -1,0 +1,264 @@
+/**
+ * Counts a node's admitted requests by range and samples their keys. The guard pays an increment
+ * and a decrement per request. A report costs time only for the ranges that were used, and
+ * is made in slices.
+ */
+
+import type { GroupId } from "../../../common/base/brands.ts";
+import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { type Key, keyToBytes } from "../../../common/base/key.ts";
+import type { Prng } from "../../../common/base/prng.ts";
+import { spansEqual } from "../../../common/base/span.ts";
+import {
+  FLOWS,
+  isAmount,
+  LEVELS,
+  NO_USAGE,
+  REPORT_KEYS_MAX,
+  RESOURCES,
+  SAMPLED_KEY_BYTES_MAX,
+  type Usage,
+} from "../../../common/base/usage.ts";
+import type { ReportLoadRequest } from "../../../common/wire/api.ts";
+import type { GuardedGroup } from "../guard/admission.ts";
+import type { Hold } from "../leases/hold.ts";
+import { KeyspaceTally, rounded, type Tally } from "./keyspace-tally.ts";
+import type { Flows, OwnMeasures, RangeSize } from "./own-measures.ts";
+import { SizeSums } from "./size-sums.ts";
+
+/** What a store knows about a range's load. The library counts the requests. */
+export type StoreUsage = Partial<Omit<Usage, "requests">>;
+
+type Listing = Pick<ReportLoadRequest, "ranges" | "rests">;
+
+export interface Measured {
+  readonly nodeRequests: number;
+  /** Returns the hottest ranges of a group, and the sums of its other ranges. */
+  listing(group: GroupId, rangesMax: number): Listing;
+}
+
+/** What the store has stated about one range. */
+interface Stated {
+  usage: Tally;
+  /** Nothing of it has been reported since the store last added to it. */
+  isNew: boolean;
+  /** For each level, the number of the last report in which it counts. */
+  readonly lastReports: number[];
+  /** The number of the last report that has included the range. */
+  countedIn: number;
+}
+
+/** A sampled key. In a hash keyspace `key` is the position, and `name` what was hashed. */
+interface Sample {
+  readonly hold: Hold;
+  readonly key: Bytes;
+  readonly name: Bytes | undefined;
+}
+
+/** What a report says about a range besides its usage. */
+type Details = Omit<ReportLoadRequest["ranges"][number], "rangeId" | "usage">;
+
+/** A level counts in so many reports, which is a minute. */
+const LEVEL_REPORTS = 12;
+const SLICE_RANGES = 4_000;
+
+export class LoadMeter {
+  readonly #prng: Prng;
+  #used: Hold[] = [];
+  readonly #stated = new Map<string, Stated>();
+  #reportCount = 0;
+  readonly #measures: OwnMeasures | undefined;
+  /** The resources that the application has stated. The library's own figures for them give way. */
+  readonly #statedResources = new Set<keyof Usage>();
+  readonly #sizeSums = new SizeSums();
+  #samples: Sample[] = [];
+  /** On average, one request in this many is sampled. */
+  #stride = 1;
+  #untilSample = 1;
+
+  constructor(prng: Prng, measures?: OwnMeasures) {
+    this.#prng = prng;
+    this.#measures = measures;
+  }
+
+  count(hold: Hold, key: Bytes, name?: Key): void {
+    if (hold.work.unreported++ === 0) this.#used.push(hold);
+    if (--this.#untilSample === 0) this.#sample(hold, key, name);
+  }
+
+  /** Throws a RangeError, and then adds nothing. */
+  add(rangeId: string, usage: StoreUsage): void {
+    const given: Partial<Usage> = { ...usage, requests: 0 };
+    const bad = RESOURCES.find((resource) => !isAmount(given[resource] ?? 0));
+    if (bad !== undefined) throw new RangeError(`${bad} is ${given[bad]}; give 0 to 1e15`);
+    for (const resource of RESOURCES) if (given[resource]) this.#statedResources.add(resource);
+    let stated = this.#stated.get(rangeId);
+    if (stated === undefined) {
+      stated = { usage: { ...NO_USAGE }, isNew: true, lastReports: [0, 0], countedIn: 0 };
+      this.#stated.set(rangeId, stated);
+    }
+    stated.isNew = true;
+    for (const flow of FLOWS) stated.usage[flow] += given[flow] ?? 0;
+    for (const [at, level] of LEVELS.entries()) {
+      if (!given[level]) continue;
+      stated.usage[level] = given[level];
+      stated.lastReports[at] = this.#reportCount + LEVEL_REPORTS;
+    }
+  }
+
+  /** Returns what was measured since the last call. The caller may pause wherever it yields. */
+  *take(groups: readonly GuardedGroup[]): Generator<undefined, Measured> {
+    const [used, samples] = [this.#used, new Map<string, Sample[]>()];
+    for (const sample of this.#samples) {
+      const { rangeId } = sample.hold.record.descriptor;
+      samples.set(rangeId, [...(samples.get(rangeId) ?? []), sample]);
+    }
+    const { dueIds, flows } = this.#measures?.take() ?? {};
+    const usageOf = (rangeId: string): Usage => {
+      dueIds?.delete(rangeId);
+      return this.#withOwn(rangeId, this.#takeStated(rangeId), flows?.get(rangeId));
+    };
+    [this.#used, this.#samples] = [[], []];
+    this.#stride = this.#untilSample = 1;
+    this.#reportCount++;
+    const tallies = new Tallies(groups);
+    let [nodeRequests, looks] = [0, 0];
+    for (const { record, work } of used) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      const [{ rangeId, span }, requests] = [record.descriptor, work.unreported];
+      work.unreported = 0;
+      nodeRequests += requests;
+      const found = tallies.find(rangeId);
+      if (found === undefined) continue;
+      // Requests from before a split, a merge or a lapse count only for the node.
+      const { hold, tally } = found;
+      if (hold.work === work && spansEqual(hold.record.descriptor.span, span)) {
+        tally.add({ rangeId, usage: { ...usageOf(rangeId), requests } });
+      } else tally.total.requests += requests;
+    }
+    for (const [rangeId, stated] of this.#stated) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      if (stated.countedIn === this.#reportCount) continue;
+      const isNew = stated.isNew || dueIds?.has(rangeId) === true;
+      const [usage, tally] = [usageOf(rangeId), tallies.find(rangeId)?.tally];
+      if (tally === undefined) this.#stated.delete(rangeId);
+      else if (isNew) tally.add({ rangeId, usage });
+      else for (const level of LEVELS) tally.total[level] += usage[level];
+    }
+    for (const rangeId of dueIds ?? []) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      const usage = usageOf(rangeId);
+      if (RESOURCES.some((one) => usage[one] > 0))
+        tallies.find(rangeId)?.tally.add({ rangeId, usage });
+    }
+    if (this.#measures !== undefined && !this.#statedResources.has("storedBytes")) {
+      for (const [group, keyspace, bytes] of yield* this.#sizeSums.of(this.#measures, groups))
+        tallies.setStoredBytes(group, keyspace, bytes);
+    }
+    const detailsOf = (rangeId: string): Details => this.#detailsOf(rangeId, samples.get(rangeId));
+    return { nodeRequests, listing: (group, most) => tallies.listing(group, most, detailsOf) };
+  }
+
+  #sizeOf(rangeId: string): RangeSize | undefined {
+    return this.#statedResources.has("storedBytes")
+      ? undefined
+      : this.#measures?.sizes.get(rangeId);
+  }
+
+  #withOwn(rangeId: string, stated: Usage, flows: Flows | undefined): Usage {
+    const usage = { ...stated, storedBytes: this.#sizeOf(rangeId)?.bytes ?? stated.storedBytes };
+    for (const flow of ["logBytes", "networkBytes"] as const)
+      if (!this.#statedResources.has(flow)) usage[flow] = flows?.[flow] ?? 0;
+    return usage;
+  }
+
+  #detailsOf(rangeId: string, samples: readonly Sample[] = []): Details {
+    const size = this.#sizeOf(rangeId);
+    const hasNames = samples.some(({ name }) => name !== undefined);
+    return {
+      keys: samples.map(({ key }) => key),
+      ...(hasNames && { names: samples.map(({ name }) => name ?? EMPTY_BYTES) }),
+      ...(size && { findsMiddle: true, middleKey: size.middleKey }),
+    };
+  }
+
+  #takeStated(rangeId: string): Usage {
+    const stated = this.#stated.get(rangeId);
+    if (stated === undefined) return NO_USAGE;
+    const { lastReports, usage } = stated;
+    [stated.usage, stated.isNew, stated.countedIn] = [{ ...NO_USAGE }, false, this.#reportCount];
+    const lasting = LEVELS.filter((_, at) => (lastReports[at] ?? 0) > this.#reportCount);
+    for (const level of lasting) stated.usage[level] = usage[level];
+    if (lasting.length === 0) this.#stated.delete(rangeId);
+    return usage;
+  }
+
+  /** Gaps and thinning are random, so that a periodic workload cannot hide a key. */
+  #sample(hold: Hold, key: Bytes, given: Key | undefined): void {
+    // The caller may reuse its buffer.
+    if (key.length <= SAMPLED_KEY_BYTES_MAX) {
+      const bytes = given === undefined || given === key ? undefined : keyToBytes(given);
+      const isNamed = bytes && bytes.length <= SAMPLED_KEY_BYTES_MAX && !bytesEqual(bytes, key);
+      const name = isNamed ? new Uint8Array(bytes) : undefined;
+      this.#samples.push({ hold, key: new Uint8Array(key), name });
+    }
+    while (this.#samples.length >= REPORT_KEYS_MAX) {
+      this.#samples = this.#samples.filter(() => this.#prng.chance(0.5));
+      this.#stride *= 2;
+    }
+    this.#untilSample = this.#prng.nextInteger(1, 2 * this.#stride - 1);
+  }
+}
+
+/** The tallies of one round of reports, by group and keyspace. */
+class Tallies {
+  readonly #groups: readonly {
+    readonly keeper: GuardedGroup["keeper"];
+    readonly byKeyspace: Map<string, KeyspaceTally>;
+  }[];
+
+  constructor(groups: readonly GuardedGroup[]) {
+    this.#groups = groups.map(({ keeper }) => ({ keeper, byKeyspace: new Map() }));
+  }
+
+  /** Returns undefined if the node no longer holds the range. */
+  find(rangeId: string): { readonly hold: Hold; readonly tally: KeyspaceTally } | undefined {
+    for (const { byKeyspace, keeper } of this.#groups) {
+      const hold = keeper.hold(rangeId);
+      if (hold === undefined) continue;
+      const { keyspace } = hold.record.descriptor;
+      let tally = byKeyspace.get(keyspace);
+      if (tally === undefined) byKeyspace.set(keyspace, (tally = new KeyspaceTally()));
+      return { hold, tally };
+    }
+    return undefined;
+  }
+
+  /** The sum covers the ranges that the report does not list too. */
+  setStoredBytes(group: GroupId, keyspace: string, bytes: number): void {
+    const byKeyspace = this.#groups.find(({ keeper }) => keeper.group === group)?.byKeyspace;
+    const tally = byKeyspace?.get(keyspace) ?? new KeyspaceTally();
+    byKeyspace?.set(keyspace, tally);
+    tally.total.storedBytes = Math.max(tally.total.storedBytes, bytes);
+  }
+
+  /** Keyspaces share the report equally, and the larger ones get what the smaller ones leave. */
+  listing(group: GroupId, rangesMax: number, detailsOf: (rangeId: string) => Details): Listing {
+    const own = this.#groups.find(({ keeper }) => keeper.group === group)?.byKeyspace ?? [];
+    let room = rangesMax;
+    const parts = [...own]
+      .map(([keyspace, tally]) => ({ keyspace, tally, hottest: tally.hottest() }))
+      .sort((a, b) => a.hottest.length - b.hottest.length)
+      .map(({ hottest, keyspace, tally }, at, all) => {
+        const listed = hottest.slice(0, Math.floor(room / (all.length - at)));
+        room -= listed.length;
+        return { listed, rest: { keyspace, usage: tally.without(listed) } };
+      });
+    const ranges = parts
+      .flatMap(({ listed }) => listed)
+      .map(({ rangeId, usage }) => {
+        return { rangeId, usage: rounded(usage), ...detailsOf(rangeId) };
+      });
+    return { ranges, rests: parts.map(({ rest }) => rest) };
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Asking for a session. A restored cluster may not know where the newest data is, so it first asks
+ * for this node's high-water marks (law 31).
+ */
+
+import type { GroupId } from "../../../common/base/brands.ts";
+import type { CallOptions } from "../../client/calls/call.ts";
+import type { Client } from "../../client/client.ts";
+import type { OpenSessionAnswer, Owner } from "../../../common/wire/api.ts";
+import { BULK_BYTES_MAX, ITEMS_MAX } from "../../../common/wire/limits.ts";
+import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+
+export interface OpenerContext {
+  readonly client: Pick<Client, "ownership">;
+  readonly owner: Owner;
+  readonly group: GroupId;
+  readonly epochs: EpochMemory;
+}
+
+export class SessionOpener {
+  readonly #with: OpenerContext;
+  /** Since the last session. The cluster may reject sessions for minutes after the report. */
+  #hasReported = false;
+
+  constructor(context: OpenerContext) {
+    this.#with = context;
+  }
+
+  /** Throws a CoordinationError. */
+  async open(options: CallOptions): Promise<OpenSessionAnswer> {
+    const { client, epochs, group, owner } = this.#with;
+    for (;;) {
+      const offer = {
+        canReportEpochs: epochs.marks !== undefined,
+        hasReportedEpochs: this.#hasReported,
+      };
+      const answer = await client.ownership.openSession({ owner, group, ...offer }, options);
+      this.#hasReported = false;
+      if (answer.reportEpochsFirst !== true) return answer;
+      for (const part of inParts([...(epochs.marks?.() ?? [])])) {
+        await client.ownership.reportEpochs({ owner, group, ...part }, options);
+      }
+      this.#hasReported = true;
+    }
+  }
+}
+
+/** At least one part, each within the limits of a request. */
+function* inParts(
+  all: readonly RememberedEpoch[],
+): Generator<{ readonly marks: readonly RememberedEpoch[]; readonly isLast: boolean }> {
+  let marks: RememberedEpoch[] = [];
+  let bytes = 0;
+  for (const mark of all) {
+    const { endKey, startKey } = mark.span;
+    const markBytes = mark.keyspace.length + startKey.length + (endKey?.length ?? 0);
+    if (marks.length === ITEMS_MAX || bytes + markBytes > BULK_BYTES_MAX) {
+      yield { marks, isLast: false };
+      [marks, bytes] = [[], 0];
+    }
+    marks.push(mark);
+    bytes += markBytes;
+  }
+  yield { marks, isLast: true };
+}

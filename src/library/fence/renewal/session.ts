@@ -1,0 +1,370 @@
+/**
+ * A seat's session in one group: opened, renewed, opened again when it has ended, and left when the
+ * group has closed it because two processes are this incarnation (law 13). Waits for nothing but
+ * the directory's answers and its own clock.
+ *
+ * A renewal that takes long leaves little of the lease for the next one. So while the cluster or
+ * this process is slow, renewals go out three times as often, and do not wait for each other.
+ */
+
+import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
+import { largest, smallest } from "../../../common/base/collections/extremes.ts";
+import { leaseCall } from "../../client/calls/lease-call.ts";
+import { onPause } from "../../client/calls/own-time.ts";
+import { asCoordinationError } from "../../client/errors.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
+import { limited, Waker } from "../../client/wait.ts";
+import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../../common/wire/api.ts";
+import type { Reason } from "../../../common/wire/errors.ts";
+import { SessionOpener } from "./session-opener.ts";
+import type { EpochMemory } from "../epochs/epochs.ts";
+import { RENEWAL_WAIT_SHARE } from "../../../common/wire/limits.ts";
+import type { GroupContext, GroupSteps } from "../group/group-context.ts";
+import type { LeaseKeeper } from "../leases/lease.ts";
+import type { SentRenewal } from "../leases/lease-steps.ts";
+import { type EventRange, refusedEvent } from "../seat-events.ts";
+import { AskedRenewals } from "./asked-renewals.ts";
+import {
+  DirectSender,
+  type FailedRenewal,
+  type OnRenewed,
+  type OpenSender,
+  type RenewalSender,
+} from "./renewal-sender.ts";
+
+/** A session's base duration; a third of it is the longest interval. */
+const SESSION_DURATION_MS = 10_000;
+const CALL_DEADLINE_MS = 5_000;
+/** With these no other attempt of this process can succeed. */
+const FATAL: ReadonlySet<Reason> = new Set([
+  "STALE_INCARNATION",
+  "NODE_ID_TAKEN",
+  "DENIED",
+  "INVALID",
+  "CLUSTER_MISMATCH",
+]);
+
+/** With these the directory has not judged the renewal: it is away (law 14). */
+const AWAY: ReadonlySet<Reason> = new Set(["TRANSIENT", "UNCERTAIN", "OVERLOADED"]);
+
+export interface SessionContext extends GroupContext {
+  readonly epochs: EpochMemory;
+  /** Fresh random numbers below 2^53; see {@link SeatOptions}. */
+  readonly freshNonce: () => number;
+  /** undefined: the client itself, in this thread. */
+  readonly openSender: OpenSender | undefined;
+  readonly isHealthy: ((range: EventRange) => boolean) | undefined;
+  /**
+   * Another process is this incarnation, said this group: aborts `stopped` in all groups. Resolves
+   * when nothing is held in any of them.
+   */
+  readonly onCopied: (message: string) => Promise<void>;
+}
+
+/** See watch-repair.ts. */
+interface ViewRepair {
+  expect(revision: number): void;
+  restart(): void;
+}
+
+export class GroupSession {
+  readonly #with: SessionContext;
+  readonly #keeper: LeaseKeeper;
+  readonly #on: GroupSteps;
+  readonly #repair: ViewRepair;
+  readonly #waker = new Waker();
+  readonly #retry: Retry;
+  readonly #opener: SessionOpener;
+  readonly #asked: AskedRenewals;
+  readonly #sender: RenewalSender;
+  /** A renewal had no view to send, or one that was too old: this old. */
+  #awaitsView = false;
+  #isRenewed = false;
+  /** The process has asked for a renewal that has not begun yet: others who ask share it. */
+  #isAskedFor = false;
+  /** How long the last renewal took; 0 after one has failed. */
+  #answerMs = 0;
+  /** Of a renewal that was not waited for. */
+  #failedMeanwhile: FailedRenewal | undefined;
+  /** The last renewal succeeded, and nothing has asked for the next one. */
+  #isRoutine = false;
+  /** Another process is this incarnation, the group has said in these words. */
+  #copied: string | undefined;
+  #tooOldAsOf: Revision | undefined;
+  /** The conditions of `wakeUnless` that await the renewal under way; undefined: there is none. */
+  #afterRenewal: (() => boolean)[] | undefined;
+
+  constructor(context: SessionContext, keeper: LeaseKeeper, steps: GroupSteps, repair: ViewRepair) {
+    this.#with = context;
+    this.#keeper = keeper;
+    this.#on = steps;
+    this.#repair = repair;
+    this.#opener = new SessionOpener(context);
+    this.#retry = new Retry(DELAYS.directory, context, context.stopped);
+    this.#asked = new AskedRenewals(context);
+    const onRenewed: OnRenewed = (...renewed) => this.#onRenewed(...renewed);
+    const own = (): RenewalSender => new DirectSender(context, onRenewed);
+    this.#sender = context.openSender?.(context, onRenewed) ?? own();
+  }
+
+  /**
+   * A renewal of this process has been answered. Before that another process of this incarnation
+   * may hold what this one has never had a deadline for, and must not lose it (law 13).
+   */
+  get isRenewed(): boolean {
+    return this.#isRenewed;
+  }
+
+  /** Learns what another thread has heard and this one was too busy to be told. */
+  catchUp(): boolean {
+    return this.#sender.catchUp();
+  }
+
+  /** Renews now, instead of when the interval is over. */
+  wake(): void {
+    this.#isRoutine = false;
+    this.#waker.wake();
+  }
+
+  /** The same, unless `isNeedless` is true once the renewal under way has ended. */
+  wakeUnless(isNeedless: () => boolean): void {
+    if (this.#afterRenewal !== undefined) this.#afterRenewal.push(isNeedless);
+    else if (!isNeedless()) this.wake();
+  }
+
+  /** Renews now, and says whether the range was extended; undefined: no answer within a lease. */
+  renewNow(keyspace: string, rangeId: string): Promise<boolean | undefined> {
+    if (!this.#isAskedFor) this.wake();
+    this.#isAskedFor = true;
+    return this.#asked.next(
+      rangeId,
+      this.#keeper.durations.get(keyspace)?.durationMs ?? SESSION_DURATION_MS,
+    );
+  }
+
+  /** A renewal may be waiting for a first or a newer view. */
+  onView(): void {
+    if (this.#awaitsView) this.wake();
+  }
+
+  /** Until the first deadline; undefined: nothing is held. */
+  remainingMs(): number | undefined {
+    const rests = this.#rests();
+    return rests.length === 0 ? undefined : smallest(rests);
+  }
+
+  /** Until the last deadline; 0: nothing is held. */
+  longestRestMs(): number {
+    return Math.max(0, largest(this.#rests()));
+  }
+
+  /** Runs until stopped; and if this group was the first to tell of a copy, until all runs out. */
+  async run(parent?: GroupSession): Promise<void> {
+    const { clock, emit, group, onCopied, stopped, timers } = this.#with;
+    /** undefined: there is no open session. */
+    let nextMs: number | undefined;
+    // A session that a shard split has brought here is open. Only the parent knows the renewals
+    // so far, and so can tell this process from a copy of it (law 13).
+    if (parent !== undefined) {
+      let answer: boolean | undefined;
+      while (answer === undefined && !stopped.aborted) answer = await parent.renewNow("", "");
+      nextMs = clock.nowMs();
+    }
+    while (!stopped.aborted && this.#copied === undefined) {
+      const waitMs = (nextMs ?? 0) - clock.nowMs();
+      if (nextMs !== undefined && waitMs > 0) {
+        // After one pause of this process more may follow, and delay the next renewal.
+        const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
+        await this.#waker.pause(timers, waitMs, stopped);
+        stopLooking();
+      }
+      if (isAborted(stopped)) return;
+      nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
+    }
+    const message = this.#copied;
+    if (message === undefined) return;
+    emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
+    await onCopied(message);
+  }
+
+  /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
+  async #open(): Promise<number | undefined> {
+    const { group, stopped, emit, fail } = this.#with;
+    try {
+      const answer = await this.#opener.open(
+        leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }),
+      );
+      if (stopped.aborted) return undefined;
+      this.#failedMeanwhile = undefined;
+      this.#retry.reset();
+      const { alreadyOpen, durations, header } = answer;
+      const { revision } = header;
+      emit({ kind: "sessionOpened", group, revision, alreadyOpen });
+      this.#on.step({ kind: "sessionOpened", durations });
+      return this.#with.clock.nowMs();
+    } catch (error) {
+      const failure = asCoordinationError(error);
+      if (stopped.aborted) return undefined;
+      emit(refusedEvent("openSession", failure, group));
+      const { message, reason, refusal } = failure;
+      if (reason === "SESSION_CLOSED") this.#copied = message;
+      else if (FATAL.has(reason)) fail(reason, message);
+      else await this.#retry.wait(refusal.retryAfterMs);
+      return undefined;
+    }
+  }
+
+  /** One renewal. Answers when to send the next; undefined: the session is over. */
+  async #renew(): Promise<number | undefined> {
+    const { clock, prng, stopped } = this.#with;
+    if (this.#failedMeanwhile !== undefined) return this.#onRenewalFailed(this.#failedMeanwhile);
+    const intervalMs = this.#intervalMs();
+    this.#isAskedFor = false;
+    const startMs = clock.nowMs();
+    const sent = this.#freshRenewal(startMs);
+    if (sent === undefined) return startMs + intervalMs;
+    const conditions: (() => boolean)[] = (this.#afterRenewal = []);
+    const failed = await this.#send(sent, intervalMs);
+    this.#afterRenewal = undefined;
+    for (const isNeedless of conditions) this.wakeUnless(isNeedless);
+    if (stopped.aborted) return undefined;
+    if (failed !== undefined) return this.#onRenewalFailed(failed);
+    const jitter = 0.9 + prng.nextFraction() / 10;
+    return startMs + (this.#hurriedMs() ?? this.#intervalMs()) * jitter;
+  }
+
+  /** Waits for its end, or until the next one is due in a hurry. */
+  async #send(sent: SentRenewal, intervalMs: number): Promise<FailedRenewal | undefined> {
+    const { stopped, timers } = this.#with;
+    const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
+    this.#isRoutine = true;
+    const leaseMs = this.shortestLeaseMs();
+    const limits = { deadlineMs: intervalMs, attemptMs: intervalMs / 3, intervalMs, mayWaitMs };
+    // A process that hangs for longer than half a lease is renewed by nobody.
+    const sending = this.#sender.send(sent, { ...limits, leaseMs, patienceMs: leaseMs / 2 });
+    const hurriedMs = this.#hurriedMs();
+    if (hurriedMs === undefined) return sending;
+    const ended = await limited(sending, timers, hurriedMs, stopped);
+    if (ended.kind === "answered") return ended.value;
+    void sending.then((failed) => {
+      if (failed === undefined) return;
+      this.#failedMeanwhile = failed;
+      this.#waker.wake();
+    });
+    return undefined;
+  }
+
+  /** The interval while the cluster or this process is slow; undefined: neither is. */
+  #hurriedMs(): number | undefined {
+    const thirdMs = this.#intervalMs() / 3;
+    return this.#answerMs > thirdMs ? thirdMs : undefined;
+  }
+
+  #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
+    const { clock, emit, group, stopped } = this.#with;
+    if (stopped.aborted) return;
+    this.#isRenewed = true;
+    this.#answerMs = (heardMs ?? clock.nowMs()) - sent.firstSentMs;
+    this.#failedMeanwhile = undefined;
+    this.#retry.reset();
+    const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
+    const told = answer.changes.at(-1)?.revision;
+    if (told !== undefined) this.#repair.expect(told);
+    const leases = events.find((event) => event.kind === "extended")?.leases ?? [];
+    this.#asked.onRenewed(sent, (rangeId) => leases.some(({ rangeIds }) => rangeIds.has(rangeId)));
+    emit({
+      kind: "renewed",
+      group,
+      revision: answer.header.revision,
+      rangeCount: leases.reduce((sum, { rangeIds }) => sum + rangeIds.size, 0),
+      remainingMs: this.remainingMs(),
+      tookMs: Math.round(this.#answerMs),
+    });
+  }
+
+  #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
+    const { clock, emit, fail, group } = this.#with;
+    const { reason, message } = failure;
+    this.#failedMeanwhile = undefined;
+    this.#isRoutine = false;
+    // A directory that is away gets one renewal at a time, which its servers keep for a leader.
+    this.#answerMs = 0;
+    emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
+    this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
+    if (reason === "NO_SESSION") {
+      this.#on.step({ kind: "sessionEnded" });
+      return undefined;
+    }
+    if (reason === "STALE_INCARNATION") {
+      fail(reason, message);
+      return undefined;
+    }
+    if (isCopied) this.#copied = message;
+    if (reason === "VIEW_TOO_OLD") {
+      this.#tooOldAsOf = sent.asOf;
+      // A watch that has moved on meanwhile works, and the next server may not.
+      if (this.#keeper.asOf === sent.asOf) this.#repair.restart();
+      return clock.nowMs();
+    }
+    return clock.nowMs() + this.#retry.nextMs();
+  }
+
+  /** undefined while the view has to come, or to be refreshed. */
+  #freshRenewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
+    const sent = this.#keeper.renewal(firstSentMs, this.#unhealthy());
+    this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
+    if (!this.#awaitsView) return sent;
+    this.#repair.expect((this.#tooOldAsOf ?? 0) + 1);
+    return undefined;
+  }
+
+  #unhealthy(): readonly RangeRecord[] {
+    const { group, isHealthy } = this.#with;
+    if (isHealthy === undefined) return [];
+    const records = this.#keeper.holds().map(({ record }) => record);
+    return records.filter(({ descriptor: { epoch, keyspace, rangeId, span } }) => {
+      try {
+        return !isHealthy({ group, keyspace, rangeId, span, epoch });
+      } catch {
+        // One range's trouble must not cost the others their leases.
+        return true;
+      }
+    });
+  }
+
+  /** Until each deadline; negative: since when it is over. */
+  #rests(): number[] {
+    const nowMs = this.#with.clock.nowMs();
+    return [...this.#keeper.leases].flatMap(({ deadlineMs }) => {
+      return deadlineMs === undefined ? [] : [deadlineMs - nowMs];
+    });
+  }
+
+  /**
+   * The smallest of the keyspaces that are held. While nothing is, that of any: where the watch has
+   * died, a grant is first heard of by a renewal, and must not have lapsed by then.
+   */
+  #intervalMs(): number {
+    const held = this.#durations();
+    if (held.length > 0) return Math.min(...held.map(({ renewIntervalMs }) => renewIntervalMs));
+    const any = [...this.#keeper.durations.values()].map(({ renewIntervalMs }) => renewIntervalMs);
+    return Math.min(SESSION_DURATION_MS / 3, ...any);
+  }
+
+  /** Of the keyspaces that are held; the session's own while nothing is. */
+  shortestLeaseMs(): number {
+    const durations = this.#durations();
+    if (durations.length === 0) return SESSION_DURATION_MS;
+    return Math.min(...durations.map(({ durationMs }) => durationMs));
+  }
+
+  #durations(): readonly LeaseDuration[] {
+    const keyspaces = new Set([...this.#keeper.leases].map(({ keyspace }) => keyspace));
+    return [...keyspaces].flatMap((keyspace) => this.#keeper.durations.get(keyspace) ?? []);
+  }
+}
+
+/** Read anew each time: it changes while others run. */
+function isAborted(signal: AbortSignal): boolean {
+  return signal.aborted;
+}

@@ -1,0 +1,79 @@
+/**
+ * A seat's watches, one per group, so that a shard without a leader does not hold up the others.
+ * Each resumes by itself, and is begun again when it can't, or when its group finds it stuck
+ * (group/watch-repair.ts).
+ */
+
+import type { GroupId } from "../../common/base/brands.ts";
+import type { Bytes } from "../../common/base/bytes.ts";
+import { CoordinationError } from "../client/errors.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+import { type LinkedAbort, linkAborts } from "../client/wait.ts";
+import type { WatchFrame } from "../../common/wire/api.ts";
+import type { GroupContext } from "./group/group-context.ts";
+import type { GroupSeat } from "./group/group-seat.ts";
+import { refusedEvent } from "./seat-events.ts";
+
+/** A larger view is resumed from its token: a snapshot of it could take longer than a lease. */
+const SNAPSHOT_RANGES_MAX = 10_000;
+
+type Context = Pick<GroupContext, "client" | "timers" | "prng" | "owner" | "ended" | "emit">;
+type OnFrame = (seat: GroupSeat, frame: WatchFrame) => Promise<void>;
+
+export class SeatWatch {
+  readonly #with: Context;
+  readonly #onFrame: OnFrame;
+  readonly #watching = new Map<GroupId, LinkedAbort>();
+
+  constructor(context: Context, onFrame: OnFrame) {
+    this.#onFrame = onFrame;
+    this.#with = context;
+  }
+
+  restart(group: GroupId): void {
+    this.#watching.get(group)?.abort();
+  }
+
+  /** Runs until the seat has ended. */
+  async follow(seat: GroupSeat, ended: AbortSignal = this.#with.ended): Promise<void> {
+    const { group } = seat.keeper;
+    const { client, emit, owner } = this.#with;
+    const retry = new Retry(DELAYS.directory, this.#with, ended);
+    // A server of 0.1.0 ignores the group in the request, and sends the first shard.
+    const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
+      header.group === group ? seat : undefined;
+    const onPart = (part: WatchFrame): void => groupOf(part)?.repair.onFrame(part);
+    let token: Bytes | undefined;
+    while (!ended.aborted) {
+      const watching = linkAborts(ended);
+      this.#watching.set(group, watching);
+      const isLarge = seat.keeper.size > SNAPSHOT_RANGES_MAX;
+      // Each end has a cause, and what was held in between may have been lost for good.
+      const input = {
+        nodeId: owner.nodeId,
+        ownerIncarnation: owner.incarnation,
+        everyRevision: true,
+        group,
+      };
+      try {
+        const resumed = isLarge ? { ...input, resumeToken: token } : input;
+        for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {
+          if (ended.aborted) return;
+          retry.reset();
+          if (groupOf(frame) !== undefined) await this.#onFrame(seat, frame);
+          token = frame.resumeToken;
+        }
+        // Begun anew, or the client was closed under us: renewals say what that means.
+        await retry.wait();
+      } catch (error) {
+        if (!(error instanceof CoordinationError)) throw error;
+        if (ended.aborted) return;
+        token = undefined;
+        emit(refusedEvent("watch", error));
+        await retry.wait(error.refusal.retryAfterMs);
+      } finally {
+        watching.release();
+      }
+    }
+  }
+}

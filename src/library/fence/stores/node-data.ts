@@ -1,0 +1,363 @@
+/**
+ * A storage node's own durable memory, in a small LevelDB store inside its data directory: the
+ * uuid that binds the node id to these data, how often they were opened (law 13), and the epochs
+ * under which they were used (law 17).
+ *
+ * The directory is locked for the life of the process (disk/directory-lock.ts), so a second
+ * process is refused by name. Every record carries a CRC-32C of its key and value; a damaged one
+ * stops the opening, because an epoch that is forgotten fences nothing.
+ */
+
+import { randomUUID } from "node:crypto";
+import { mkdir, readdir, stat } from "node:fs/promises";
+import path from "node:path";
+import type { Level } from "level";
+import type { Epoch } from "../../../common/base/brands.ts";
+import { crc32c } from "../../../common/base/crc32c.ts";
+import type { Span } from "../../../common/base/span.ts";
+import { type DirectoryLock, lockDirectory } from "../../../common/disk/directory-lock.ts";
+import { findManifestDamage } from "../../../common/disk/level/level-files.ts";
+import { loadLevel } from "../../../common/disk/level/load-level.ts";
+import { readBytesIfPresent } from "../../../common/disk/paths.ts";
+import { findWalDamage } from "../../../common/disk/level/wal-check.ts";
+import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
+import { epochToText, textToEpoch } from "../epochs/epoch-text.ts";
+import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
+import type { ProcessStart } from "../process/process-start.ts";
+import { readBootId } from "../process/start-facts.ts";
+
+/** Beside whatever else the node keeps in its data directory. */
+const STORE_FOLDER = "cadastre-node";
+const FORMAT = 1;
+const META_KEY = "meta";
+const START_KEY = "start";
+const EPOCH_PREFIX = "epoch/";
+/** Records are loaded a page at a time: a restart must not outlast the leases. */
+const PAGE = { records: 2_000, bytes: 512 * 1024 };
+const SCRATCH = Buffer.alloc(4 * 1024);
+
+/** An open data directory. */
+export interface NodeData extends EpochMemory {
+  /** Created when the directory was first opened, and never changes. */
+  readonly dataUuid: string;
+  /**
+   * Pass it as {@link SeatOptions.start}, so that a restarted process gets its dead predecessor's
+   * ranges at once. undefined without a boot id or the `flock` program; the old leases must then
+   * expire.
+   */
+  readonly start: ProcessStart | undefined;
+  /**
+   * Durably increments the start count, so that the next process on this data cannot prove this one
+   * dead while a clone of it is running. Rejects if the storage fails.
+   */
+  voidProof(): Promise<void>;
+  /** The serial of the store that the node's mover last used, as of this opening. 0: none. */
+  readonly storeSerial?: number | undefined;
+  /** Durably records that serial. */
+  noteStore?(serial: number): Promise<void>;
+  /**
+   * Waits for pending writes and releases the lock. Call it only after the last seat on this data
+   * has closed: the next process takes the lock as proof that this one has stopped serving.
+   */
+  close(): Promise<void>;
+}
+
+/**
+ * Opens a storage node's data directory, and creates it if it is missing.
+ *
+ * Throws a {@link NodeDataError}: "locked" while another process has it open, "damaged" if a record
+ * fails its checksum or there are epochs but no uuid, "missing" if the newest records are gone, and
+ * "unusable" if it cannot be opened at all (permissions, disk).
+ */
+export async function openNodeData(dataDir: string): Promise<NodeData> {
+  const Store = await loadLevel();
+  const folder = path.join(dataDir, STORE_FOLDER);
+  const claim = await claimFolder(folder);
+  let store: Level<string, string>;
+  let lock: DirectoryLock | undefined;
+  try {
+    const attempt = await lockDirectory(folder);
+    if (attempt.kind === "busy") throw locked(folder, "another process");
+    if (attempt.kind === "held") lock = attempt;
+    await checkFiles(folder);
+    // It begins to open by itself once it is made. A compressed table could not be verified.
+    store = new Store(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
+    await store.open();
+  } catch (error) {
+    lock?.release();
+    openFolders.delete(claim);
+    throw error instanceof NodeDataError ? error : fromOpenError(error, folder);
+  }
+  const closeStore = async (): Promise<void> => {
+    await store.close();
+    lock?.release();
+    openFolders.delete(claim);
+  };
+  try {
+    const loaded = await load(store, folder);
+    const start = await noteStart(store, lock, loaded.startCount);
+    return new LevelNodeData({ store, closeStore, start, ...loaded });
+  } catch (error) {
+    await closeStore();
+    if (error instanceof NodeDataError) throw error;
+    throw untrusted("damaged", `${folder} can't be read`, { cause: error });
+  }
+}
+
+/**
+ * Folders that this process has open, by device and inode. LevelDB would refuse a second opening,
+ * too, but by opening its lock file once more and closing it, and that drops the kernel's lock of
+ * the whole process: another process could then open the store beside us.
+ */
+const openFolders = new Set<string>();
+
+async function claimFolder(folder: string): Promise<string> {
+  let claim: string;
+  try {
+    await mkdir(folder, { recursive: true });
+    const { dev, ino } = await stat(folder);
+    claim = `${dev}:${ino}`;
+  } catch (error) {
+    throw fromOpenError(error, folder);
+  }
+  if (openFolders.has(claim)) throw locked(folder, "this process already");
+  openFolders.add(claim);
+  return claim;
+}
+
+/**
+ * LevelDB drops those of its newest writes that it can't read, and opens all the same; so it does
+ * when their file is gone. Once it has written tables, it never is without such a file.
+ */
+async function checkFiles(folder: string): Promise<void> {
+  const names = await readdir(folder);
+  const logs = names.filter((name) => name.endsWith(".log"));
+  const hasTables = names.some((name) => name.endsWith(".ldb"));
+  if (logs.length === 0 && hasTables) {
+    throw untrusted("missing", `${folder}: the file of its newest writes is gone`);
+  }
+  for (const name of logs) {
+    const file = await readBytesIfPresent(path.join(folder, name));
+    const found = file === undefined ? undefined : findWalDamage(file);
+    if (found !== undefined) throw damaged(folder, `${found} of ${name}`);
+  }
+  // Nor does it look at the checksums of its tables.
+  const found = hasTables ? await findManifestDamage(folder) : undefined;
+  if (found !== undefined) throw damaged(folder, found);
+}
+
+/** Counts this start, durably, before anything is done with the data. */
+async function noteStart(
+  store: Level<string, string>,
+  lock: DirectoryLock | undefined,
+  before: number,
+): Promise<ProcessStart | undefined> {
+  const startCount = before + 1;
+  await putStartCount(store, startCount);
+  const bootId = await readBootId();
+  if (bootId === undefined || lock === undefined) return undefined;
+  return { bootId, lockFile: lock.fileId, startCount, lockSurvivesClose: true };
+}
+
+async function putStartCount(store: Level<string, string>, count: number): Promise<void> {
+  await store.put(START_KEY, sealed(START_KEY, String(count)), { sync: true });
+}
+
+class LevelNodeData implements NodeData {
+  readonly dataUuid: string;
+  readonly start: ProcessStart | undefined;
+  readonly storeSerial: number;
+  readonly #store: Level<string, string>;
+  readonly #closeStore: () => Promise<void>;
+  readonly #epochs: EpochMap;
+  /**
+   * Writes go one after another, so that a change is computed from what is really stored. Once one
+   * is rejected, so is every later one: LevelDB would put it behind the torn record.
+   */
+  #lastWrite: Promise<void> = Promise.resolve();
+
+  constructor(opened: {
+    readonly store: Level<string, string>;
+    readonly closeStore: () => Promise<void>;
+    readonly dataUuid: string;
+    readonly start: ProcessStart | undefined;
+    readonly epochs: EpochMap;
+    readonly storeSerial: number;
+  }) {
+    this.storeSerial = opened.storeSerial;
+    this.#store = opened.store;
+    this.#closeStore = opened.closeStore;
+    this.dataUuid = opened.dataUuid;
+    this.start = opened.start;
+    this.#epochs = opened.epochs;
+  }
+
+  remember(epochs: readonly RememberedEpoch[]): Promise<void> {
+    return this.#inTurn(() => this.#write(epochs));
+  }
+
+  voidProof(): Promise<void> {
+    if (this.start === undefined) return Promise.resolve();
+    const { startCount } = this.start;
+    return this.#inTurn(() => putStartCount(this.#store, startCount + 1));
+  }
+
+  noteStore(storeSerial: number): Promise<void> {
+    return this.#inTurn(() => putMeta(this.#store, { dataUuid: this.dataUuid, storeSerial }));
+  }
+
+  highWater(keyspace: string, span: Span): Epoch {
+    return this.#epochs.highWater(keyspace, span);
+  }
+
+  lowWater(keyspace: string, span: Span): Epoch {
+    return this.#epochs.lowWater(keyspace, span);
+  }
+
+  marks(): Iterable<RememberedEpoch> {
+    return this.#epochs.marks();
+  }
+
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    this.#lastWrite = this.#lastWrite.then(write);
+    return this.#lastWrite;
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#lastWrite]);
+    await this.#closeStore();
+  }
+
+  async #write(epochs: readonly RememberedEpoch[]): Promise<void> {
+    const change = this.#epochs.changeFor(epochs);
+    if (change.put.length === 0) return;
+    const batch = this.#store.batch();
+    for (const old of change.drop) batch.del(EPOCH_PREFIX + spanKey(old));
+    for (const next of change.put) {
+      const key = EPOCH_PREFIX + spanKey(next);
+      batch.put(key, sealed(key, epochToText(next)));
+    }
+    await batch.write({ sync: true });
+    this.#epochs.apply(change);
+  }
+}
+
+interface Meta {
+  readonly dataUuid: string;
+  readonly storeSerial: number;
+}
+
+interface Loaded extends Meta {
+  /** How often these data were opened before. */
+  readonly startCount: number;
+  readonly epochs: EpochMap;
+}
+
+async function load(store: Level<string, string>, folder: string): Promise<Loaded> {
+  const epochs = new EpochMap();
+  let meta: Meta | undefined;
+  let startCount = 0;
+  let count = 0;
+  for await (const page of pagesOf(store)) {
+    for (const [key, value] of page) {
+      const text = unsealed(key, value);
+      if (text === undefined) throw damaged(folder, `record ${key} fails its checksum`);
+      count++;
+      if (key === META_KEY) {
+        meta = textToMeta(text);
+        if (meta === undefined) throw damaged(folder, `its format is not ${FORMAT}`);
+        continue;
+      }
+      if (key === START_KEY) {
+        startCount = Number(text);
+        if (!Number.isSafeInteger(startCount)) throw damaged(folder, "its starts are not counted");
+        continue;
+      }
+      const epoch = key.startsWith(EPOCH_PREFIX) ? textToEpoch(text) : undefined;
+      if (epoch === undefined) throw damaged(folder, `record ${key} is not understood`);
+      epochs.apply({ put: [epoch], drop: [] });
+    }
+  }
+  if (meta !== undefined) return { ...meta, startCount, epochs };
+  if (count > 0) throw damaged(folder, "it holds epochs and no uuid");
+  const fresh = { dataUuid: randomUUID(), storeSerial: 0 };
+  await putMeta(store, fresh);
+  return { ...fresh, startCount, epochs };
+}
+
+async function putMeta(store: Level<string, string>, meta: Meta): Promise<void> {
+  const text = JSON.stringify({ format: FORMAT, ...meta });
+  await store.put(META_KEY, sealed(META_KEY, text), { sync: true });
+}
+
+async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, string][]> {
+  const options = { keys: true, highWaterMarkBytes: PAGE.bytes };
+  const iterator = store.iterator(options);
+  try {
+    for (;;) {
+      const page = await iterator.nextv(PAGE.records);
+      if (page.length === 0) return;
+      yield page;
+    }
+  } finally {
+    await iterator.close();
+  }
+}
+
+function damaged(folder: string, what: string): NodeDataError {
+  return untrusted("damaged", `${folder}: ${what}`);
+}
+
+function fromOpenError(error: unknown, folder: string): NodeDataError {
+  const code = codeOf(error);
+  const cause = { cause: error };
+  if (code === "LEVEL_LOCKED") return locked(folder, "another process", cause);
+  if (code === "LEVEL_CORRUPTION") return untrusted("damaged", `${folder} is corrupt`, cause);
+  return new NodeDataError(
+    "unusable",
+    `${folder} can't be opened (${String(code ?? error)}); check the directory and its permissions`,
+    cause,
+  );
+}
+
+function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError {
+  return new NodeDataError(
+    "locked",
+    `${folder} is in use by ${by}; close it there, or give this node its own data directory`,
+    cause,
+  );
+}
+
+/** LevelDB's reason stands in the cause of the error that `level` throws. */
+function codeOf(error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const inner = codeOf(error.cause);
+  if (inner !== undefined) return inner;
+  return "code" in error && typeof error.code === "string" ? error.code : undefined;
+}
+
+/** The value with a checksum over key and value in front. */
+function sealed(key: string, text: string): string {
+  return `${checksum(key, text)} ${text}`;
+}
+
+function unsealed(key: string, value: string): string | undefined {
+  const text = value.slice(9);
+  return value.startsWith(`${checksum(key, text)} `) ? text : undefined;
+}
+
+function checksum(key: string, text: string): string {
+  const whole = `${key}\0${text}`;
+  const fits = 3 * whole.length <= SCRATCH.length;
+  const bytes = fits ? SCRATCH.subarray(0, SCRATCH.write(whole)) : Buffer.from(whole);
+  return crc32c(bytes).toString(16).padStart(8, "0");
+}
+
+function textToMeta(text: string): Meta | undefined {
+  const meta: unknown = JSON.parse(text);
+  if (typeof meta !== "object" || meta === null) return undefined;
+  if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
+  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
+  return typeof meta.dataUuid === "string" ? { dataUuid: meta.dataUuid, storeSerial } : undefined;
+}

@@ -1,0 +1,39 @@
+/**
+ * What the `cadastre` entry point needs from its environment. connect.ts supplies the real process,
+ * and `createTestCluster` supplies in-memory stand-ins.
+ */
+
+import type { Agent, RequestListener, Server } from "node:http";
+import type { Client } from "./client/client.ts";
+import type { Clock, Timers } from "./client/ports.ts";
+import type { RenewalThread } from "./fence/grpc/renewal-thread.ts";
+import type { NodeData } from "./fence/stores/node-data.ts";
+import type { MoverLimits } from "./replication/limits.ts";
+import type { OpenTransfer } from "./replication/ports.ts";
+import type { TlsFiles } from "../common/tls/tls-files.ts";
+import type { Log } from "./observe/log.ts";
+
+export interface Host {
+  readonly client: Client;
+  /** Keeps counting while the machine is suspended, because leases are measured with it. */
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Opens the connections of `routes.fetch`. */
+  readonly agent: Agent;
+  /** The files of `connect`'s option `tls`. */
+  readonly tls?: TlsFiles | undefined;
+  /** Writes to `connect`'s option `logger`. */
+  readonly log?: Log | undefined;
+  /** Throws a NodeDataError. */
+  openNodeData(dataDir: string): Promise<NodeData>;
+  /** Opens the port on which a node with a mover receives data. */
+  readonly openTransfer: OpenTransfer;
+  /** Only the simulation sets them. */
+  readonly moverLimits?: MoverLimits | undefined;
+  /** Returns undefined where there are no threads. */
+  startRenewalThread(): RenewalThread | undefined;
+  /** Calls `leave` when one of the signals arrives. The returned function unsubscribes. */
+  onSignals(signals: readonly NodeJS.Signals[], leave: () => Promise<void>): () => void;
+  /** Reports that the node at this address has an HTTP handler. */
+  onHttpListener(address: string, listener: RequestListener | Server): void;
+}

@@ -1,0 +1,175 @@
+/**
+ * The node's side of HTTP, shared by `node.http` and `node.fastify`: from a request to the
+ * response to write. The body is read before admission, so a slow upload cannot delay a hand-over.
+ */
+
+import { type IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
+import { ok, type Result } from "../../common/base/result.ts";
+import { refusalToHttp } from "../client/http-signals.ts";
+import type { Patience } from "../fence/guard/request-queue.ts";
+import type { OwnMeasures } from "../fence/load/own-measures.ts";
+import type { Refusal } from "../../common/wire/api.ts";
+import { headersToClaim } from "../claim.ts";
+import { checkLimits } from "../errors.ts";
+import type { Forward, ForwardTarget, RequestContext, RunOptions } from "../node/request.ts";
+import { type RequestPath, STRAY_WRITE } from "../node/request-path.ts";
+import { routeOf } from "../operation.ts";
+import { collectBody } from "./body.ts";
+import { isDenial, routedCaller } from "./caller.ts";
+import {
+  ANSWERED_HEADER,
+  type HttpAnswer,
+  type HttpResponse,
+  type HttpResult,
+  receiptToResponse,
+  resultToResponse,
+  toResponse,
+} from "./response.ts";
+import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
+
+/** How long the client waits for the response, in ms. */
+export const TIMEOUT_HEADER = "cadastre-timeout";
+const TIMEOUT_MS_MAX = 2 ** 30;
+const BODY_BYTES_MAX = 1024 * 1024;
+
+/** What an HTTP handler is told about an admitted request. */
+export interface HttpContext extends RequestContext {
+  /** The whole request body; empty if there is none. */
+  readonly body: Buffer;
+}
+
+/** The wrapper writes the answer, and only after it has checked the lease again. */
+export type HttpHandler<Request, Answer extends HttpResult = HttpAnswer> = (
+  context: HttpContext,
+  request: Request,
+) => Answer | Promise<Answer>;
+
+/** The options of `node.http` and `node.fastify`. */
+export interface HttpOptions extends Pick<RunOptions, "serial"> {
+  /** A larger request body gets status 413. Default: 1 MiB. */
+  readonly maxBodyBytes?: number | undefined;
+}
+
+interface HttpRequest {
+  readonly method?: string | undefined;
+  readonly url?: string | undefined;
+  readonly socket?: { readonly destroyed: boolean } | undefined;
+  readonly headers: IncomingHttpHeaders;
+}
+
+/** Node's request, or Fastify's around it. */
+type ServedRequest = IncomingMessage | (HttpRequest & { readonly raw: IncomingMessage });
+
+export type HttpForwarder = (
+  to: ForwardTarget,
+  request: HttpRequest,
+  body: Buffer,
+) => ReturnType<Forward<HttpResponse>>;
+
+/** What a node gives to its HTTP adapters. */
+export interface HttpNode {
+  readonly path: RequestPath;
+  readonly forward: HttpForwarder;
+  readonly measures?: OwnMeasures | undefined;
+  readonly warn: (error: Error) => void;
+}
+
+export function isReadMethod(method: string | undefined): boolean {
+  return method === "GET" || method === "HEAD";
+}
+
+/** The returned function never rejects. */
+export function httpResponder<Request extends ServedRequest>(
+  { forward, measures, path, warn }: HttpNode,
+  handler: HttpHandler<Request, HttpResult>,
+  { maxBodyBytes = BODY_BYTES_MAX, serial }: HttpOptions,
+): (request: Request, stream: Readable) => Promise<HttpResponse> {
+  checkLimits({ maxBodyBytes });
+  const tooLarge = `the body exceeds ${maxBodyBytes} bytes; send less or raise maxBodyBytes`;
+  let hasWarned = false;
+  const warnOnce = (error: Error): void => {
+    if (!hasWarned) warn(error);
+    hasWarned = true;
+  };
+  const serve = async (
+    request: Request,
+    stream: Readable,
+    { isAbandoned, timeoutMs }: Patience,
+    arrivedAtMs: number,
+  ): Promise<Result<HttpResponse, Refusal>> => {
+    const claim = headersToClaim(request.headers);
+    if (!claim.ok) return claim;
+    const asked = headerToScan(request.headers[SCAN_HEADER], isReadMethod(request.method));
+    if (!asked.ok) return asked;
+    const scan = asked.value;
+    if (stream.readableDidRead) {
+      throw new Error("the request body was already read; mount the node before any body parser");
+    }
+    const body = isBodyless(stream) ? Buffer.alloc(0) : await bodyOf(stream, maxBodyBytes);
+    if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
+    if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
+    const { method } = request;
+    return await path.run(
+      claim.value,
+      async (context) => {
+        if (scan) Object.assign(context, scanFacts(context, scan, path.isHashed(context.keyspace)));
+        const result = await handler(Object.assign(context, { body }), request);
+        const response = await resultToResponse(result, method, warnOnce);
+        const bytes = body.length + Buffer.byteLength(response.body);
+        measures?.add(context.rangeId, "networkBytes", bytes);
+        return response;
+      },
+      {
+        isPosition: scan !== undefined,
+        scope: routeOf(request),
+        readOnly: isReadMethod(method),
+        caller: routedCaller(rawOf(request), claim.value.operationId ?? ""),
+        isDenial: ({ status }) => isDenial(status),
+        arrivedAtMs,
+        serial,
+        timeoutMs,
+        isAbandoned,
+        replay: receiptToResponse,
+        forward: (to) => forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
+      },
+    );
+  };
+  return async (request, stream) => {
+    const isAbandoned = (): boolean => request.socket?.destroyed === true;
+    const patience = { timeoutMs: timeoutOf(request), isAbandoned };
+    const result = await path.serve({ headers: request.headers }, patience, (arrivedAtMs) =>
+      serve(request, stream, patience, arrivedAtMs),
+    );
+    return result.ok ? result.value : refusalToResponse(result.error);
+  };
+}
+
+function refusalToResponse(refusal: Refusal): HttpResponse {
+  const { metadata, reason } = refusal;
+  const response = refusalToHttp(refusal);
+  // A handler that threw is an ordinary status 500 to the caller.
+  const hasThrown = reason === "INTERNAL" && metadata["cause"] !== STRAY_WRITE;
+  const final = hasThrown && { [ANSWERED_HEADER]: "1" };
+  return { ...response, headers: { ...response.headers, ...final, "cadastre-reason": reason } };
+}
+
+function rawOf(request: ServedRequest): IncomingMessage {
+  return "rawHeaders" in request || !("raw" in request) ? request : request.raw;
+}
+
+/** In HTTP/1, only these two headers announce a request body (RFC 9112 §6.3). */
+function isBodyless(stream: Readable): boolean {
+  if (!(stream instanceof IncomingMessage) || !isReadMethod(stream.method)) return false;
+  const { headers } = stream;
+  return headers["content-length"] === undefined && headers["transfer-encoding"] === undefined;
+}
+
+function bodyOf(stream: Readable, bytesMax: number): Promise<Buffer | "broken" | undefined> {
+  return new Promise((resolve) => collectBody(stream, bytesMax, resolve, () => resolve("broken")));
+}
+
+function timeoutOf({ headers }: HttpRequest): number | undefined {
+  const timeoutMs = Number(headers[TIMEOUT_HEADER]);
+  return timeoutMs > 0 ? Math.min(timeoutMs, TIMEOUT_MS_MAX) : undefined;
+}

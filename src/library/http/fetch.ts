@@ -1,0 +1,175 @@
+/**
+ * One HTTP attempt of a routed call. A response counts as the handler's only if it carries the
+ * `cadastre-answered` header. So a handler's own 409 is never read as a routing signal, and a 404
+ * from another program that took over the address is never read as "no such key".
+ */
+
+import { type Agent, type IncomingMessage, STATUS_CODES } from "node:http";
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import { httpToSignal } from "../client/http-signals.ts";
+import type { AttemptControl, Destination } from "../client/routing/types.ts";
+import type { Signal } from "../client/signals.ts";
+import type { Reason } from "../../common/wire/errors.ts";
+import { type CheckedClaim, claimToHeaders } from "../claim.ts";
+import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
+import { collectBody } from "./body.ts";
+import { decodeBody } from "./decode.ts";
+import { requestNode, whenConnected } from "./dial.ts";
+import type { PreparedRequest } from "./prepare.ts";
+import type { Presenter } from "./received.ts";
+import { ANSWERED_HEADER, STATUSES_WITHOUT_BODY } from "./response.ts";
+
+/**
+ * The server in front of the handler objects to the request itself, so no retry can succeed. 404
+ * and 405 are not among these, because they are what another program at the address would say.
+ */
+const BAD_REQUESTS: ReadonlySet<number> = new Set([
+  400, 406, 411, 412, 413, 414, 415, 416, 417, 422, 428, 431,
+]);
+const TOO_MANY_REQUESTS = 429;
+
+export interface Transport<Value> {
+  readonly present: Presenter<Value>;
+  readonly agent: Agent;
+  readonly maxResponseBytes: number;
+  /** Leaves a compressed body as it is, for a response that is passed on. */
+  readonly isRaw?: boolean;
+}
+
+type Attempt<Value> = Result<Value, Signal>;
+type Failure = Result<never, Signal>;
+
+interface Sent {
+  readonly address: string;
+  readonly method: string;
+  /** The failure for a request that got no response from a node. */
+  fail(why: string, metadata?: object): Failure;
+}
+
+export function sendRequest<Value>(
+  transport: Transport<Value>,
+  {
+    address,
+    claim,
+    timeoutMs,
+  }: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
+  { body, headers: given, method, path }: PreparedRequest,
+  control?: AttemptControl,
+): Promise<Attempt<Value>> {
+  return new Promise((resolve) => {
+    const headers = claimToHeaders(claim);
+    headers[TIMEOUT_HEADER] = String(timeoutMs);
+    if (body !== undefined) headers["content-length"] = String(Buffer.byteLength(body));
+    for (const name of Object.keys(given)) {
+      if (!Object.hasOwn(headers, name)) headers[name] = given[name] ?? "";
+    }
+    const to = { address, nodeId: claim.nodeId };
+    const request = requestNode(transport.agent, to, { method, path, headers });
+    if (request === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
+    let isConnected = false;
+    const fail = (why: string, metadata = {}): Failure => {
+      if (!isConnected) return unanswered("TRANSIENT", address, why, { connected: "false" });
+      return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
+    };
+    const timer = setTimeout(() => request.destroy(new Error("timed out")), timeoutMs);
+    const end = (attempt: Attempt<Value> | Promise<Attempt<Value>>): void => {
+      clearTimeout(timer);
+      resolve(attempt);
+    };
+    whenConnected(request, () => (isConnected = true));
+    const onBroken = (error: Error): void => end(fail(error.message));
+    request.on("error", onBroken).on("response", (response) => {
+      const onBody = (received: Buffer | undefined): void =>
+        end(outcomeOf(response, received, transport, { address, method, fail }));
+      response.on("data", () => control?.noteProgress());
+      collectBody(response, transport.maxResponseBytes, onBody, onBroken);
+    });
+    request.end(body);
+    control?.onAbandoned(() => request.destroy(new Error("abandoned")));
+  });
+}
+
+/** `body` is undefined if it exceeds the limit. */
+function outcomeOf<Value>(
+  response: IncomingMessage,
+  body: Buffer | undefined,
+  { isRaw, maxResponseBytes, present }: Transport<Value>,
+  sent: Sent,
+): Attempt<Value> | Promise<Attempt<Value>> {
+  const { headers, statusCode: status = 0 } = response;
+  if (body === undefined) {
+    response.destroy();
+    return tooLarge(sent, maxResponseBytes);
+  }
+  if (headers[ANSWERED_HEADER] === undefined) {
+    // An exception must not escape into the stream's event, whatever a foreign server has sent.
+    return Promise.resolve()
+      .then(() => failureOf(response, body, sent))
+      .catch((error: Error) => sent.fail(error.message));
+  }
+  const hasBody = sent.method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(status);
+  const encoding = headers["content-encoding"];
+  if (encoding !== undefined && !isRaw && hasBody && body.length > 0) {
+    return decodeBody(body, encoding, maxResponseBytes)
+      .then((plain) =>
+        plain ? ok(present(response, plain, plain !== body)) : tooLarge(sent, maxResponseBytes),
+      )
+      .catch((error: Error) => undecodable(sent, error));
+  }
+  try {
+    return ok(present(response, hasBody ? body : null, false));
+  } catch (error) {
+    return undecodable(sent, error as Error);
+  }
+}
+
+function tooLarge({ address }: Sent, bytesMax: number): Failure {
+  return rejected("INTERNAL", `${address} answered over ${bytesMax} bytes; raise maxResponseBytes`);
+}
+
+function undecodable({ address }: Sent, error: Error): Failure {
+  const message = `the response of ${address} cannot be decoded (${error.message})`;
+  return rejected("INTERNAL", `${message}; check the handler's content-encoding`);
+}
+
+/** What a response without the `cadastre-answered` header means. */
+export function failureOf(
+  { headers, statusCode: status = 0 }: IncomingMessage,
+  body: Buffer,
+  context: Sent,
+): Failure {
+  const { address, method } = context;
+  // The reason is repeated in a header, for HEAD and for a body that middleware has compressed.
+  const reason = headers["cadastre-reason"];
+  const isReadable = method !== "HEAD" && headers["content-encoding"] === undefined;
+  const text = isReadable ? body.toString() : JSON.stringify({ error: { reason } });
+  const signal = httpToSignal({ address, mutates: true, body: text });
+  if (signal.isAnswered) return failed(signal);
+  if (status === 401 || status === 403) {
+    return unanswered("DENIED", address, `answered ${status}; check the request's credentials`);
+  }
+  if (BAD_REQUESTS.has(status)) {
+    const why = `answered ${status} (${STATUS_CODES[status]}) before any handler ran`;
+    return unanswered("INVALID", address, `${why}; correct the request's path, headers or body`);
+  }
+  // A rate limiter in front of the node does not make it unreachable.
+  const metadata = status === TOO_MANY_REQUESTS ? { connected: "true" } : {};
+  return context.fail(`status ${status} did not come from a Cadastre handler`, metadata);
+}
+
+function rejected(reason: Reason, message: string): Failure {
+  return failed({ refusal: localRefusal(reason, message), isAnswered: true });
+}
+
+export function unanswered(
+  reason: Reason,
+  address: string,
+  why: string,
+  metadata: object = {},
+): Failure {
+  const refusal = localRefusal(reason, `${address}: ${why}`, {
+    metadata: { address, ...metadata },
+  });
+  return failed({ refusal, isAnswered: false });
+}

@@ -1,0 +1,200 @@
+/**
+ * Opens a store's LevelDB so that nothing is lost unnoticed: it checks the files, records what is
+ * damaged, and only then lets LevelDB rewrite them. It also loads the change log.
+ */
+
+import { rm } from "node:fs/promises";
+import path from "node:path";
+import { Level } from "level";
+import { ChangeLog, emptyRecord } from "../replication/change-log.ts";
+import { DamageRecord } from "./integrity/damage.ts";
+import { type FileDamage, inspectFiles, mendFiles, UNCHECKED_FOLDER } from "./integrity/files.ts";
+import {
+  ALL_BOUNDS,
+  BATCH_COUNT,
+  type Bounds,
+  countToRow,
+  fromStored,
+  knownName,
+  LOG_BOUNDS,
+  logName,
+  rowToCount,
+  seal,
+  toStored,
+  unseal,
+  USER_BOUNDS,
+  WITNESS_BOUNDS,
+} from "./layout.ts";
+import { UncheckedTables } from "./integrity/unchecked.ts";
+import { WrittenFile } from "./written.ts";
+
+export const READ_ROWS = 1_000;
+export const READ_BYTES: number = 256 * 1024;
+
+/** In Node, `level` is `classic-level`, which has these methods too. */
+export type Db = Level<string, Buffer> & {
+  approximateSize?(start: string, end: string): Promise<number>;
+  compactRange?(start: string, end: string): Promise<void>;
+};
+const Repairable = Level as unknown as { repair(dir: string): Promise<void> };
+
+export interface Opening {
+  readonly db: Db;
+  readonly dir: string;
+  readonly logBytes: number;
+  /** undefined: this is the first opening. Only that may create the store. */
+  readonly before: Opened | undefined;
+  readonly checksFiles: boolean;
+  /** The tables beyond this are left to be checked later. */
+  readonly eagerBytes: number;
+  /** Rows that have failed their checksum since the last opening. */
+  readonly rottenNames: readonly string[];
+  /** Values that have disagreed with their witnesses. */
+  readonly disputedNames: readonly string[];
+}
+
+export interface Opened {
+  readonly log: ChangeLog;
+  readonly damage: DamageRecord;
+  readonly unchecked: UncheckedTables;
+  batchCount: number;
+}
+
+/** `db` must be closed. */
+export async function openChecked(opening: Opening): Promise<Opened> {
+  const { before, checksFiles, db, dir, logBytes, rottenNames } = opening;
+  const checked = checksFiles ? await checkFiles(opening) : undefined;
+  const unchecked = checked?.unchecked ?? before?.unchecked ?? new UncheckedTables(dir);
+  const found = checked?.found;
+  let damage = before?.damage;
+  if (found !== undefined) {
+    damage ??= await DamageRecord.load(dir);
+    damage.add(found.what, found.lost);
+    await damage.save();
+    await mendFiles(dir, found);
+    if (found.needsManifest) await Repairable.repair(dir);
+  }
+  await db.open({ createIfMissing: before === undefined });
+  if (unchecked.isDone)
+    await rm(path.join(dir, UNCHECKED_FOLDER), { recursive: true, force: true });
+  damage ??= await DamageRecord.load(dir);
+  const { serial } = damage;
+  for (const name of rottenNames) await recordRotten(db, damage, name);
+  // If the files show damage, they tell better whether the value or its witness is wrong.
+  for (const gte of found === undefined ? opening.disputedNames : []) {
+    damage.add("a value that is missing or out of date", [{ gte, lt: `${gte}\0` }]);
+  }
+  const [writtenCount, storedCount] = await Promise.all([
+    WrittenFile.read(dir),
+    db.get(BATCH_COUNT).then((stored) => stored && unseal(BATCH_COUNT, stored)),
+  ]);
+  const isExplained = damage.isLogDamaged;
+  const isShort = writtenCount > rowToCount(storedCount);
+  if (isShort && !isExplained) damage.add("newest writes that are missing", [ALL_BOUNDS]);
+  const loaded = isExplained ? undefined : await loadLog(db, damage, logBytes);
+  const batchCount = Math.max(writtenCount, rowToCount(storedCount));
+  if (damage.serial !== serial || damage.isLogDamaged) await damage.save();
+  if (loaded !== undefined && !damage.isLogDamaged)
+    return { log: loaded, damage, unchecked, batchCount };
+  const batch = db.batch();
+  const put = (name: string, row: Buffer): void => void batch.put(name, seal(name, row));
+  for (const name of isShort ? [] : (found?.laterNames ?? [])) {
+    if (name >= USER_BOUNDS.gte) put(knownName(name), countToRow(serial));
+  }
+  put(BATCH_COUNT, countToRow(batchCount));
+  // The new log skips a position, so every reader of the old one finds it truncated.
+  let position = (before?.log.lastPosition ?? 0) + 2;
+  await visitRows(db, LOG_BOUNDS, (name, stored) => {
+    batch.del(name);
+    if (unseal(name, stored) === undefined) damage.ignore(name, stored);
+    else position = Math.max(position, (Number(name.slice(LOG_BOUNDS.gte.length)) || 0) + 2);
+    return true;
+  });
+  put(logName(position), toStored(emptyRecord(position)));
+  await batch.write({ sync: true });
+  damage.onLogRestarted();
+  await damage.save();
+  const log = new ChangeLog({ maxBytes: logBytes });
+  log.load(emptyRecord(position));
+  return { log, damage, unchecked, batchCount };
+}
+
+/** Visits stored rows in order, until `visit` returns false. */
+export async function visitRows(
+  db: Db,
+  bounds: Bounds & { readonly reverse?: boolean },
+  visit: (name: string, stored: Buffer) => boolean,
+): Promise<void> {
+  const iterator = db.iterator({ ...bounds, highWaterMarkBytes: READ_BYTES });
+  try {
+    // The steps grow, so that a short scan does not pay for a long one.
+    for (let count = 16; ; count = Math.min(4 * count, READ_ROWS)) {
+      const rows = await iterator.nextv(count);
+      if (rows.length === 0 || !rows.every(([name, stored]) => visit(name, stored))) return;
+    }
+  } finally {
+    await iterator.close();
+  }
+}
+
+/** LevelDB's reason stands in the cause of the error that `level` throws. */
+export function hasCode(error: unknown, code: string): boolean {
+  if (!(error instanceof Error)) return false;
+  return ("code" in error && error.code === code) || hasCode(error.cause, code);
+}
+
+async function checkFiles({ db, dir, eagerBytes }: Opening): Promise<{
+  readonly found?: FileDamage | undefined;
+  readonly unchecked: UncheckedTables;
+}> {
+  const { damage, deferred } = await inspectFiles(dir, eagerBytes);
+  const none = new UncheckedTables(dir);
+  if (damage === undefined && deferred.length === 0) return { unchecked: none };
+  // The files of a store that another process has open look damaged, and must not be touched.
+  await checkUnlocked(db);
+  const kept = damage
+    ? undefined
+    : await UncheckedTables.keep(dir, deferred).catch(() => undefined);
+  if (kept !== undefined) return { unchecked: kept };
+  return { found: (await inspectFiles(dir, Infinity)).damage, unchecked: none };
+}
+
+/** LevelDB takes its lock first. With these options it then fails, before it reads any file. */
+async function checkUnlocked(db: Db): Promise<void> {
+  await db.open({ createIfMissing: false, errorIfExists: true }).catch((error: unknown) => {
+    if (hasCode(error, "LEVEL_LOCKED")) throw error;
+  });
+}
+
+/** The row's name may be what is rotten, so everything between its sound neighbours is lost. */
+async function recordRotten(db: Db, damage: DamageRecord, rotten: string): Promise<void> {
+  const neighbour = async (bounds: Bounds, reverse: boolean): Promise<string | undefined> => {
+    let found: string | undefined;
+    await visitRows(db, { ...bounds, reverse }, (name, stored) => {
+      if (name < WITNESS_BOUNDS.gte && unseal(name, stored) === undefined)
+        damage.ignore(name, stored);
+      else if (name !== rotten) found = name;
+      return found === undefined;
+    });
+    return found;
+  };
+  const previous = await neighbour({ ...ALL_BOUNDS, lt: rotten }, true);
+  const lt = (await neighbour({ ...ALL_BOUNDS, gte: rotten }, false)) ?? ALL_BOUNDS.lt;
+  const gte = previous === undefined ? ALL_BOUNDS.gte : `${previous}\0`;
+  damage.add("a row with a wrong checksum", [{ gte, lt }]);
+}
+
+async function loadLog(db: Db, damage: DamageRecord, maxBytes: number): Promise<ChangeLog> {
+  const log = new ChangeLog({ maxBytes });
+  await visitRows(db, LOG_BOUNDS, (name, stored) => {
+    const row = unseal(name, stored);
+    if (row === undefined) {
+      if (!damage.isIgnored(name, stored)) damage.add("a rotten record of its log", [LOG_BOUNDS]);
+    } else if (log.lastPosition > 0 && name !== logName(log.lastPosition + 1)) {
+      // The batches that had the missing records may have had any key.
+      damage.add(`a gap in its log after position ${log.lastPosition}`, [ALL_BOUNDS]);
+    } else log.load(fromStored(row));
+    return !damage.isLogDamaged;
+  });
+  return log;
+}

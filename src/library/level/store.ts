@@ -1,0 +1,320 @@
+/**
+ * The store that handlers use. An operation makes one atomic write, which carries its receipt, so a
+ * receipt always stands for the whole operation.
+ */
+
+import { checkLimits } from "../errors.ts";
+import { nextHeaders } from "../http/scan.ts";
+import { lostLease, type Write, WRITE_FENCES } from "../node/moving/write-fence.ts";
+import type { RequestContext } from "../node/request.ts";
+import type { Writer } from "../node/writer.ts";
+import { compareBytes } from "../../common/base/bytes.ts";
+import { type OptionCheck, optionCheck } from "../../common/base/text/unknown-options.ts";
+import type { EpochMemory } from "../fence/index.ts";
+import { type Change, isVoid, namespaceOf, voidReceipt } from "../replication/range-mover.ts";
+import { Database } from "./database.ts";
+import { loadEpochs } from "./epochs.ts";
+import { type Batch, GroupCommit, type Job } from "./group-commit.ts";
+import { fromStored, RECEIPT_CLOCK, toStored, valueName } from "./layout.ts";
+import { LevelMover, readPage } from "./mover.ts";
+import { LevelReceipts } from "./receipts.ts";
+import {
+  changeOf,
+  DEFAULT_RESULT,
+  planScan,
+  prefixLength,
+  type ScanOptions,
+  type ScanPage,
+  storedKey,
+  toBytes,
+  writersOf,
+} from "./requests.ts";
+
+const LOG_BYTES = 32 * 1024 * 1024;
+const RETENTION_MS = 300_000;
+const BATCH_BYTES = 4 * 1024 * 1024;
+const SCAN_BYTES = 4 * 1024 * 1024;
+const VOIDED_MAX = 10_000;
+
+/** A string is stored as UTF-8. Do not modify bytes until their write has resolved. */
+export type Value = string | Uint8Array;
+
+export interface WriteOptions<Result> {
+  /**
+   * What a repeat of the operation answers without running the handler. The write resolves to it,
+   * so that the handler can return the same. It must survive `structuredClone`. Default: `{}`.
+   */
+  readonly result?: Result;
+}
+
+export interface LevelStoreOptions {
+  /** The change log's size in memory, up to 1 GiB. Default: 32 MiB. */
+  readonly logBytes?: number | undefined;
+  /** A receipt is kept at least this long, whatever else is written. Default: 5 minutes. */
+  readonly retentionMs?: number | undefined;
+}
+
+const checkOpen: OptionCheck = optionCheck<LevelStoreOptions>("openLevelStore", {
+  logBytes: true,
+  retentionMs: true,
+});
+const checkWrite: OptionCheck = optionCheck<WriteOptions<unknown>>("a write to the store", {
+  result: true,
+});
+const checkUpdate: OptionCheck = optionCheck<{ value: unknown; result: unknown }>("store.update", {
+  value: true,
+  result: true,
+});
+const checkScan: OptionCheck = optionCheck<ScanOptions>("store.scan", {
+  startKey: true,
+  endKey: true,
+  prefix: true,
+  limit: true,
+  cursor: true,
+});
+
+/**
+ * Opens or creates a store in a directory of its own. Only one store can have it open at a time.
+ *
+ * @example
+ * const store = await openLevelStore("data/values");
+ * const node = await cadastre.join({ id, address, dataDir: "data", mover: store });
+ * const listener = node.http(async (context, { method }) => {
+ *   if (method === "PUT") return store.put(context, context.body);
+ *   const body = await store.get(context);
+ *   return { status: body ? 200 : 404, body };
+ * });
+ */
+export async function openLevelStore(
+  dir: string,
+  options: LevelStoreOptions = {},
+): Promise<LevelStore> {
+  if (typeof dir !== "string" || dir === "") {
+    throw new TypeError("the store has no directory; pass a path to openLevelStore");
+  }
+  checkOpen(options);
+  const { logBytes = LOG_BYTES, retentionMs = RETENTION_MS } = options;
+  checkLimits({ logBytes, retentionMs });
+  const database = await Database.open(dir, logBytes);
+  // Replicas are fed from the log, so one batch must not push the previous ones out of it.
+  const commits = new GroupCommit(database, Math.min(BATCH_BYTES, logBytes / 8));
+  try {
+    const clock = await database.get(RECEIPT_CLOCK);
+    const receipts = new LevelReceipts(database, commits, retentionMs, clock);
+    return new LevelStore(database, commits, await loadEpochs(database, commits), receipts);
+  } catch (error) {
+    await database.close();
+    throw error;
+  }
+}
+
+/**
+ * An operation may call one of `put`, `delete`, `update` and `putAll`, once, with up to 8 MiB. The
+ * write is on disk when it resolves. If the disk fails, or the node has lost the lease since it
+ * admitted the request, the write rejects with the Rejection UNCERTAIN.
+ */
+export class LevelStore extends LevelMover {
+  /** For the `epochs` option of `join`: keeps the fencing high-water marks with the data. */
+  readonly epochs: EpochMemory;
+  readonly #database: Database;
+  readonly #commits: GroupCommit;
+  /** Receipt ids of operations that wrote twice. A third write must not pass for a first one. */
+  readonly #voided = new Set<string>();
+
+  constructor(
+    database: Database,
+    commits: GroupCommit,
+    epochs: EpochMemory,
+    receipts: LevelReceipts,
+  ) {
+    super(database, commits, receipts);
+    this.#database = database;
+    this.#commits = commits;
+    this.epochs = epochs;
+  }
+
+  /**
+   * The value of the request's key, or undefined.
+   *
+   * @example
+   * const text = (await store.get(context))?.toString();
+   */
+  async get(context: RequestContext): Promise<Buffer | undefined> {
+    const stored = await this.#database.get(nameOf(context));
+    return stored && fromStored(stored);
+  }
+
+  /**
+   * Sets the value of the request's key.
+   *
+   * @example
+   * node.http((context) => store.put(context, context.body, { result: { status: 201 } }));
+   */
+  async put<Result = object>(
+    context: RequestContext,
+    value: Value,
+    options?: WriteOptions<Result>,
+  ): Promise<Result> {
+    return await this.putAll([[context, toBytes("value", value)]], options);
+  }
+
+  /**
+   * Deletes the request's key, whether or not it exists.
+   *
+   * @example
+   * node.http((context) => store.delete(context, { result: { status: 204 } }));
+   */
+  delete<Result = object>(
+    context: RequestContext,
+    options?: WriteOptions<Result>,
+  ): Promise<Result> {
+    return this.putAll([[context, undefined]], options);
+  }
+
+  /**
+   * Writes several keys of one `runAll` atomically. The value undefined deletes.
+   *
+   * @example
+   * node.runAll(claims, ([from, to]) => store.putAll([[from, undefined], [to, "moved"]]));
+   */
+  async putAll<Result = object>(
+    writes: readonly (readonly [context: RequestContext, value: Value | undefined])[],
+    options?: WriteOptions<Result>,
+  ): Promise<Result> {
+    checkWrite(options);
+    const result = resultOf(options);
+    const change = changeOf(writes, result);
+    await this.#write(change, writersOf(writes.map(([context]) => context.fenceToken)));
+    return result;
+  }
+
+  /**
+   * The write beneath the others, as in MemoryStore. The caller supplies the position prefixes and
+   * the receipt, and keeps to the size limit. Nothing is written if an entry lies outside the
+   * ranges of the receipt's request, or in a range that this node holds but does not own.
+   *
+   * @example
+   * const receipt = receiptOf(context, answer);
+   * await store.write({ namespace: namespaceOf(context), entries, receipt });
+   */
+  write(change: Change): Promise<void> {
+    return this.#write(change, writersOf([change.receipt]));
+  }
+
+  /**
+   * Reads and writes the request's key with no other write in between, which `get` and then `put`
+   * do not ensure. `modify` must be synchronous. It can throw to write nothing, or return the value
+   * undefined to delete.
+   *
+   * @example
+   * node.http((context) =>
+   *   store.update(context, (old) => {
+   *     const value = String(Number(old ?? 0) + 1);
+   *     return { value, result: { body: value } };
+   *   }),
+   * );
+   */
+  async update<Result = object>(
+    context: RequestContext,
+    modify: (old: Buffer | undefined) => WriteOptions<Result> & { value: Value | undefined },
+  ): Promise<Result> {
+    const name = nameOf(context);
+    let result: Result | undefined;
+    const addTo = (batch: Batch): void => {
+      const stored = batch.get(name);
+      const next = modify(stored && Buffer.from(fromStored(stored)));
+      if (typeof next !== "object" || next === null || !("value" in next)) {
+        // The mistake is reported below; an async function's own rejection would end the process.
+        Promise.resolve(next).catch(() => {});
+        throw new TypeError("the update has no value; return { value } synchronously");
+      }
+      checkUpdate(next);
+      result = resultOf(next);
+      this.#add(batch, changeOf([[context, next.value]], result), [name]);
+    };
+    const [keys, writers] = [[storedKey(context)], writersOf([context.fenceToken])];
+    const write = { namespace: namespaceOf(context), keys, writers };
+    await this.#submit(write, { names: [name], isUpdate: true, addTo });
+    return result as Result;
+  }
+
+  /**
+   * One consistent page of the range that admitted the request. It never reads outside that range.
+   * In a request of `routes.scan`, the page begins where the client's listing stands.
+   *
+   * @example
+   * const { entries, headers } = await store.scan(context, { limit: 100 });
+   * return { headers, body: JSON.stringify(entries.map(({ key }) => String(key))) };
+   */
+  async scan(context: RequestContext, options: ScanOptions = {}): Promise<ScanPage> {
+    checkScan(options);
+    const { limit, nextRangeKey, span } = planScan(context, options);
+    const range = { namespace: namespaceOf(context), span };
+    const page = await readPage(this.#database, range, SCAN_BYTES, limit);
+    const skipped = prefixLength(context);
+    const entries = page.entries.map(({ key, value }) => ({ key: key.subarray(skipped), value }));
+    const result = { entries, cursor: page.nextKey, nextRangeKey };
+    if (context.scan === undefined) return result;
+    // The handler's own bounds may begin some ranges further on.
+    const isAhead = nextRangeKey !== undefined && compareBytes(span.startKey, nextRangeKey) > 0;
+    const next = page.nextKey ?? (isAhead ? span.startKey : nextRangeKey);
+    return { ...result, headers: nextHeaders(next) };
+  }
+
+  /** Finishes the writes that were started, and closes the database. Let the node leave first. */
+  async close(): Promise<void> {
+    await this.#commits.close();
+    await this.#database.close();
+  }
+
+  #write(change: Change, writers: readonly Writer[]): Promise<void> {
+    const { entries, namespace, receipt } = change;
+    const keys = entries.map(({ key }) => key);
+    const names = keys.map((key) => valueName(namespace, key));
+    if (receipt !== undefined) keys.push(receipt.key);
+    const addTo = (batch: Batch): void => this.#add(batch, change, names);
+    return this.#submit({ namespace, keys, writers }, { names, addTo });
+  }
+
+  /** The lease and the bounds may change while a job is queued, so they are checked in its turn. */
+  #submit(write: Write, job: Job): Promise<void> {
+    const fence = WRITE_FENCES.get(this);
+    const preparation = fence?.preparation(write);
+    if (preparation !== undefined) return preparation.then(() => this.#submit(write, job));
+    const addTo = (batch: Batch): void => {
+      if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
+      fence?.admit(write, synced);
+      job.addTo(batch);
+      for (const writer of write.writers) writer.hasWritten = true;
+    };
+    const synced: Promise<void> = this.#commits.submit({ ...job, addTo });
+    return synced;
+  }
+
+  #add(batch: Batch, change: Change, names: readonly string[]): void {
+    const { entries, namespace, receipt } = change;
+    if (receipt !== undefined && this.#hasWritten(batch, receipt.id)) {
+      // The first write's receipt would tell a repeat that the whole operation had succeeded.
+      batch.log({ namespace, entries: [], receipt: voidReceipt(receipt) });
+      if (this.#voided.size >= VOIDED_MAX) this.#voided.clear();
+      this.#voided.add(receipt.id);
+      throw new Error("an operation can write only once; write all its keys with one putAll");
+    }
+    entries.forEach(({ value }, at) => batch.set(names[at] as string, value && toStored(value)));
+    batch.log(change);
+  }
+
+  #hasWritten(batch: Batch, id: string): boolean {
+    const isLogged = !isVoid(this.#database.log.receipt(id));
+    return isLogged || batch.receiptIds.has(id) || this.#voided.has(id);
+  }
+}
+
+function nameOf(context: RequestContext): string {
+  const key = storedKey(context);
+  return valueName(namespaceOf(context), key);
+}
+
+function resultOf<Result>(options: WriteOptions<Result> | undefined): Result {
+  return (options && "result" in options ? options.result : DEFAULT_RESULT) as Result;
+}

@@ -1,0 +1,190 @@
+/**
+ * Connects the application's ranges to the parts that want to take them away or change them: the
+ * seat, the shards' planners, the mover, merges and `leave`.
+ */
+
+import type { Bytes } from "../../../common/base/bytes.ts";
+import { onAbort, sleep } from "../../client/wait.ts";
+import { type GroupContext, nextTurn } from "../../fence/group/group-context.ts";
+import type { RangeUsers } from "../../fence/group/range-users.ts";
+import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
+import { isHolding } from "../../fence/leases/hold.ts";
+import type { LeaseKeeper } from "../../fence/leases/lease.ts";
+import { DRAIN_MS } from "../../fence/seat.ts";
+import type { SeatEvent } from "../../fence/seat-events.ts";
+import type { JoinOptions } from "../join-options.ts";
+import { NodeQueue, type NodeQueueParts } from "../node-queue.ts";
+import { Drain } from "../ranges/drain.ts";
+import { isInUse } from "../ranges/lifecycle.ts";
+import { entryOf } from "../ranges/range-index.ts";
+import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
+import { Health, type HealthParts } from "./health.ts";
+import { Lapses } from "./lapses.ts";
+import { ReadinessReports } from "./readiness.ts";
+
+/** A merge that has not happened by then has failed, and its ranges open again. */
+const MERGE_MS = 2_000;
+/**
+ * A running handler would abort the move and waste its copy. This is a client's default deadline.
+ */
+const COPIED_DRAIN_MS = 20_000;
+const HAND_OVERS_PER_TURN = 2_000;
+
+type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
+  Omit<NodeQueueParts, "preparingSinceMs"> &
+  Pick<JoinOptions, "decideBounds" | "isHealthy"> &
+  Pick<HealthParts, "keyspaces" | "onHealth">;
+
+export class RangeLife implements RangeUsers {
+  readonly ranges: RangeTable;
+  readonly participants: Parts["participants"];
+  readonly queue: NodeQueue;
+  readonly health: Health | undefined;
+  readonly #parts: Parts;
+  readonly #lapses: Lapses;
+  #reports: readonly ReadinessReports[] = [];
+
+  constructor(parts: Parts) {
+    const { isHealthy, warn } = parts;
+    this.#parts = parts;
+    this.participants = parts.participants;
+    this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
+    this.ranges = new RangeTable({
+      ...parts,
+      probe: (entry) => this.health?.probe(entry),
+      onReadiness: (rangeId) => {
+        this.queue.wake();
+        this.#reportsOf(rangeId)?.wake();
+      },
+    });
+    this.queue = new NodeQueue({
+      ...parts,
+      preparingSinceMs: (id) => this.ranges.unsettled.get(id),
+    });
+    this.health =
+      isHealthy &&
+      new Health({
+        ...parts,
+        isHealthy,
+        ranges: this.ranges,
+        heardGroupOf: (rangeId) =>
+          this.#reports.some(({ isHeard }) => isHeard)
+            ? this.#reportsOf(rangeId)?.keeper.group
+            : undefined,
+      });
+    this.health?.run().catch(warn);
+  }
+
+  onEvent(event: SeatEvent): void {
+    this.#lapses.onEvent(event);
+    if (event.kind === "stopped") this.ranges.stop();
+    this.queue.wake();
+  }
+
+  async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {
+    const reports = new ReadinessReports(context, keeper, this.ranges, this.#lapses);
+    this.#reports = [...this.#reports, reports];
+    await reports.run();
+    this.#reports = this.#reports.filter((one) => one !== reports);
+  }
+
+  get isFlushing(): boolean {
+    return this.ranges.pace.hasQueue;
+  }
+
+  isUnusable(rangeId: string): boolean {
+    const entry = this.ranges.inUse(rangeId);
+    return entry?.status.sickness !== undefined || entry?.state.handOver?.isFinal === true;
+  }
+
+  /** A `releasing` listener may still ask which keys to flush, so this holds until it returns. */
+  owns(keyspace: string, position: Bytes): boolean {
+    return this.#reports.some(({ keeper }) => {
+      const hold = keeper.family.find(keyspace, position);
+      if (hold === undefined || this.#parts.stopped.aborted) return false;
+      const { state } = entryOf(hold);
+      const isReleased = state.phase === "released" && state.handOver?.isFinal === true;
+      return isInUse(state) && !isReleased && isHolding(hold, this.#parts.clock.nowMs());
+    });
+  }
+
+  /** The node is about to be drained, so it listens for asks more closely. */
+  onLeaving(): void {
+    for (const reports of this.#reports) {
+      reports.isLeaving = true;
+      reports.wake();
+    }
+  }
+
+  async finishAll(): Promise<void> {
+    const { ranges } = this;
+    const { participants, timers } = this.#parts;
+    ranges.isClosing = true;
+    // Ranges that are split, merged or prepared meanwhile take another round.
+    for (;;) {
+      const waits: Promise<unknown>[] = [];
+      for (const entry of ranges.all()) {
+        const { handOver: earlier, mayHaveState, phase } = entry.state;
+        if (!participants.canFlush && !entry.isBusy) continue;
+        // With another cause, such as a move, the hand-over may be too far along to wait.
+        if (participants.canFlush && mayHaveState && phase === "released" && !earlier?.isFinal)
+          ranges.callOff(entry, this);
+        const handOver = ranges.handOver(entry, this, "required");
+        if (handOver?.isDone === false && waits.push(handOver.done) % HAND_OVERS_PER_TURN === 0)
+          await nextTurn(timers);
+      }
+      if (waits.length === 0) return;
+      for (const done of waits) await done;
+    }
+  }
+
+  /** For a move whose copy has caught up. False: it is put off. `signal` calls it off. */
+  readonly vacate = async (
+    rangeId: string,
+    cause: string,
+    signal: AbortSignal,
+  ): Promise<boolean> => {
+    const entry = this.ranges.inUse(rangeId);
+    if (entry === undefined || signal.aborted) return true;
+    // Operators' scripts expect an ordinary drain to show as the move's step "handOver".
+    const isOrdinary = !this.participants.canFlush && this.#parts.drainMs <= DRAIN_MS;
+    if (isOrdinary && (cause === "operator" || cause === "reverse")) return true;
+    const isOptional = cause === "balance";
+    const handOver = this.ranges.handOver(entry, signal, isOptional ? "optional" : "required");
+    if (!isOptional) handOver?.drain.extend(COPIED_DRAIN_MS);
+    onAbort(signal, () => this.ranges.callOff(entry, signal));
+    await handOver?.done;
+    return handOver?.outcome === "ready";
+  };
+
+  /** A merge raises the epoch of some keys, so an operation that ran across it would run again. */
+  readonly decideBounds = async (wished: WishedBounds): Promise<BoundsDecision> => {
+    const { decideBounds, stopped, timers } = this.#parts;
+    const decision = (await decideBounds?.(wished)) ?? { kind: "agreed" };
+    if (decision.kind === "refused" || wished.splitKey !== undefined) return decision;
+    const { epoch, keyspace, rangeId, span } = wished.range;
+    const right = span.endKey && this.#reportsOf(rangeId)?.keeper.find(keyspace, span.endKey);
+    if (right === undefined) return decision;
+    const sides = [rangeId, right.record.descriptor.rangeId].flatMap(
+      (id) => this.ranges.inUse(id) ?? [],
+    );
+    const preparedCount = sides.filter(({ state }) => state.isPrepared).length;
+    // The merged range could not be flushed until all of it was loaded.
+    if (this.participants.canFlush && preparedCount === 1) {
+      return { kind: "refused", why: "one of the ranges is still being prepared; try it again" };
+    }
+    if (right.epoch === epoch) return decision;
+    const drain = new Drain(this.#parts, sides);
+    drain.stallMs = Infinity;
+    if (await drain.untilIdle(stopped)) {
+      void sleep(timers, MERGE_MS, stopped).then(() => drain.end());
+      return decision;
+    }
+    drain.end();
+    return { kind: "refused", why: "its requests did not finish in time; try it again" };
+  };
+
+  #reportsOf(rangeId: string): ReadinessReports | undefined {
+    return this.#reports.find(({ keeper }) => keeper.hold(rangeId) !== undefined);
+  }
+}

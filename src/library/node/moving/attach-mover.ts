@@ -1,0 +1,129 @@
+/**
+ * Connects a store's mover to a joining node. The mover's records and its port are needed before
+ * the node registers, and the mover itself needs the seat, so this happens in two steps.
+ */
+
+import type { EpochMemory } from "../../fence/epochs/epochs.ts";
+import type { OwnMeasures } from "../../fence/load/own-measures.ts";
+import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
+import { DRAIN_MS, type Seat } from "../../fence/seat.ts";
+import type { SeatEvent } from "../../fence/seat-events.ts";
+import type { SeatOptions } from "../../fence/seat-options.ts";
+import type { GroupId } from "../../../common/base/brands.ts";
+import { defined } from "../../../common/base/assert.ts";
+import { limited } from "../../client/wait.ts";
+import { REPLY, toFrame } from "../../replication/messages.ts";
+import { Mover } from "../../replication/mover.ts";
+import type { StoreWitness } from "../../replication/store/emptied.ts";
+import { openStore } from "../../replication/store/open-store.ts";
+import { provenEpoch, withCopies } from "../../replication/store/vouching.ts";
+import { TlsError } from "../../../common/tls/read-text.ts";
+import type { Host } from "../../host.ts";
+import type { JoinOptions } from "../join-options.ts";
+import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import type { RangeLife } from "../life/range-life.ts";
+import { MovingRanges } from "./moving-ranges.ts";
+import { certificateProblem, transferAddressesOf } from "./transfer-port.ts";
+import { WRITE_FENCES, WriteFence } from "./write-fence.ts";
+
+const COPY_TIMEOUT_MS = 2_000;
+
+/** What the request path uses of a node with a mover. */
+export interface Moving {
+  readonly mover: Mover;
+  readonly ranges: MovingRanges;
+}
+
+export interface MoverAttachment {
+  readonly seatOptions: Pick<SeatOptions, "epochs" | "copies" | "decideBounds">;
+  onEvent(event: SeatEvent): void;
+  start(seat: Seat, warn: (error: unknown) => void): Moving;
+  /** Tells the owners of this node's copies that it has stopped. */
+  sayLeaving(): Promise<void>;
+  /** Resolves when the mover no longer writes to the store. */
+  close(): Promise<void>;
+}
+
+interface Parts {
+  readonly host: Host;
+  readonly data: EpochMemory & StoreWitness;
+  readonly keyspaces: KnownKeyspaces;
+  readonly life: RangeLife;
+  readonly measures: OwnMeasures | undefined;
+  readonly stopped: AbortSignal;
+}
+
+/** undefined: the node has no mover. */
+export async function attachMover(
+  options: JoinOptions,
+  { data, host, keyspaces, life, measures, stopped }: Parts,
+): Promise<MoverAttachment | undefined> {
+  const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
+  if (store === undefined) return undefined;
+  const { client, clock, timers } = host;
+  const { advertised, bound } = transferAddressesOf(options);
+  const opened = await openStore(store, options.epochs ?? data, id, clock, host.moverLimits, data);
+  const ranges = new MovingRanges(host, id);
+  let mover: Mover | undefined;
+  let groups: readonly GroupId[] = [];
+  const endpoint = await host.openTransfer(
+    advertised,
+    async (frame, callerId) =>
+      mover?.serve(frame, callerId) ?? toFrame(REPLY, { kind: "refused", why: "it is starting" }),
+    bound,
+    (pass) => mover?.archives.passes.termsOf(pass) ?? Promise.reject(new Error("it is starting")),
+  );
+  return {
+    seatOptions: {
+      epochs: withCopies(opened),
+      decideBounds: (wished) => decideBounds(wished, life, mover, options),
+      copies: {
+        announce: (group) => defined(mover, "no range is granted yet").announce(group),
+        prepare: async (group, records) => mover?.prepare(group, records),
+        provenEpoch: (record) => provenEpoch(opened, record),
+        onRecord: (record) => mover?.onRecord(record),
+        handOver: async (record, ask) => {
+          const syncing = mover?.handlers.syncing(record.descriptor);
+          if (syncing !== undefined) await limited(syncing, timers, copyTimeoutMs, stopped);
+          return defined(mover, "no range is held yet").handOver(record, ask);
+        },
+      },
+    },
+    onEvent: (event) => {
+      if (event.kind === "registered") groups = event.groups;
+      mover?.onEvent(event);
+      ranges.onEvent(event);
+    },
+    start: (seat, warn) => {
+      const problem = host.tls && certificateProblem(host.tls, id);
+      if (problem !== undefined) warn(new TlsError(problem));
+      const { vacate } = life;
+      const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
+      const onReady = (): void => life.queue.wake();
+      const node = { seat, ranges: life.ranges, keyspaces, onReady, measures, ownStore: store };
+      mover = new Mover({ ...world, ...opened, ...node });
+      life.ranges.add(mover.owned);
+      WRITE_FENCES.set(store, new WriteFence({ ...world, ...opened, mover, life, keyspaces }));
+      mover.start(groups);
+      return { mover, ranges };
+    },
+    sayLeaving: async () => mover?.sayLeaving(),
+    close: async () => {
+      await endpoint.close();
+      await opened.holdings.whenIdle();
+    },
+  };
+}
+
+async function decideBounds(
+  wished: WishedBounds,
+  life: RangeLife,
+  mover: Mover | undefined,
+  { drainMs = DRAIN_MS }: JoinOptions,
+): Promise<BoundsDecision> {
+  const decision = await life.decideBounds(wished);
+  if (decision.kind === "refused" || wished.splitKey === undefined) return decision;
+  const isPrepared = await mover?.prepareSplit(wished.range.rangeId, drainMs);
+  const why = "its writes did not finish and reach the replicas in time; try it again";
+  return isPrepared === false ? { kind: "refused", why } : decision;
+}

@@ -1,0 +1,120 @@
+/**
+ * Opens what a storage node is made of: its data directory, its mover, its ranges and its seat.
+ * If any step fails, what was opened before it is closed again.
+ */
+
+import { knownOptions } from "../../common/base/text/unknown-options.ts";
+import { despiteLoad, untilAvailable } from "../client/until-available.ts";
+import { SEAT_OPTIONS } from "../fence/seat-options.ts";
+import { freshNonce } from "../fence/process/fresh-nonce.ts";
+import { OwnMeasures } from "../fence/load/own-measures.ts";
+import { type Seat, takeSeat } from "../fence/seat.ts";
+import type { SeatEvent } from "../fence/seat-events.ts";
+import type { Host } from "../host.ts";
+import { registeredAddress } from "../http/address.ts";
+import { keyspacesByName } from "../client/shards/keyspace-list.ts";
+import { NodeObserver } from "../observe/node-observer.ts";
+import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
+import { KnownKeyspaces } from "./known-keyspaces.ts";
+import { RangeLife } from "./life/range-life.ts";
+import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
+import { Participants, type ParticipantsParts } from "./ranges/participants.ts";
+
+export interface NodeParts {
+  readonly host: Host;
+  readonly options: JoinOptions;
+  readonly seat: Seat;
+  readonly keyspaces: KnownKeyspaces;
+  readonly life: RangeLife;
+  readonly observer: NodeObserver;
+  readonly attachment: MoverAttachment | undefined;
+  /** undefined: the node does not report its load. */
+  readonly measures: OwnMeasures | undefined;
+  /** Closes what was opened for the seat. */
+  readonly release: () => Promise<void>;
+}
+
+export interface NodeHooks extends Pick<ParticipantsParts, "node" | "warn"> {
+  readonly isWorker: boolean;
+  readonly onEvent: (event: SeatEvent) => void;
+  readonly onStopped: () => void;
+}
+
+/** No range can be held before `build` is called: that takes further calls to the cluster. */
+export async function openNode<Node>(
+  host: Host,
+  options: JoinOptions,
+  hooks: NodeHooks,
+  build: (parts: NodeParts) => Node,
+): Promise<Node> {
+  checkJoinOptions(options, hooks.isWorker);
+  const { client, clock, timers } = host;
+  const world = { ...options, client, clock, timers };
+  const records = await untilAvailable(() => readKeyspaces(host, options), world);
+  const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
+  let renewals: ReturnType<typeof host.startRenewalThread>;
+  const stopping = new AbortController();
+  const stopped = stopping.signal;
+  let attachment: MoverAttachment | undefined;
+  const release = async (): Promise<void> => {
+    stopping.abort();
+    await attachment?.close();
+    await renewals?.close();
+    await data.close();
+    hooks.onStopped();
+  };
+  const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
+  const observer = new NodeObserver(host, options.id, () => life.ranges.list());
+  const participants = new Participants({ ...hooks, observe: observer.change.bind(observer) });
+  const life: RangeLife = new RangeLife({
+    ...world,
+    ...drainTimesOf(options),
+    warn: hooks.warn,
+    participants,
+    keyspaces,
+    stopped,
+    onHealth: ({ range, status }) => observer.onHealth(range, status.sickness),
+  });
+  const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
+  let seat: Seat | undefined;
+  try {
+    if (options.renewalThread === true) renewals = host.startRenewalThread();
+    attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
+    seat = await takeSeat({
+      ...knownOptions(world, SEAT_OPTIONS),
+      freshNonce,
+      dataUuid: data.dataUuid,
+      start: data.start,
+      nodeId: options.id,
+      reportLoad: measures !== undefined,
+      measures,
+      addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
+      epochs: options.epochs ?? data,
+      users: life,
+      isHealthy: life.health?.isRenewed,
+      decideBounds: life.decideBounds,
+      ...attachment?.seatOptions,
+      voidProof: () => data.voidProof(),
+      openSender: renewals?.openSender,
+      onEvent: (event) => {
+        life.onEvent(event);
+        attachment?.onEvent(event);
+        if (event.kind === "stopped") stopping.abort();
+        hooks.onEvent(event);
+        observer.onSeatEvent(event);
+      },
+    });
+    return build({ host, options, seat, keyspaces, life, observer, attachment, measures, release });
+  } catch (error) {
+    await seat?.close({ release: true });
+    await release();
+    throw error;
+  }
+}
+
+function readKeyspaces(
+  { client, timers }: Host,
+  { signal, wait }: JoinOptions,
+): ReturnType<typeof keyspacesByName> {
+  return despiteLoad(() => keyspacesByName(client, { signal }), { signal, timers, wait });
+}

@@ -1,0 +1,103 @@
+/**
+ * Calls those who take part in a node's ranges. The application's listeners are among them, and
+ * each counts alone, so that one that has flushed is not called again when another fails.
+ */
+
+import type { EventEmitter } from "node:events";
+import type {
+  OwnedRange,
+  ParticipantEntry,
+  RangeParticipant,
+  Reshaped,
+} from "../../fence/participant.ts";
+import { toError } from "../../errors.ts";
+
+/** The events of a storage node, each with the arguments of its listeners. */
+export interface NodeEvents {
+  /**
+   * This node owns the range now. Requests for it wait until the promises that the listeners
+   * return have resolved. If a listener fails, all are called again a second later, and the range
+   * goes to another node if that keeps happening.
+   */
+  acquired: [range: OwnedRange];
+  /**
+   * The range is about to be handed over, and its requests have finished. The next owner waits for
+   * the promises that the listeners return, for a limited time: see `drainMs`. `lost` always
+   * follows.
+   */
+  releasing: [range: OwnedRange];
+  /** No more requests for the range are admitted. Another node may be serving it already. */
+  lost: [range: OwnedRange];
+  /** Owned ranges were split or merged. No key changed its owner. */
+  reshaped: [change: { readonly before: OwnedRange[]; readonly after: OwnedRange[] }];
+  /**
+   * A handler or listener failed, or the node gave up a range because it does not trust its data.
+   * The node keeps running. Without a listener or a logger, it goes to `process.emitWarning`.
+   */
+  warning: [error: Error];
+  /** The last event. It has an error if the node did not stop by `leave` or `abandon`. */
+  stopped: [error: Error | undefined];
+}
+
+type Call =
+  | { name: "acquired" | "releasing" | "lost"; subject: OwnedRange; entry: ParticipantEntry }
+  | { name: "reshaped"; subject: Reshaped<OwnedRange>; entry: Reshaped<ParticipantEntry> }
+  | { name: "stopped"; subject: Error | undefined; entry?: undefined };
+type Listener = (...args: unknown[]) => unknown;
+
+export interface ParticipantsParts {
+  /** undefined: `join` has not made the node yet. */
+  readonly node: () => Pick<EventEmitter<NodeEvents>, "rawListeners"> | undefined;
+  /** Runs the calls inside the event's log line, span and metrics. */
+  readonly observe: (
+    name: keyof NodeEvents,
+    args: NodeEvents[keyof NodeEvents],
+    calls: () => Promise<Error | undefined>,
+  ) => Promise<Error | undefined>;
+  readonly warn: (error: unknown) => void;
+}
+
+export class Participants {
+  readonly all: RangeParticipant[] = [];
+  readonly #parts: ParticipantsParts;
+
+  constructor(parts: ParticipantsParts) {
+    this.#parts = parts;
+  }
+
+  get canFlush(): boolean {
+    return this.#listeners("releasing").length > 0 || this.all.some((one) => "releasing" in one);
+  }
+
+  /** Waits for all but those in `done`, and adds those that succeed. Returns the first error. */
+  call(call: Call, done: Set<unknown> = new Set()): Promise<Error | undefined> {
+    if (call.name === "stopped") return this.#call(call, done);
+    const args = [call.subject] as NodeEvents[keyof NodeEvents];
+    return this.#parts.observe(call.name, args, () => this.#call(call, done));
+  }
+
+  async #call({ entry, name, subject }: Call, done: Set<unknown>): Promise<Error | undefined> {
+    const once = async (callee: unknown, run: () => unknown): Promise<void> => {
+      if (!done.has(callee)) await run();
+      done.add(callee);
+    };
+    const node = this.#parts.node();
+    const results = await Promise.allSettled([
+      ...this.#listeners(name).map((one) => once(one, () => one.call(node, subject))),
+      ...this.all.map((one) => {
+        const method = Reflect.get(one, name) as Listener | undefined;
+        return once(one, () => method?.call(one, subject, entry));
+      }),
+    ]);
+    const errors = results.flatMap((one) => (one.status === "rejected" ? toError(one.reason) : []));
+    // A listener that ends because its signal has aborted has done what it should.
+    const isAborted = (error: Error): boolean =>
+      error.name === "AbortError" && name === "acquired" && subject.signal.aborted;
+    for (const error of errors) if (!isAborted(error)) this.#parts.warn(error);
+    return errors[0];
+  }
+
+  #listeners(name: keyof NodeEvents): Listener[] {
+    return (this.#parts.node()?.rawListeners(name) ?? []) as Listener[];
+  }
+}

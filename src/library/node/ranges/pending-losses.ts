@@ -1,0 +1,52 @@
+/**
+ * The key spans whose `lost` listeners have not finished, indexed by key. After a mass expiry there
+ * can be very many, and each range that is acquired has to wait for those that it overlaps.
+ */
+
+import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
+import { bytesMap, type OrderedMap } from "../../../common/base/collections/ordered-map.ts";
+import { joinSpans, type Span, spansOverlap } from "../../../common/base/span.ts";
+import type { KeyspaceSpan } from "../../../common/wire/api.ts";
+
+interface Loss {
+  readonly span: Span;
+  readonly done: Promise<unknown>;
+}
+
+export class PendingLosses {
+  /** Disjoint, by start key: losses that overlap are joined into one. */
+  readonly #byKeyspace = new Map<string, OrderedMap<Bytes, Loss>>();
+
+  /** `listeners` must not reject. */
+  add(range: KeyspaceSpan, listeners: Promise<unknown>): void {
+    const losses = this.#byKeyspace.get(range.keyspace) ?? bytesMap();
+    this.#byKeyspace.set(range.keyspace, losses);
+    const earlier = this.#find(range);
+    for (const { span } of earlier) losses.delete(span.startKey);
+    const [span = range.span] = joinSpans([range.span, ...earlier.map((loss) => loss.span)]);
+    const done = Promise.all([listeners, ...earlier.map((loss) => loss.done)]).then(() => {
+      if (losses.get(span.startKey)?.done === done) losses.delete(span.startKey);
+    });
+    losses.set(span.startKey, { span, done });
+  }
+
+  overlapping(range: KeyspaceSpan): Promise<unknown>[] {
+    return this.#find(range).map(({ done }) => done);
+  }
+
+  async all(): Promise<void> {
+    const losses = [...this.#byKeyspace.values()].flatMap((some) => some.toValues());
+    for (const { done } of losses) await done;
+  }
+
+  #find({ keyspace, span }: KeyspaceSpan): Loss[] {
+    const losses = this.#byKeyspace.get(keyspace);
+    const found: Loss[] = [];
+    const from = losses?.floor(span.startKey)?.[0] ?? span.startKey;
+    for (const [startKey, loss] of losses?.entriesFrom(from) ?? []) {
+      if (span.endKey !== undefined && compareBytes(startKey, span.endKey) >= 0) break;
+      if (spansOverlap(loss.span, span)) found.push(loss);
+    }
+    return found;
+  }
+}

@@ -1,0 +1,365 @@
+/**
+ * A node's view of the seat's table of ranges. It turns the seat's events into inputs of each
+ * range's state machine (lifecycle.ts), and carries out the effects. The participants' calls for
+ * the same keys run in the order of their events.
+ */
+
+import { gapsIn, joinSpans, spansOverlap } from "../../../common/base/span.ts";
+import { DELAYS, Retry } from "../../client/retry.ts";
+import { onAbort, sleep } from "../../client/wait.ts";
+import { nextTurn } from "../../fence/group/group-context.ts";
+import type { RangeEntries } from "../../fence/group/range-users.ts";
+import type { Hold, Reshaping } from "../../fence/leases/hold.ts";
+import type { LeaseEvent } from "../../fence/leases/lease-steps.ts";
+import type { RangeParticipant } from "../../fence/participant.ts";
+import type { RangeRecord } from "../../../common/wire/api.ts";
+import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import { FlushPace } from "./flush-pace.ts";
+import { HandOver, type HandOverParts } from "./hand-over.ts";
+import { LeasedRange } from "./leased-range.ts";
+import {
+  hasSuccessor,
+  inherit,
+  isInUse,
+  type RangeEffect,
+  type RangeInput,
+  step,
+  type Urgency,
+} from "./lifecycle.ts";
+import { PendingLosses } from "./pending-losses.ts";
+import { type Preparation, RangeEntry } from "./range-entry.ts";
+import { entryOf, RangeIndex } from "./range-index.ts";
+
+const RELOAD_AGAIN_MS = 2_000;
+/** The ranges that a stopping node reports as lost in one turn of the event loop. */
+const LOSSES_PER_TURN = 2_000;
+
+export interface RangeTableParts extends Omit<HandOverParts, "pace"> {
+  /** How long `releasing` listeners get. */
+  readonly releaseMs: number;
+  readonly client: { readonly clusterId: string | undefined };
+  readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
+  /** Runs the application's health check. */
+  readonly probe: (entry: RangeEntry) => void;
+  /** A range has become ready, or unready. */
+  readonly onReadiness: (rangeId: string) => void;
+}
+
+export class RangeTable extends RangeIndex implements RangeEntries {
+  readonly pace: FlushPace;
+  /** The ids of the granted ranges that are not ready or have failed, each with the time since. */
+  readonly unsettled: Map<string, number> = new Map();
+  /** The node is releasing its last ranges, and starts nothing new. */
+  isClosing = false;
+  /** Some range has become ready while it was still owned. */
+  hasPrepared = false;
+  readonly #parts: RangeTableParts;
+  readonly #losing = new PendingLosses();
+  readonly #handOverParts: HandOverParts;
+  #stopping: Promise<void> | undefined;
+
+  constructor(parts: RangeTableParts) {
+    super();
+    this.#parts = parts;
+    this.pace = new FlushPace(parts, parts.releaseMs);
+    this.#handOverParts = { ...parts, pace: this.pace };
+  }
+
+  add(participant: RangeParticipant): void {
+    this.#parts.participants.all.push(participant);
+    Object.assign(this.pace, participant.flushes);
+  }
+
+  // ---- The seat's side. It runs inside the seat's steps, so listeners are only ever called later.
+
+  readonly newEntry = (record: RangeRecord): RangeEntry => new RangeEntry(this.#rangeOf(record));
+
+  onLeaseEvent(event: LeaseEvent): void {
+    if (event.kind === "extended" || this.#stopping !== undefined) return;
+    if (event.kind === "reshaped") return this.#reshape(event);
+    const { hold, kind } = event;
+    const [entry, isAsked] = [entryOf(hold), kind === "draining" && hold.handOver !== undefined];
+    if (kind === "granted") {
+      this.#parts.keyspaces.refresh();
+      this.#unsettle(entry);
+    } else if (kind === "held") {
+      // The record may have changed since the grant.
+      if (!isInUse(entry.state)) entry.range = this.#rangeOf(hold.record);
+      this.#input(entry, { kind, isUnbroken: LeasedRange.regain(entry.range) });
+    } else if (isAsked) this.#input(entry, { kind: "successorRecorded" });
+    else if (kind === "expired" || kind === "leaseOver" || kind === "ended") this.#endLease(entry);
+    for (const participant of this.#parts.participants.all) {
+      if (kind === "accepted" || kind === "held") participant.onLease?.(entry, kind);
+      else if (kind === "ended") participant.onEnded?.(entry);
+      else if (kind === "expired" || kind === "affine" || isAsked)
+        participant.onLease?.(entry, "lapsed");
+    }
+  }
+
+  handOverOf(hold: Hold): HandOver | undefined {
+    return entryOf(hold).status.handOver;
+  }
+
+  onClosed(hold: Hold): void {
+    entryOf(hold).loseLease();
+  }
+
+  /** The seat has stopped. Every signal aborts now, and the listeners follow in slices. */
+  stop(): void {
+    const entries = this.all();
+    for (const entry of entries) {
+      if (isInUse(entry.state)) entry.loseLease();
+      for (const participant of this.#parts.participants.all) participant.onEnded?.(entry);
+    }
+    this.shards = [];
+    this.#stopping = (async () => {
+      for (const [at, entry] of entries.entries()) {
+        this.#endLease(entry);
+        if ((at + 1) % LOSSES_PER_TURN === 0) await nextTurn(this.#parts.timers);
+      }
+    })();
+  }
+
+  /** Resolves when the `lost` listeners for all events so far have finished. */
+  async whenIdle(): Promise<void> {
+    await this.#stopping;
+    await this.#losing.all();
+  }
+
+  // ---- The side of the planner, the mover and the health checks
+
+  /** Starts the hand-over of a range in use, or joins it. `cause` is any token for `callOff`. */
+  handOver(entry: RangeEntry, cause: unknown, urgency: Urgency): HandOver | undefined {
+    this.#input(entry, { kind: "wanted", cause, urgency });
+    return entry.status.handOver;
+  }
+
+  callOff(entry: RangeEntry, cause: unknown): void {
+    this.#input(entry, { kind: "calledOff", cause });
+  }
+
+  /** To be called when the range's readiness, failure or sickness has changed. */
+  review(entry: RangeEntry): void {
+    if (!this.#isCurrent(entry)) return;
+    const { range, state, status } = entry;
+    if (state.isPrepared && (status.failure ?? status.sickness) === undefined)
+      this.unsettled.delete(range.rangeId);
+    else if (!this.unsettled.has(range.rangeId)) this.#unsettle(entry);
+    this.#parts.onReadiness(range.rangeId);
+  }
+
+  // ---- The state machine's effects
+
+  #input(entry: RangeEntry, input: RangeInput): void {
+    const { effects, state } = step(entry.state, input);
+    entry.state = state;
+    for (const effect of effects) this.#perform(entry, effect);
+  }
+
+  #perform(entry: RangeEntry, effect: RangeEffect, earlier?: Promise<unknown>): void {
+    const { handOver } = entry.status;
+    switch (effect) {
+      case "prepare":
+        return this.#acquire(entry);
+      case "open":
+        return this.#open(entry);
+      case "drain":
+        return this.#beginHandOver(entry, earlier);
+      case "hurry":
+        return handOver?.hurry();
+      case "warnOfRequests": {
+        const what = `requests on range ${entry.range.rangeId} outlasted its drain`;
+        const remedy = "they may run again at the next owner; raise drainMs";
+        return this.#parts.warn(new Error(`${what}, so ${remedy}`));
+      }
+      case "cutStreams":
+        return entry.cutStreams();
+      case "flush":
+        return void handOver?.startFlush();
+      case "release":
+        return handOver?.settle("ready");
+      case "endHandOver":
+        this.#awaitFlush(entry);
+        entry.update({ handOver: undefined });
+        return handOver?.end();
+      case "lose":
+        return this.#lose(entry, entry.range);
+    }
+  }
+
+  #acquire(entry: RangeEntry): void {
+    const { client, keyspaces, stopped } = this.#parts;
+    entry.range = new LeasedRange(entry.range, client.clusterId);
+    const { range } = entry;
+    const earlier = [keyspaces.whenFresh(), ...this.#losing.overlapping(range)];
+    this.#beginPreparation(entry, async () => {
+      for (const one of earlier) await one;
+      return stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
+    });
+  }
+
+  #beginPreparation(entry: RangeEntry, run: () => Promise<Preparation>): void {
+    const preparation = Promise.resolve().then(run);
+    entry.update({ preparation, failure: undefined, sickness: undefined, isWanted: false });
+    this.#unsettle(entry);
+  }
+
+  /** Calls `acquired` until it succeeds. After a split or merge, the new ranges take that over. */
+  async #prepare(entry: RangeEntry, range: LeasedRange): Promise<Preparation> {
+    const { participants, stopped } = this.#parts;
+    const retry = new Retry(DELAYS.patient, this.#parts, stopped);
+    do {
+      const error = await participants.call({ name: "acquired", subject: range, entry });
+      const isCurrent = this.#isCurrent(entry, range);
+      // A worker may have reported a failure of its own by now.
+      if (isCurrent && retry.failures > 0) entry.update({ failure: undefined });
+      if (error === undefined) return this.#prepared(entry, range);
+      if (isCurrent)
+        entry.update({ failure: { why: `an acquired listener threw: ${error.message}` } });
+      this.review(entry);
+    } while ((await retry.wait()) && this.#isCurrent(entry, range));
+    return "failed";
+  }
+
+  #prepared(entry: RangeEntry, range: LeasedRange): "prepared" {
+    if (this.#isCurrent(entry, range)) this.#input(entry, { kind: "prepared" });
+    return "prepared";
+  }
+
+  #open(entry: RangeEntry): void {
+    entry.update({ preparation: undefined, isWanted: false });
+    this.hasPrepared = true;
+    this.#parts.probe(entry);
+    this.review(entry);
+  }
+
+  #beginHandOver(entry: RangeEntry, earlier?: Promise<unknown>): void {
+    const handOver = new HandOver(this.#handOverParts, entry, (input) => this.#input(entry, input));
+    entry.update({ handOver });
+    handOver.begin(earlier);
+  }
+
+  /** If the range comes back, it must not be loaded while this node's own flush is running. */
+  #awaitFlush({ range, status }: RangeEntry): void {
+    const flush = status.handOver?.runningFlush();
+    if (flush !== undefined) this.#losing.add(range, flush);
+  }
+
+  #endLease(entry: RangeEntry): void {
+    this.unsettled.delete(entry.range.rangeId);
+    this.#input(entry, { kind: "leaseEnded" });
+  }
+
+  /** `range` is the entry's, or the part of it that no new range continues. */
+  #lose(entry: RangeEntry, range: LeasedRange): void {
+    const { preparation } = entry.status;
+    this.unsettled.delete(range.rangeId);
+    entry.loseLease();
+    for (const orphan of LeasedRange.leaseOf(range).takeOrphans()) void this.#reload(orphan);
+    const call = async (): Promise<void> => {
+      if ((await preparation) === "skipped") return;
+      await this.#parts.participants.call({ name: "lost", subject: range, entry });
+    };
+    this.#losing.add(range, call());
+  }
+
+  /** Releases a range and acquires it again, at a moment when that interrupts no request. */
+  async #reload(range: LeasedRange): Promise<void> {
+    const { stopped, timers } = this.#parts;
+    for (let delayMs = 0; ; delayMs = RELOAD_AGAIN_MS) {
+      await sleep(timers, delayMs, stopped);
+      const entry = this.get(range.rangeId);
+      if (entry === undefined || !this.#isCurrent(entry, range)) return;
+      const handOver = this.handOver(entry, range, "optional");
+      if (handOver === undefined) return;
+      // The application has stopped its work on the range, so this is worth a longer stall.
+      handOver.drain.stallMs = Infinity;
+      await handOver.done;
+      if (handOver.outcome !== "ready") continue;
+      return this.#input(entry, { kind: "calledOff", cause: range, mustReload: true });
+    }
+  }
+
+  /**
+   * A new range continues the old ones only if all its parts were in use. Any other new range is
+   * acquired when the seat holds it, so the keys that went into it count as lost until then.
+   */
+  #reshape({ after, before }: Reshaping): void {
+    const entries = { before: before.map(entryOf), after: after.map(entryOf) };
+    for (const entry of entries.before) {
+      if (hasSuccessor(entry.state)) this.#endLease(entry);
+      this.unsettled.delete(entry.range.rangeId);
+    }
+    const parts = entries.before.filter(({ state }) => isInUse(state));
+    const flushes = parts.flatMap(({ state, status }) =>
+      state.handOver?.isFinal === true ? (status.handOver ?? []) : [],
+    );
+    const steps = after.flatMap((hold) => {
+      const entry = entryOf(hold);
+      const ownParts = overlapping(entries.before, entry);
+      const states = ownParts.map(({ state }) => state);
+      if (!states.every(isInUse)) return [];
+      entry.adopt(ownParts);
+      return { entry, ...inherit(states, hold.accepted, flushes.length > 0) };
+    });
+    const continued = steps.map(({ entry }) => entry);
+    for (const part of parts) {
+      const spans = overlapping(continued, part).map(({ range }) => range.span);
+      for (const span of gapsIn(part.range.span, joinSpans(spans))) {
+        this.#awaitFlush(part);
+        this.#lose(part, LeasedRange.part(part.range, span));
+      }
+      this.#input(part, { kind: "replaced" });
+    }
+    for (const { done, ending } of flushes)
+      void done.then(onAbort(this.#parts.stopped, () => ending.abort()));
+    const flushed = Promise.all(flushes.map(({ done }) => done));
+    const kept = parts.filter((part) => overlapping(continued, part).length > 0);
+    const announced = continued.length > 0 ? this.#announce(kept, continued) : undefined;
+    for (const { effects, entry, state } of steps) {
+      const { range } = entry;
+      entry.state = state;
+      this.#beginPreparation(entry, async () => {
+        const outcome = await announced;
+        if (outcome === "prepared") return this.#prepared(entry, range);
+        if (outcome === "skipped") return outcome;
+        return this.#isCurrent(entry, range) ? this.#prepare(entry, range) : "failed";
+      });
+      for (const effect of effects) this.#perform(entry, effect, flushed);
+    }
+    for (const participant of this.#parts.participants.all) participant.onReshaped?.(entries);
+  }
+
+  /** Calls `reshaped` when the parts' listeners have ended, and returns how those ended. */
+  async #announce(before: RangeEntry[], after: RangeEntry[]): Promise<Preparation> {
+    const subject = { before: before.map(rangeOf), after: after.map(rangeOf) };
+    const outcomes = await Promise.all(before.map(async ({ status }) => status.preparation));
+    if (outcomes.includes("skipped")) return "skipped";
+    await this.#parts.participants.call({ name: "reshaped", subject, entry: { before, after } });
+    return outcomes.includes("failed") ? "failed" : "prepared";
+  }
+
+  #isCurrent(entry: RangeEntry, range: LeasedRange = entry.range): boolean {
+    return entry.range === range && isInUse(entry.state) && !this.#parts.stopped.aborted;
+  }
+
+  #unsettle({ range }: RangeEntry): void {
+    this.unsettled.set(range.rangeId, this.#parts.clock.nowMs());
+  }
+
+  #rangeOf({ descriptor, epochFloor }: RangeRecord): LeasedRange {
+    const { epoch, keyspace, rangeId, span } = descriptor;
+    const facts = { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
+    return new LeasedRange(facts, this.#parts.client.clusterId);
+  }
+}
+
+function rangeOf({ range }: RangeEntry): LeasedRange {
+  return range;
+}
+
+function overlapping(entries: readonly RangeEntry[], { range }: RangeEntry): RangeEntry[] {
+  return entries.filter(
+    (one) => one.range.keyspace === range.keyspace && spansOverlap(one.range.span, range.span),
+  );
+}

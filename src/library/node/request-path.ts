@@ -1,0 +1,309 @@
+/**
+ * The path of every request through a storage node, whatever its transport:
+ *
+ *   1. take a place in the node's queue (node-queue.ts);
+ *   2. admit it: this node holds the key's range, under the epoch that the client used;
+ *   3. run the handler, or take the result of an earlier attempt of the same operation;
+ *   4. on a node with a mover, wait until the range's in-sync copies have what the store has;
+ *   5. check that the lease has held without a break, and only then release the result.
+ *
+ * A repeated operation skips only the handler. It is admitted and checked like any other request,
+ * so a former owner never answers from its memory. A proxy streams, and does step 5 at each write.
+ */
+
+import { bytesToHex } from "../../common/base/bytes.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import type { Patience } from "../fence/guard/request-queue.ts";
+import { isHashed } from "../../common/keys/position.ts";
+import { StrayWrite } from "../replication/handlers.ts";
+import { StoreError } from "../replication/store/watched-store.ts";
+import type { Refusal } from "../../common/wire/api.ts";
+import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
+import { toError } from "../errors.ts";
+import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
+import { isSameCaller, otherCaller } from "../operation.ts";
+import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
+import type { RunningRequest } from "./life/running-requests.ts";
+import { runWithReceipt } from "./moving/receipts.ts";
+import { ReplicaReads } from "./moving/replica-reads.ts";
+import { type NodeQueue, resumeAll } from "./node-queue.ts";
+import { type HandlerOperation, type Keeping, RUNNING_MESSAGE } from "./operations.ts";
+import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
+
+/** An answer that leaves this close to its timeout may not arrive in time. */
+const TRANSIT_MS = 20;
+/** A client whose attempt has timed out sends the next one within a second. */
+const COLLECT_MS = 1_500;
+/** The `cause` of the error for a change that left its request's ranges. */
+export const STRAY_WRITE = "stray";
+
+export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Origin {
+  /** Whether a result turns the caller's credentials down. */
+  readonly isDenial?: ((value: Value) => boolean) | undefined;
+  /** Turns the result in a receipt into what the handler that was passed here returns. */
+  readonly replay?: ((result: unknown) => Value) | undefined;
+}
+
+export interface StreamOptions extends AdmitOptions, Patience {
+  readonly isStreamed: true;
+  /** Whether the request may wait for a range that is changing hands. */
+  readonly mayWait: boolean;
+}
+
+export interface RequestPathParts extends AdmitterParts {
+  readonly observer: NodeObserver;
+  readonly queue: NodeQueue;
+  readonly warn: (error: unknown) => void;
+}
+
+/** A transport's part of a request: it reads the claim, and calls `run`, `runAll` or `stream`. */
+type Start<T> = (arrivedAtMs: number) => Promise<Result<T, Refusal>>;
+
+export class RequestPath {
+  readonly #parts: RequestPathParts;
+  readonly #admitter: Admitter;
+  readonly #replicaReads: ReplicaReads | undefined;
+
+  constructor(parts: RequestPathParts) {
+    const { host, moving, operations } = parts;
+    this.#parts = parts;
+    this.#admitter = new Admitter(parts);
+    this.#replicaReads = moving && new ReplicaReads(moving.mover, operations, host);
+  }
+
+  /** undefined: the node does not know the keyspace. */
+  isHashed(keyspace: string): boolean | undefined {
+    const record = this.#parts.keyspaces.get(keyspace);
+    return record && isHashed(record.hashFunction);
+  }
+
+  /** Starts a request in its turn, or rejects it with OVERLOADED. */
+  enter<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
+    const { host, observer, queue } = this.#parts;
+    const [operation, arrivedAtMs] = [operationOf(arrival), host.clock.nowMs()];
+    return observer.request(
+      arrival,
+      () => start(arrivedAtMs),
+      (observed) => queue.run(observed, patience, operation),
+    );
+  }
+
+  /** As `enter`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
+  serve<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
+    return this.enter(arrival, patience, start).catch((error: unknown) => {
+      this.#parts.warn(error);
+      return failed(localRefusal("INTERNAL", "the handler failed; see the storage node's log"));
+    });
+  }
+
+  /** Rethrows what `handler` throws, unless that is a Rejection or the lease was lost. */
+  run<T>(
+    claim: CheckedClaim,
+    handler: (context: RequestContext) => T | Promise<T>,
+    options: HandlerOptions<T>,
+  ): Promise<Result<T, Refusal>> {
+    const { host, seat } = this.#parts;
+    if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
+      const key = this.#admitter.keyOf(claim, options);
+      const isOwner = seat.isHeld(key.keyspace, key.position);
+      if (!isOwner && foreignClaim(claim, host.client) === undefined)
+        return this.#replicaReads.run(claim, key, options.scope, handler);
+    }
+    return this.runAll([claim], (contexts) => handler(contexts[0]), options);
+  }
+
+  /** One operation on several keys: all of them are admitted, or none. */
+  async runAll<T>(
+    claims: Some<CheckedClaim>,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    options: HandlerOptions<T>,
+  ): Promise<Result<T, Refusal>> {
+    const { host, moving, queue } = this.#parts;
+    for (const one of claims) {
+      const refusal = foreignClaim(one, host.client);
+      if (refusal !== undefined) return failed(refusal);
+    }
+    const claim = claims[0];
+    const admit = (): Result<RunningRequest, Refusal> => this.#admitter.admit(claims, options);
+    let admitted = admit();
+    const isRepeat = !admitted.ok && this.#admitter.isRepeat(claim, admitted.error, options.scope);
+    if (!admitted.ok) admitted = await queue.waitForRange(admitted, admit, options);
+    if (!admitted.ok) {
+      if (moving === undefined || options.forward === undefined) return admitted;
+      // Its client may have the result already, and may have written the key again since.
+      if (isRepeat) return admitted;
+      const key = this.#admitter.keyOf(claim, options);
+      const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
+      return moving.ranges.forward(aged, key, admitted.error, options.forward);
+    }
+    return await this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
+  }
+
+  /**
+   * Admits a request whose response is streamed, and so can be neither repeated nor replicated.
+   * `send` resolves when the response has begun, and must finish the request unless it throws.
+   */
+  async stream<T>(
+    claim: CheckedClaim,
+    options: StreamOptions,
+    send: (request: RunningRequest) => Promise<Result<T, Refusal>>,
+  ): Promise<Result<T, Refusal>> {
+    const { host, keyspaces, queue } = this.#parts;
+    const refusal = foreignClaim(claim, host.client);
+    if (refusal !== undefined) return failed(refusal);
+    if (keyspaces.get(claim.keyspace)?.dataKind === "local") {
+      const message = `keyspace ${claim.keyspace} has local data; serve it with node.http`;
+      return failed(localRefusal("INVALID", message));
+    }
+    const admit = (): Result<RunningRequest, Refusal> => this.#admitter.admit([claim], options);
+    let admitted = admit();
+    if (!admitted.ok && options.mayWait)
+      admitted = await queue.waitForRange(admitted, admit, options);
+    if (!admitted.ok) return admitted;
+    try {
+      return await send(admitted.value);
+    } catch (error) {
+      admitted.value.finish();
+      throw error;
+    }
+  }
+
+  async #work<T>(
+    request: RunningRequest,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    { replay = (result) => result as T, serial }: HandlerOptions<T>,
+    keeping: Keeping,
+  ): Promise<T> {
+    const { moving, queue } = this.#parts;
+    const { contexts, isParted, name } = request;
+    const run = (): T | Promise<T> => {
+      const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [handler, replay];
+      if (moving === undefined) return first(contexts);
+      const operation = keeping === "all" ? name : undefined;
+      return runWithReceipt(moving.mover, operation, contexts, first, repeat);
+    };
+    try {
+      const value = await (serial === true ? queue.withKeys(request, run) : run());
+      if (!request.isInterrupted) return value;
+    } catch (error) {
+      // A handler that was aborted, or whose resources were closed under it, has not failed for
+      // good.
+      if (!request.isInterrupted) throw error;
+      const isExpected = error instanceof Rejection || toError(error).name === "AbortError";
+      if (!isExpected) this.#parts.warn(error);
+    }
+    throw new Rejection("UNCERTAIN", "the range left this node during the operation; repeat it");
+  }
+
+  async #runOnce<T>(
+    request: RunningRequest,
+    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    options: HandlerOptions<T>,
+    hasId: boolean,
+  ): Promise<Result<T, Refusal>> {
+    const { host, operations, queue } = this.#parts;
+    const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
+    const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
+    const work = (): Promise<T> => this.#work(request, handler, options, keeping);
+    const known = operations.find(request);
+    if (!isSameCaller(known?.caller, request.caller)) {
+      request.finish();
+      return failed(otherCaller());
+    }
+    const operation = known ?? operations.start(request, work, keeping);
+    const untilMs = request.startMs + timeoutMs;
+    let isUnheard = false;
+    try {
+      const result = await this.#resultOf<T>(operation, request, untilMs, readOnly);
+      if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
+      isUnheard =
+        result.ok &&
+        hasId &&
+        (host.clock.nowMs() > untilMs - TRANSIT_MS || isAbandoned?.() === true);
+      operation.isDelivered ||= result.ok && !isUnheard;
+      if (operation.isDelivered && operation.forDelivery) resumeAll(operation.forDelivery);
+      return result;
+    } finally {
+      const finish = (): void => request.finish();
+      // If the range left before the client's next attempt, the new owner would run it again.
+      if (isUnheard && !operation.isDelivered)
+        void queue.waitIn((operation.forDelivery ??= []), COLLECT_MS).then(finish);
+      // The first attempt stands for the handler, even if it has made room for repeats.
+      else if (known === undefined && operation.outcome === undefined) operation.onEnd = finish;
+      else finish();
+      request.admission.finish();
+    }
+  }
+
+  async #resultOf<T>(
+    operation: HandlerOperation,
+    { admission, contexts, epoch }: RunningRequest,
+    untilMs: number,
+    readOnly: boolean | undefined,
+  ): Promise<Result<T, Refusal>> {
+    const { moving, queue, warn } = this.#parts;
+    if (operation.outcome === undefined) await queue.waitForResult(operation.forOutcome, untilMs);
+    const { outcome } = operation;
+    if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
+    if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
+    if (
+      moving !== undefined &&
+      !(await moving.mover.replicate(
+        contexts.map(({ fenceToken }) => fenceToken),
+        readOnly !== true,
+      ))
+    ) {
+      const message = "the range's replicas have not confirmed the operation; repeat it";
+      return failed(localRefusal("UNCERTAIN", message));
+    }
+    const held = admission.assertStillHeld();
+    if (held.ok && (operation.isConfirmed || operation.epoch === epoch)) {
+      operation.isConfirmed = true;
+      if (outcome.ok) return ok(outcome.value as T);
+      const { error } = outcome.error;
+      if (error instanceof Rejection) return failed(error.refusal);
+      if (error instanceof StoreError)
+        return failed(
+          localRefusal("UNCERTAIN", "the owner's store has failed; repeat the operation"),
+        );
+      if (!(error instanceof StrayWrite)) throw error;
+      warn(error);
+      const reason = error.mayHaveLanded ? "INTERNAL" : "INVALID";
+      return failed(localRefusal(reason, error.message, { metadata: { cause: STRAY_WRITE } }));
+    }
+    if (!outcome.ok && !(outcome.error.error instanceof Rejection)) warn(outcome.error.error);
+    if (!held.ok) return held;
+    const message = "an attempt under an earlier epoch was still running; repeat the operation";
+    return failed(localRefusal("UNCERTAIN", message));
+  }
+}
+
+/** The request has not been checked yet. A caller may use one id for several keys. */
+function operationOf({ claim, headers }: Arrival): string | undefined {
+  const id = claim?.operationId
+    ? operationIdToText(claim.operationId)
+    : headers?.["cadastre-operation"];
+  const given = claim?.key ?? headers?.["cadastre-key"];
+  const key = given instanceof Uint8Array ? bytesToHex(given) : given;
+  return typeof id === "string" && typeof key === "string" ? `${id} ${key}` : undefined;
+}
+
+function refuseParted(): never {
+  const message =
+    "the keys lie in several ranges with replicas, and a failover could keep part of the " +
+    "write; write each range separately, or merge them";
+  throw new Rejection("INVALID", message);
+}
+
+/** The receipt lies in one of the ranges, and cannot vouch for the others. */
+function refusePartedRepeat(): never {
+  const message =
+    "an earlier attempt wrote before a split came between the keys; read the data to check it";
+  throw new Rejection("EXPIRED_ID", message);
+}
+
+function mayBeOfStore(thrown: unknown): boolean {
+  if (thrown instanceof StrayWrite) return false;
+  return !(thrown instanceof Rejection) || thrown.refusal.reason === "UNCERTAIN";
+}

@@ -1,0 +1,122 @@
+/**
+ * The options that the methods of a connection and of a node know. Any other gets a warning.
+ * The type checker keeps the lists complete.
+ */
+
+import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
+import type { WaitOptions } from "./client/until-available.ts";
+import type { Patience } from "./fence/guard/request-queue.ts";
+import type { KeyspaceOptions } from "./keyspace-terms.ts";
+import type { HttpOptions } from "./http/answer.ts";
+import type { GrpcOptions } from "./node/grpc-handler.ts";
+import type { JoinOptions } from "./node/join-options.ts";
+import type { DeduplicationLimits } from "./node/operations.ts";
+import type { RunOptions } from "./node/request.ts";
+import type { ProxyOptions, ShardingOptions } from "./proxy/options.ts";
+import type { WorkOptions } from "./work/work-options.ts";
+
+const WAIT = { wait: true, onWait: true, signal: true } as const;
+const WORK = {
+  ...WAIT,
+  id: true,
+  dataDir: true,
+  zone: true,
+  labels: true,
+  capacity: true,
+  isHealthy: true,
+  decideBounds: true,
+  leaveOnSignals: true,
+  leaveTimeoutMs: true,
+  renewalThread: true,
+  drainMs: true,
+} as const;
+const RUN = {
+  readOnly: true,
+  serial: true,
+  scope: true,
+  isPosition: true,
+  timeoutMs: true,
+  isAbandoned: true,
+} as const;
+const SHARDING = {
+  keyspace: true,
+  key: true,
+  deadlineMs: true,
+  maxWaiting: true,
+  maxReplayBytes: true,
+  privatePath: true,
+} as const;
+
+export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & WaitOptions>(
+  "ensureKeyspace",
+  {
+    kind: true,
+    hashFunction: true,
+    data: true,
+    mode: true,
+    placement: true,
+    partitions: true,
+    splitAt: true,
+    leaseMs: true,
+    replicas: true,
+    minInSync: true,
+    repairAfterMs: true,
+    reassignAfterMs: true,
+    requiredLabels: true,
+    ...WAIT,
+  },
+);
+
+export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", {
+  ...WORK,
+  address: true,
+  keyspaces: true,
+  epochs: true,
+  mover: true,
+  transferAddress: true,
+  advertisedTransferAddress: true,
+  copyTimeoutMs: true,
+  reportLoad: true,
+  maxRequestsPerSecond: true,
+  maxInFlight: true,
+  deduplication: true,
+});
+
+export const warnOfDeduplication: OptionCheck = optionCheck<DeduplicationLimits>("deduplication", {
+  maxOperations: true,
+  maxBytes: true,
+});
+
+export const warnOfWorkOptions: OptionCheck = optionCheck<WorkOptions>("work", WORK);
+
+export const warnOfHttpOptions: OptionCheck = optionCheck<HttpOptions>("a node's HTTP handler", {
+  serial: true,
+  maxBodyBytes: true,
+});
+
+export const warnOfGrpcOptions: OptionCheck = optionCheck<GrpcOptions<never, never>>("node.grpc", {
+  readOnly: true,
+  serial: true,
+  forward: true,
+});
+
+export const warnOfRunOptions: OptionCheck = optionCheck<RunOptions & Patience>("node.run", {
+  ...RUN,
+  forward: true,
+});
+
+export const warnOfRunAllOptions: OptionCheck = optionCheck<Omit<RunOptions, "forward"> & Patience>(
+  "node.runAll",
+  RUN,
+);
+
+export const warnOfShardingOptions: OptionCheck = optionCheck<
+  ShardingOptions & Pick<ProxyOptions, "privatePath">
+>("a middleware or gateway", SHARDING);
+
+export const warnOfProxyOptions: OptionCheck = optionCheck<ProxyOptions>("node.proxy", {
+  ...SHARDING,
+  upstream: true,
+  onUpstreamError: true,
+  onUpstreamResponse: true,
+});

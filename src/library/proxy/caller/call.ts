@@ -1,0 +1,188 @@
+/**
+ * One request of a caller, from its arrival until its response has ended. It is sent in one or more
+ * legs, one at a time, and remembers what they mean for sending it again.
+ */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import { STILL_RUNNING } from "../../client/routing/attempts/attempt.ts";
+import type { Signal } from "../../client/signals.ts";
+import { reasonRow } from "../../../common/wire/errors.ts";
+import { isReadMethod } from "../../http/answer.ts";
+import { certificateOf } from "../../http/caller.ts";
+import { ANSWERED_HEADER } from "../../http/response.ts";
+import { hasBody, OWNER_HEADER } from "../headers.ts";
+import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
+import { Reply } from "./reply.ts";
+
+/** A request that makes its service crash must not be carried to every owner in turn. */
+export const REPEATS_MAX = 3;
+/** RFC 9110 §9.2.2. */
+const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
+  "GET",
+  "HEAD",
+  "OPTIONS",
+  "TRACE",
+  "PUT",
+  "DELETE",
+]);
+
+export interface Incoming {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  /** The connection of a WebSocket handshake. */
+  readonly socket?: Duplex | undefined;
+  /** Runs the application in this process. For a WebSocket it takes the socket to use. */
+  readonly next?: ((socket?: Duplex) => unknown) | undefined;
+}
+
+/** What a call and its proxy can ask of the leg that is under way. */
+export interface OpenLeg {
+  readonly isStream: boolean;
+  /** Called ten times a second, in place of a timer for each request. */
+  look(): void;
+  onCallerGone(): void;
+  cut(why: string, isPlanned?: boolean): void;
+}
+
+export class Call {
+  readonly request: IncomingMessage;
+  readonly reply: Reply;
+  readonly socket: Duplex | undefined;
+  readonly url: string;
+  readonly method: string;
+  /** The fingerprint of the connection's client certificate, or the empty string. */
+  readonly certificate: string;
+  readonly body: ReplayBody | undefined;
+  /** It is cleared when it has been used, because an application takes a request only once. */
+  next: Incoming["next"];
+  /** Another proxy and `routes.fetch` have chosen this node, and repeat the request themselves. */
+  from: "outside" | "proxy" | "routes" = "outside";
+  /** The proxy that has forwarded the request has sent it before. */
+  isRepeat = false;
+  /** The caller has chosen the operation id, and so may send it again at any time. */
+  isIdChosen = false;
+  /** Who sent the request, if it has a key and `isOperation` (http/caller.ts). */
+  caller: string | undefined;
+  /** Another request with the same operation id was running, so the operation may take effect. */
+  hasMetEarlier = false;
+  /** The node that the present leg goes to, if the request has a key. */
+  ownerId: string | undefined;
+  leg: OpenLeg | undefined;
+  /** Called when the present leg ends. */
+  afterLeg: (() => void) | undefined;
+  /** The response has ended, or the caller has disconnected. */
+  isClosed = false;
+  /** A leg has failed after it may have reached a service. */
+  mayHaveRun = false;
+  failure: Signal | undefined;
+  /** Sends the rejection with which middleware in front of the owner has answered the last leg. */
+  passRejection: (() => void) | undefined;
+  readonly #onEnded: () => void;
+  #brokenRuns = 0;
+  /** How often the owner of this epoch has answered without a node's mark. */
+  #strays: { readonly epoch: number; readonly count: number } | undefined;
+  #hopeless: AbortController | undefined;
+
+  constructor(
+    { next, request, response, socket }: Incoming,
+    budget: ReplayBudget,
+    onEnded: () => void,
+  ) {
+    this.request = request;
+    this.reply = new Reply(response);
+    this.socket = socket;
+    this.next = next;
+    this.url = urlOf(request);
+    this.method = request.method ?? "GET";
+    this.certificate = certificateOf(request);
+    this.body = hasBody(request) ? new ReplayBody(request, budget) : undefined;
+    this.#onEnded = onEnded;
+    response.on("close", () => this.close());
+  }
+
+  get isIdempotent(): boolean {
+    return IDEMPOTENT_METHODS.has(this.method);
+  }
+
+  /** False for a read under an id that only the proxy knows. No other caller can send it again. */
+  get isOperation(): boolean {
+    return this.isIdChosen || !isReadMethod(this.method);
+  }
+
+  get maySend(): boolean {
+    if (this.isClosed || this.body?.isReplayable === false) return false;
+    return !this.mayHaveRun || (this.isIdempotent && this.#brokenRuns <= REPEATS_MAX);
+  }
+
+  /** Aborts as soon as no further leg may be sent. */
+  get signal(): AbortSignal {
+    return (this.#hopeless ??= new AbortController()).signal;
+  }
+
+  /** Stops `signal` from aborting. A quick response can end before the route cache hears of it. */
+  dropSignal(): void {
+    this.#hopeless = undefined;
+  }
+
+  /** Adds our headers to those of a service's response. */
+  mark(headers: string[]): string[] {
+    if (this.ownerId !== undefined) headers.push(OWNER_HEADER, this.ownerId);
+    if (this.from !== "outside") headers.push(ANSWERED_HEADER, "1");
+    return headers;
+  }
+
+  noteRefusal(signal: Signal): Signal {
+    this.hasMetEarlier ||= signal.refusal.metadata["cause"] === STILL_RUNNING;
+    return (this.failure = signal);
+  }
+
+  /** A mesh may accept connections for a dead node and then reset them, which is no run. */
+  noteFailure(signal: Signal, wasAccepted: boolean): void {
+    this.noteRefusal(signal);
+    if (reasonRow(signal.refusal.reason).outcome === "unknown") {
+      // An owner announces only repeats at once, so the first failure always counts.
+      if (signal.isAnswered || wasAccepted || !this.mayHaveRun) this.#brokenRuns++;
+      this.mayHaveRun = true;
+    }
+    if (!this.maySend) this.#hopeless?.abort();
+  }
+
+  /**
+   * A response without a node's mark may come from a handler that the middleware does not cover, so
+   * it counts as a run. It may also come from a program that took a dead owner's address, so the
+   * count is for one epoch, and the call still waits for the next owner.
+   */
+  noteStrayAnswer(epoch: number): void {
+    this.#strays = { epoch, count: this.#strays?.epoch === epoch ? this.#strays.count + 1 : 1 };
+  }
+
+  maySendUnder(epoch: number): boolean {
+    return this.#strays?.epoch !== epoch || this.#strays.count <= REPEATS_MAX;
+  }
+
+  onLegEnded(): void {
+    this.leg = undefined;
+    this.afterLeg?.();
+    this.body?.stop();
+    if (this.isClosed) this.#end();
+  }
+
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    if (this.leg === undefined) this.#end();
+    else this.leg.onCallerGone();
+    this.#hopeless?.abort();
+  }
+
+  #end(): void {
+    this.body?.discard();
+    this.#onEnded();
+  }
+}
+
+/** Express and Connect cut a mount point off `url`, and Fastify may rewrite it. */
+export function urlOf(request: IncomingMessage & { readonly originalUrl?: string }): string {
+  return request.originalUrl ?? request.url ?? "/";
+}

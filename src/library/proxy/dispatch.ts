@@ -1,0 +1,203 @@
+/**
+ * Brings an outside caller's request to the owner of its key. The route cache decides where each
+ * leg goes and how long to wait, until an owner accepts. The call decides whether it may be sent
+ * again.
+ */
+
+import type { Bytes } from "../../common/base/bytes.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import { DELAYS } from "../client/retry.ts";
+import { noteUncertain } from "../client/routing/attempts/age.ts";
+import { RouteError } from "../client/routing/route-error.ts";
+import type { AttemptControl, OperationId } from "../client/routing/types.ts";
+import type { Signal } from "../client/signals.ts";
+import { sleep } from "../client/wait.ts";
+import type { Refusal } from "../../common/wire/api.ts";
+import { claimToHeaders } from "../claim.ts";
+import { toError } from "../errors.ts";
+import type { Host } from "../host.ts";
+import { TIMEOUT_HEADER } from "../http/answer.ts";
+import { CERTIFICATE_HEADER } from "../http/caller.ts";
+import { requestNode } from "../http/dial.ts";
+import { unanswered } from "../http/fetch.ts";
+import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
+import type { Call } from "./caller/call.ts";
+import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
+import { NodeLeg } from "./node-leg.ts";
+import { type ShardingOptions, WAITING_MAX } from "./options.ts";
+import type { Owner, Waiter } from "./service/owner.ts";
+
+/** With a limit for attempts, the route cache sends no repeat beside a slow one. */
+const ATTEMPT_MS = 2 ** 30;
+const PAUSE_MS = 50;
+
+type Sent = Result<undefined, Refusal | Signal>;
+/** A leg that an owner has accepted. */
+type Accepted = { readonly outcome: Promise<Sent> };
+
+export interface Errand {
+  readonly call: Call;
+  readonly key: Bytes;
+  readonly operationId: string;
+  /** What the caller has stated, or 0. */
+  readonly operationAgeMs: number;
+}
+
+export class Dispatcher {
+  /** The number of waiting calls, by the owner that the map named when they began to wait. */
+  readonly waiting: Map<string | undefined, number> = new Map();
+  readonly #host: Host;
+  readonly #options: ShardingOptions;
+  readonly #owner: Owner | undefined;
+  #routes: Routes | undefined;
+  #reopenAtMs = -Infinity;
+
+  constructor(host: Host, options: ShardingOptions, owner: Owner | undefined) {
+    this.#host = host;
+    this.#options = options;
+    this.#owner = owner;
+    this.routes();
+  }
+
+  /** undefined: the map is being loaded. Closing the connection to the cluster closes it. */
+  routes(): Routes | undefined {
+    const { clock, log } = this.#host;
+    if (this.#routes !== undefined || clock.nowMs() < this.#reopenAtMs) return this.#routes;
+    const { keyspace } = this.#options;
+    this.#reopenAtMs = Infinity;
+    Routes.open(this.#host, keyspace, {}).then(
+      (routes) => (this.#routes = routes),
+      (error: unknown) => {
+        this.#reopenAtMs = clock.nowMs() + DELAYS.patient.firstMs;
+        log?.write("warn", "route cache task failed", {
+          keyspace,
+          message: toError(error).message,
+        });
+      },
+    );
+    return undefined;
+  }
+
+  /** Resolves when the response has begun, or with the reason why there is none. */
+  async deliver(errand: Errand): Promise<Refusal | undefined> {
+    const { call, key, operationAgeMs, operationId } = errand;
+    const { deadlineMs = DEADLINE_MS, keyspace, maxWaiting = WAITING_MAX } = this.#options;
+    const { clock, timers } = this.#host;
+    const id = { clientId: operationId, sequence: 0 };
+    const firstSentMs = clock.nowMs() - operationAgeMs;
+    const route = this.#routes?.peek(key);
+    if (this.#owner !== undefined && route?.nodeId === this.#owner.nodeId) {
+      const claim = { keyspace, key, epoch: route.epoch, operationId, operationAgeMs };
+      // A call waits only in the loop below, where the deadline and `maxWaiting` apply.
+      const served = await this.#owner.serve(call, claim, undefined, false);
+      if (served.ok) return undefined;
+    }
+    for (let restMs = deadlineMs; call.maySend && restMs >= 1;) {
+      const ownerId = this.#routes?.peek(key)?.nodeId;
+      if ((this.waiting.get(ownerId) ?? 0) >= maxWaiting) {
+        return localRefusal("OVERLOADED", `${maxWaiting} requests are waiting for the key's owner`);
+      }
+      if (call.mayHaveRun || operationAgeMs > 0) noteUncertain(id, clock, firstSentMs);
+      const endMs = clock.nowMs() + restMs;
+      let accepted: Accepted | undefined;
+      this.#count(ownerId, 1);
+      try {
+        // A service that has just broken a connection is probably about to break its others.
+        if (call.mayHaveRun || this.routes() === undefined) await sleep(timers, PAUSE_MS);
+        if (call.maySend) accepted = await this.#findOwner(errand, id, endMs);
+      } catch (error) {
+        call.leg?.cut("it did not accept the request in time");
+        if (!(error instanceof RouteError)) throw error;
+        return error.reason === "UNOWNED"
+          ? localRefusal("UNOWNED", "no node owns the key")
+          : causeOf(call);
+      } finally {
+        this.#count(ownerId, -1);
+        call.dropSignal();
+      }
+      restMs = endMs - clock.nowMs();
+      if ((await accepted?.outcome)?.ok === true) return undefined;
+    }
+    return causeOf(call);
+  }
+
+  async #findOwner(
+    { call, key }: Errand,
+    operationId: OperationId,
+    endMs: number,
+  ): Promise<Accepted | undefined> {
+    const deadlineMs = Math.max(1, Math.floor(endMs - this.#host.clock.nowMs()));
+    const limits = { attemptMs: ATTEMPT_MS, deadlineMs, operationId, signal: call.signal };
+    return (
+      await this.#routes?.withOwner(key, (to, control) => this.#attempt(call, to, control), limits)
+    )?.value;
+  }
+
+  #attempt(
+    call: Call,
+    to: Target,
+    control: AttemptControl | undefined,
+  ): Promise<Result<Accepted, Refusal | Signal>> {
+    return new Promise((resolve, reject) => {
+      // The application accepts at once, before `outcome` is assigned.
+      const waiter = {
+        isAbandoned: false,
+        onAccepted: () => queueMicrotask(() => resolve(ok({ outcome }))),
+      };
+      const outcome: Promise<Sent> = this.#send(call, to, waiter);
+      outcome.then((sent) => sent.ok || resolve(sent), reject);
+      control?.onAbandoned(() => {
+        waiter.isAbandoned = true;
+        call.leg?.cut("it did not accept the request in time");
+      });
+    });
+  }
+
+  async #send(call: Call, to: Target, waiter: Waiter): Promise<Sent> {
+    const { address, claim, nodeId, timeoutMs } = to;
+    if (nodeId === this.#owner?.nodeId && this.#owner.service.canTake(call)) {
+      const served = await this.#owner.serve(call, claim, waiter);
+      return served.ok
+        ? served
+        : failed(call.noteRefusal({ refusal: served.error, isAnswered: true }));
+    }
+    if (call.failure && !call.maySendUnder(claim.epoch)) return failed(call.failure);
+    const added = Object.assign(claimToHeaders(claim), {
+      "cadastre-hops": "1",
+      [TIMEOUT_HEADER]: String(timeoutMs),
+    });
+    if (call.isIdChosen) added[CHOSEN_HEADER] = "1";
+    if (call.certificate !== "") added[CERTIFICATE_HEADER] = call.certificate;
+    if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
+    const headers = requestHeaders(call.request, added, call.socket !== undefined);
+    const outgoing = requestNode(this.#host.agent, to, {
+      method: call.method,
+      path: call.url,
+      headers,
+    });
+    if (outgoing === undefined) return unanswered("TRANSIENT", address, "not host:port");
+    call.ownerId = nodeId;
+    // A merge raises the epoch without a change of owner, but the owner ends such a request too.
+    const isDeposed = (): boolean => {
+      const { epoch = 0, nodeId: ownerId } = this.#routes?.peek(claim.key) ?? {};
+      return epoch > claim.epoch || (epoch === claim.epoch && ownerId !== nodeId);
+    };
+    const options = { address, epoch: claim.epoch, isDeposed, onAccepted: waiter.onAccepted };
+    return new NodeLeg(call, outgoing, options).outcome;
+  }
+
+  #count(ownerId: string | undefined, change: number): void {
+    const count = (this.waiting.get(ownerId) ?? 0) + change;
+    if (count === 0) this.waiting.delete(ownerId);
+    else this.waiting.set(ownerId, count);
+  }
+}
+
+/** Outside callers are not told the nodes' addresses, which are in the log. */
+function causeOf({ failure, ownerId }: Call): Refusal {
+  if (failure === undefined) return localRefusal("TRANSIENT", "no route to the key is known");
+  const { message, reason } = failure.refusal;
+  if (reason === "EXPIRED_ID") return failure.refusal;
+  return localRefusal(reason, failure.isAnswered ? message : `node ${ownerId} did not answer`);
+}

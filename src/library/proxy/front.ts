@@ -1,0 +1,248 @@
+/**
+ * The entrance of every request to a middleware, a proxy or a gateway (decision 0060). Callers and
+ * other nodes use the same port, so no header is trusted: each hop reads the key from the request
+ * itself, and the service gets the epoch of this node's lease. A request that names a node is
+ * served here or sent back, so nothing is forwarded twice.
+ */
+
+import { randomUUID } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
+import { failed, type Result } from "../../common/base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import type { Refusal } from "../../common/wire/api.ts";
+import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
+import { checkLimits } from "../errors.ts";
+import type { Host } from "../host.ts";
+import { outsideCaller, routedCaller } from "../http/caller.ts";
+import { type Call, type Incoming, urlOf } from "./caller/call.ts";
+import { OpenCalls } from "./caller/open-calls.ts";
+import { Dispatcher } from "./dispatch.ts";
+import { CHOSEN_HEADER, REPEAT_HEADER } from "./headers.ts";
+import { mayBeUnder } from "./key/path.ts";
+import { keyReader, type KeyReader } from "./key/reader.ts";
+import {
+  type ProxyOptions,
+  type ProxyStats,
+  REPLAY_BYTES_MAX,
+  type ShardingOptions,
+} from "./options.ts";
+import { presentRequest, sentHeaders } from "./service/app-request.ts";
+import type { Owner } from "./service/owner.ts";
+import { isWebSocket } from "./upgrade.ts";
+
+/** A Node server silently drops the headers after its 1,000th, and ours and the length go last. */
+const HEADERS_MAX = 900;
+const RETRY_MS = 1_000;
+const STATUSES: Partial<Record<Refusal["reason"], number>> = {
+  INVALID: 400,
+  DENIED: 403,
+  INTERNAL: 500,
+};
+
+export type ReadKey = ReturnType<KeyReader>;
+
+export interface FrontParts {
+  readonly host: Host;
+  /** A gateway has none. */
+  readonly owner?: Owner | undefined;
+  readonly warn: (error: unknown) => void;
+}
+
+export class Front {
+  readonly calls: OpenCalls;
+  readonly warn: FrontParts["warn"];
+  readonly #owner: Owner | undefined;
+  readonly #keyspace: string;
+  readonly #readKey: KeyReader;
+  readonly #isPrivate: ((url: string) => boolean) | undefined;
+  readonly #dispatcher: Dispatcher;
+  readonly #totals = { local: 0, forwarded: 0, keyless: 0, repeated: 0, unknown: 0, refused: 0 };
+
+  constructor(parts: FrontParts, options: ShardingOptions & Pick<ProxyOptions, "privatePath">) {
+    const {
+      deadlineMs,
+      keyspace,
+      maxReplayBytes = REPLAY_BYTES_MAX,
+      maxWaiting,
+      privatePath,
+    } = options;
+    if (!isName(keyspace))
+      throw new TypeError(`keyspace is ${JSON.stringify(keyspace)}; give the name of a keyspace`);
+    checkLimits({ deadlineMs, maxReplayBytes, maxWaiting });
+    this.warn = parts.warn;
+    this.#owner = parts.owner;
+    this.#keyspace = keyspace;
+    this.#readKey = keyReader(options.key);
+    this.#isPrivate = privatePath === undefined ? undefined : mayBeUnder(privatePath);
+    this.calls = new OpenCalls(parts.host.timers, maxReplayBytes);
+    this.#dispatcher = new Dispatcher(parts.host, options, parts.owner);
+  }
+
+  keyOf(request: IncomingMessage): ReadKey {
+    return this.#readKey(request, urlOf(request));
+  }
+
+  /** For middleware. True: the application may have the request as it is now. */
+  letsPass(request: IncomingMessage, key: ReadKey): boolean {
+    if (!key.ok) return false;
+    const admitted = request.cadastre;
+    if (admitted !== undefined) {
+      return (
+        key.value === undefined || this.#isSame(admitted.keyspace, admitted.keyBytes, key.value)
+      );
+    }
+    const sent = sentHeaders(request);
+    const isRouted =
+      sent["cadastre-node"] !== undefined && sent["cadastre-keyspace"] === this.#keyspace;
+    if (key.value !== undefined || isRouted) return false;
+    presentRequest(request, undefined);
+    this.#totals.keyless++;
+    return true;
+  }
+
+  take(incoming: Incoming, key: ReadKey): void {
+    const call = this.calls.open(incoming);
+    this.#answer(call, key).catch((error: unknown) => {
+      this.warn(error);
+      call.leg?.cut("the proxy failed");
+      this.#refuse(call, localRefusal("INTERNAL", "the proxy failed; see its log"));
+    });
+  }
+
+  stats(): ProxyStats {
+    const all = this.calls.all.toArray();
+    return {
+      isReady: this.#dispatcher.routes() !== undefined,
+      open: all.length,
+      waiting: [...this.#dispatcher.waiting.values()].reduce((sum, count) => sum + count, 0),
+      streams: all.filter(({ leg }) => leg?.isStream).length,
+      ...this.#totals,
+    };
+  }
+
+  async #answer(call: Call, read: ReadKey): Promise<void> {
+    if (!read.ok) return this.#refuse(call, localRefusal("INVALID", read.error));
+    const objection = this.#objection(call);
+    if (objection !== undefined) return this.#refuse(call, objection);
+    const [sent, key] = [sentHeaders(call.request), read.value];
+    if (sent["cadastre-node"] !== undefined && sent["cadastre-keyspace"] !== undefined) {
+      const served = await this.#serveRouted(call, key);
+      return served.ok ? void this.#totals.local++ : call.reply.refuse(served.error);
+    }
+    if (key === undefined) return this.#serveKeyless(call);
+    const given = sent["cadastre-operation"]?.toString();
+    const operationAgeMs = given === undefined ? 0 : ageIn(sent);
+    if (given !== undefined) {
+      const checked = checkClaim({
+        keyspace: this.#keyspace,
+        key,
+        epoch: 1,
+        operationId: given,
+        operationAgeMs,
+      });
+      if (!checked.ok) return this.#refuse(call, checked.error);
+    }
+    const operationId = given ?? randomUUID();
+    call.isIdChosen = given !== undefined;
+    if (call.isOperation) call.caller = outsideCaller(call.request, operationId, call.certificate);
+    const refusal = await this.#dispatcher.deliver({ call, key, operationId, operationAgeMs });
+    if (refusal !== undefined) return this.#refuse(call, refusal, operationId);
+    this.#totals[call.ownerId === this.#owner?.nodeId ? "local" : "forwarded"]++;
+    if (call.mayHaveRun) this.#totals.repeated++;
+  }
+
+  /** Throws for a mistake in the application, even if this node owns the key, so that it shows. */
+  #objection({ body, request, socket, url }: Call): Refusal | undefined {
+    if (body !== undefined && request.readableDidRead) {
+      throw new Error(
+        "the request body was already read; mount the middleware before any body parser",
+      );
+    }
+    if (request.cadastre !== undefined) {
+      throw new Error("two middlewares found different keys in one request; let only one match it");
+    }
+    if (request.httpVersionMajor > 1) throw new Error("HTTP/2 is not supported; serve HTTP/1.1");
+    if (request.rawHeaders.length > 2 * HEADERS_MAX)
+      return localRefusal("INVALID", `the request has over ${HEADERS_MAX} headers; send fewer`);
+    if (this.#isPrivate?.(url) === true)
+      return localRefusal("DENIED", "this path is not open to callers");
+    if (socket === undefined || isWebSocket(request)) return undefined;
+    return localRefusal("INVALID", "only WebSocket upgrades pass; send no Upgrade header");
+  }
+
+  async #serveRouted(call: Call, key: Bytes | undefined): Promise<Result<undefined, Refusal>> {
+    const owner = this.#owner;
+    const sent = sentHeaders(call.request);
+    const checked = headersToClaim(sent);
+    if (!checked.ok) return checked;
+    const claim = checked.value;
+    if (owner === undefined || claim.nodeId !== owner.nodeId) {
+      return failed(
+        localRefusal(
+          "WRONG_NODE",
+          `this is not storage node ${claim.nodeId}; check the address that it advertises`,
+        ),
+      );
+    }
+    if (key === undefined || !this.#isSame(claim.keyspace, claim.key, key)) {
+      const message =
+        "the request was routed by another key than this node reads in it; " +
+        "use the same key option everywhere";
+      return failed(localRefusal("INVALID", message));
+    }
+    call.from = claim.hops === undefined ? "routes" : "proxy";
+    call.isRepeat = REPEAT_HEADER in sent;
+    call.isIdChosen =
+      call.from === "routes" ? claim.operationId !== undefined : CHOSEN_HEADER in sent;
+    if (call.isOperation) call.caller = routedCaller(call.request, claim.operationId ?? "", sent);
+    return owner.serve(call, claim);
+  }
+
+  async #serveKeyless(call: Call): Promise<void> {
+    const service = this.#owner?.service;
+    if (service === undefined) {
+      return this.#refuse(
+        call,
+        localRefusal(
+          "INVALID",
+          "the request has no key, and a gateway has no service of its own; add the key",
+        ),
+      );
+    }
+    this.#totals.keyless++;
+    let outcome = await service.send(call, {}).outcome;
+    // The service may have closed an idle connection just as we used it.
+    if (!outcome.ok && call.mayHaveRun && call.maySend)
+      outcome = await service.send(call, {}).outcome;
+    if (!outcome.ok) this.#refuse(call, outcome.error.refusal);
+  }
+
+  #refuse(call: Call, refusal: Refusal, operationId?: string): void {
+    const { isClosed, passRejection, reply } = call;
+    if (isClosed) return;
+    const { message, reason } = refusal;
+    const mayHaveRun = call.mayHaveRun || call.hasMetEarlier || reason === "EXPIRED_ID";
+    call.passRejection = undefined;
+    this.#totals[mayHaveRun ? "unknown" : "refused"]++;
+    const [cause, status] = [message.split(";")[0], STATUSES[reason]];
+    const headers = {
+      "cadastre-outcome": mayHaveRun ? "unknown" : "not-applied",
+      ...(operationId && { "cadastre-operation": operationId }),
+    };
+    if (reason === "EXPIRED_ID") reply.refuse(refusal, undefined, headers);
+    else if (mayHaveRun) {
+      const text = `${cause}; the request may have been applied, so check before you repeat it`;
+      reply.refuse(localRefusal("UNCERTAIN", text), 502, headers);
+    } else if (status === undefined) {
+      const text = `${cause}; nothing was done, try again later`;
+      reply.refuse(localRefusal(reason, text, { retryAfterMs: RETRY_MS }), 503, headers);
+    } else if (passRejection === undefined)
+      reply.refuse(localRefusal(reason, message), status, headers);
+    else passRejection();
+  }
+
+  #isSame(keyspace: string, claimed: Bytes, read: Bytes): boolean {
+    return keyspace === this.#keyspace && compareBytes(claimed, read) === 0;
+  }
+}

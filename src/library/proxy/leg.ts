@@ -1,0 +1,179 @@
+/**
+ * One attempt to have a call answered: by another node, by this node's service, or by the
+ * application in this process. A leg passes three points, and what a failure means depends on the
+ * last one:
+ *
+ *   1. reached: bytes may have arrived, so the outcome of a failure is unknown;
+ *   2. accepted: the owner has admitted the request, so the deadline no longer applies;
+ *   3. committed: the caller has the response's headers, so a failure breaks its connection.
+ */
+
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { localRefusal } from "../client/errors.ts";
+import type { Signal } from "../client/signals.ts";
+import { isReadMethod } from "../http/answer.ts";
+import type { RunningRequest } from "../node/life/running-requests.ts";
+import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
+import type { Call, OpenLeg } from "./caller/call.ts";
+import { LOOK_MS } from "./caller/open-calls.ts";
+
+/**
+ * A hand-over waits so long for a write whose caller has left, because the service is still at it.
+ */
+const ORPHAN_MS = 10_000;
+const DOWN_RETRY_MS = 100;
+const LEFT = "the key's range left its owner during the request";
+
+export type Outcome = Result<undefined, Signal>;
+
+export interface LegOptions {
+  /** Set if the leg goes to this node's service with a key. */
+  readonly admitted?: RunningRequest | undefined;
+  /** Set if the admitted request has an id that another could repeat. */
+  readonly operation?: ProxiedOperation | undefined;
+  readonly onAccepted?: (() => void) | undefined;
+}
+
+export abstract class Leg implements OpenLeg {
+  /** Resolves when the leg is committed, or has failed before that. */
+  readonly outcome: Promise<Outcome>;
+  isStream = false;
+  protected readonly call: Call;
+  protected isReached = false;
+  protected isAccepted = false;
+  protected isCommitted = false;
+  protected isOver = false;
+  /** It is counted in looks, so a stall of this process does not time anything out. */
+  protected ageMs = 0;
+  readonly #options: LegOptions;
+  #resolve: ((outcome: Outcome) => void) | undefined;
+  #isAnnounced = false;
+  #orphanedAtMs = Infinity;
+
+  constructor(call: Call, options: LegOptions) {
+    this.call = call;
+    this.#options = options;
+    this.outcome = new Promise((resolve) => (this.#resolve = resolve));
+    call.leg = this;
+    call.passRejection = undefined;
+    if (options.admitted) options.admitted.onCut = (isPlanned) => this.cut(LEFT, isPlanned);
+  }
+
+  look(): void {
+    this.ageMs += LOOK_MS;
+    if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) this.#lookAtOrphan();
+    if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
+  }
+
+  onCallerGone(): void {
+    const { method, request } = this.call;
+    const isWorking = this.isReached && (!this.isCommitted || this.#isWatched) && request.complete;
+    if (isWorking && this.#options.admitted && !isReadMethod(method))
+      this.#orphanedAtMs = this.ageMs;
+    else this.cut("the caller has left");
+  }
+
+  cut(why: string, isPlanned = false): void {
+    if (this.isOver) return;
+    if (!this.isCommitted) return this.fail(this.signalOf(why));
+    this.isOver = true;
+    this.abort();
+    this.closeResponse(isPlanned);
+    this.end();
+  }
+
+  /** The caller has left, and the response is read only to see its end. */
+  protected get isDiscarding(): boolean {
+    return this.#orphanedAtMs < Infinity && this.#isWatched;
+  }
+
+  /** Stops the receiver. */
+  protected abstract abort(): void;
+
+  /** The still-held check (law 15), which comes before every write in either direction. */
+  protected mayWrite(): boolean {
+    if (!this.isOver && this.#options.admitted?.mayStream === false) this.cut(LEFT);
+    return !this.isOver;
+  }
+
+  protected signalOf(why: string): Signal {
+    const refusal = this.isReached
+      ? localRefusal("UNCERTAIN", why)
+      : localRefusal("TRANSIENT", why, {
+          retryAfterMs: DOWN_RETRY_MS,
+          metadata: { cause: "unready" },
+        });
+    return { refusal, isAnswered: true };
+  }
+
+  /** An EventSource reconnects after a clean end. Any other caller could take one for success. */
+  protected closeResponse(isPlanned: boolean): void {
+    const { method, reply } = this.call;
+    if (isPlanned && this.isStream && method === "GET") reply.writers.end();
+    else reply.break();
+  }
+
+  protected accept(): void {
+    if (this.isAccepted || this.isOver) return;
+    const { body, from, isIdempotent, isRepeat, request } = this.call;
+    this.isAccepted = true;
+    this.call.dropSignal();
+    if (!isIdempotent || from !== "outside") body?.forget();
+    body?.accept();
+    const isLarge =
+      body !== undefined &&
+      !(Number(request.headers["content-length"]) < request.readableHighWaterMark);
+    if (isLarge || isRepeat) this.#announce();
+    this.#options.onAccepted?.();
+  }
+
+  protected commit(isStream: boolean): void {
+    this.isCommitted = true;
+    this.isStream = isStream;
+    if (this.#options.operation) this.#options.operation.isAnswered = true;
+    this.accept();
+    this.call.body?.forget();
+    if (isStream) this.#options.admitted?.yieldToHandOver();
+    this.#resolve?.(ok(undefined));
+  }
+
+  protected fail(signal: Signal): void {
+    this.isOver = true;
+    this.abort();
+    this.end();
+    this.call.noteFailure(signal, this.isAccepted);
+    this.#resolve?.(failed(signal));
+  }
+
+  protected end(): void {
+    this.isOver = true;
+    this.#options.admitted?.finish();
+    this.call.onLegEnded();
+  }
+
+  /** The caller may repeat the request, and only the connection shows when the service is done. */
+  get #isWatched(): boolean {
+    return this.call.isIdChosen && this.#options.operation?.handler === undefined;
+  }
+
+  #lookAtOrphan(): void {
+    const isKept = this.#isWatched && this.ageMs - this.#orphanedAtMs <= UNATTENDED_MS;
+    if (isKept) this.#options.admitted?.yieldToHandOver();
+    else this.cut("the caller has left");
+  }
+
+  /** Tells the forwarding proxy, with status 102, that the request is accepted. */
+  #announce(): void {
+    const { from, isClosed, reply } = this.call;
+    if (from !== "proxy" || this.#isAnnounced || isClosed) return;
+    const { response } = reply;
+    this.#isAnnounced = true;
+    if (!response.headersSent) {
+      if (!this.isCommitted) response.writeProcessing();
+    } else if (Reflect.get(response, "_headerSent") === false) {
+      // After `writeHead`, Node holds the headers until the body begins. Sending them instead would
+      // complete a response without a body before its handler has finished.
+      response.socket?.write("HTTP/1.1 102 Processing\r\n\r\n");
+    }
+  }
+}

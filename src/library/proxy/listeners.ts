@@ -1,0 +1,109 @@
+/**
+ * Adapters from a front to Node's HTTP server, to Express and Connect, and to Fastify.
+ */
+
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import type { FastifyPluginCallback } from "fastify";
+import { EMPTY_BYTES } from "../../common/base/bytes.ts";
+import { isReadMethod } from "../http/answer.ts";
+import type { Front } from "./front.ts";
+import type { Middleware, ProxyControls, ProxyListener } from "./options.ts";
+import { endIfAbandoned } from "./service/fastify-replies.ts";
+import { responseOn } from "./upgrade.ts";
+
+export function proxyListener(front: Front, onAttach?: (server: Server) => void): ProxyListener {
+  const listener = (request: IncomingMessage, response: ServerResponse): void => {
+    if (front.calls.isDraining) response.shouldKeepAlive = false;
+    front.take({ request, response }, front.keyOf(request));
+  };
+  const attach = (server: Server): void => {
+    server.on("upgrade", (request, socket, head) => {
+      const response = responseOn(request, socket as Socket, head);
+      if (response) front.take({ request, response, socket }, front.keyOf(request));
+    });
+    onAttach?.(server);
+  };
+  return Object.assign(listener, controlsOf(front, attach));
+}
+
+export function middleware(front: Front, onAttach: (server: Server) => void): Middleware {
+  const attached = new WeakSet<Server>();
+  const attach = (server: Server): void => {
+    if (attached.has(server)) return;
+    attached.add(server);
+    interceptUpgrades(front, server);
+    onAttach(server);
+  };
+  const handle = (
+    request: IncomingMessage,
+    response: ServerResponse,
+    next: () => unknown,
+  ): void => {
+    const { server } = request.socket as { readonly server?: Server };
+    if (server && !attached.has(server) && server.listenerCount("upgrade") > 0) {
+      front.warn(
+        new Error(
+          "WebSockets have bypassed the middleware until now; call its attach(server) at the start",
+        ),
+      );
+      attach(server);
+    }
+    if (front.calls.isDraining) response.shouldKeepAlive = false;
+    const key = front.keyOf(request);
+    if (front.letsPass(request, key)) next();
+    else front.take({ request, response, next }, key);
+  };
+  return Object.assign(handle, controlsOf(front, attach));
+}
+
+/**
+ * The plugin is not encapsulated, so its hook covers the routes of the instance that registers it.
+ */
+export function shardingPlugin(handle: Middleware): FastifyPluginCallback & ProxyControls {
+  const plugin: FastifyPluginCallback = (app, _options, done) => {
+    handle.attach(app.server);
+    if (!app.hasRequestDecorator("cadastre")) {
+      app.decorateRequest("cadastre", {
+        getter() {
+          return this.raw.cadastre;
+        },
+      });
+    }
+    app.addHook("onRequest", (request, reply, next) =>
+      handle(request.raw, reply.raw, () => {
+        if (request.raw.cadastre && !isReadMethod(request.method)) endIfAbandoned(reply);
+        return next();
+      }),
+    );
+    // A forwarded stream is unknown to the application, and would keep its server open.
+    app.addHook("preClose", async () => void handle.drain());
+    done();
+  };
+  const controls: ProxyControls = handle;
+  return Object.assign(plugin, controls, { [Symbol.for("skip-override")]: true });
+}
+
+function controlsOf(front: Front, attach: ProxyControls["attach"]): ProxyControls {
+  return { attach, drain: () => front.calls.drain(), stats: () => front.stats() };
+}
+
+/**
+ * A listener could not keep the event from the others, which WebSocket libraries add themselves.
+ */
+function interceptUpgrades(front: Front, server: Server): void {
+  const emit = server.emit.bind(server) as (name: string, ...args: unknown[]) => boolean;
+  server.emit = (name: string, ...args: unknown[]): boolean => {
+    if (name !== "upgrade") return emit(name, ...args);
+    const [request, socket, head] = args as [IncomingMessage, Socket, Buffer];
+    // The requests of Fastify's `injectWS` lack these two.
+    request.socket ??= socket;
+    request.rawHeaders ??= Object.entries(request.headers).flat().map(String);
+    const key = front.keyOf(request);
+    if (front.letsPass(request, key)) return emit(name, ...args);
+    const response = responseOn(request, socket, head);
+    const next = (inner: unknown): boolean => emit(name, request, inner, Buffer.from(EMPTY_BYTES));
+    if (response) front.take({ request, response, socket, next }, key);
+    return true;
+  };
+}

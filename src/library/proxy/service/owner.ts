@@ -1,0 +1,91 @@
+/**
+ * The adapter from a proxy to its own node's request path. It passes an admitted call to the
+ * service, and tells the table of operations how the call has ended.
+ */
+
+import { failed, type Result } from "../../../common/base/result.ts";
+import type { Refusal } from "../../../common/wire/api.ts";
+import { type CheckedClaim, keyToHeader } from "../../claim.ts";
+import { isReadMethod } from "../../http/answer.ts";
+import { isDenial } from "../../http/caller.ts";
+import type { Operations, ProxiedOperation } from "../../node/operations.ts";
+import type { RequestPath } from "../../node/request-path.ts";
+import { digestOf, routeOf } from "../../operation.ts";
+import type { Call } from "../caller/call.ts";
+import type { Service } from "./service.ts";
+
+export interface OwnerParts {
+  readonly nodeId: string;
+  readonly path: RequestPath;
+  readonly operations: Operations;
+  /** Each proxy of a node has a service of its own, so they do not share operations. */
+  readonly proxyIndex: number;
+}
+
+export interface Waiter {
+  readonly isAbandoned: boolean;
+  readonly onAccepted: () => void;
+}
+
+export class Owner {
+  readonly nodeId: string;
+  readonly service: Service;
+  readonly #parts: OwnerParts;
+
+  constructor(parts: OwnerParts, service: Service) {
+    this.nodeId = parts.nodeId;
+    this.service = service;
+    this.#parts = parts;
+  }
+
+  /** Resolves when the response has begun. Until then the call counts toward `maxInFlight`. */
+  serve(
+    call: Call,
+    claim: CheckedClaim,
+    waiter?: Waiter,
+    mayWait = true,
+  ): Promise<Result<undefined, Refusal>> {
+    const { operations, path, proxyIndex } = this.#parts;
+    const { caller, method, request } = call;
+    const { key, keyspace, operationId } = claim;
+    const scope = routeOf(call);
+    let operation: ProxiedOperation | undefined;
+    if (operationId !== undefined && call.isOperation) {
+      const name = digestOf(`${proxyIndex} ${operationId} ${scope} ${keyToHeader(key)}`);
+      const begun = operations.beginProxied({ name, caller }, call.from === "routes");
+      if (!begun.ok) return Promise.resolve(begun);
+      operation = begun.value;
+    }
+    const isAbandoned = (): boolean => call.isClosed || waiter?.isAbandoned === true;
+    const readOnly = isReadMethod(method);
+    const arrival = { headers: request.headers, claim: { keyspace, key } };
+    const served = path.enter(arrival, { isAbandoned }, (arrivedAtMs) =>
+      path.stream(
+        claim,
+        { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
+        async (admitted) => {
+          call.ownerId = this.nodeId;
+          const options = { admitted, operation, onAccepted: waiter?.onAccepted };
+          const outcome = await this.service.send(call, options).outcome;
+          return outcome.ok ? outcome : failed(outcome.error.refusal);
+        },
+      ),
+    );
+    if (operation === undefined) return served;
+    return served.finally(() => {
+      // A stream that only reads may stay open for ever, and its caller may open it again.
+      const isOpen = call.leg !== undefined && !(call.leg.isStream && readOnly);
+      if (operation.isAnswered && isOpen) call.afterLeg = () => this.#end(call, operation);
+      else this.#end(call, operation);
+    });
+  }
+
+  #end(call: Call, operation: ProxiedOperation): void {
+    const { from, isIdChosen, isIdempotent, mayHaveRun, method, reply } = call;
+    const { handler, isAnswered = false } = operation;
+    const isWrite = !isReadMethod(method) && !(isAnswered && isDenial(reply.response.statusCode));
+    const isKept = handler === "running" || (isIdChosen && (isAnswered || mayHaveRun));
+    operation.isSpent = from === "routes" && (isAnswered || (mayHaveRun && !isIdempotent));
+    this.#parts.operations.endProxied(operation, isWrite && isKept);
+  }
+}

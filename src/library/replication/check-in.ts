@@ -1,0 +1,215 @@
+/**
+ * A node's regular call to one metadata shard. It announces the node's transfer address, the health
+ * of its store and the nodes that it cannot reach. It brings back data to delete, nodes to probe,
+ * and requests to list what the node holds.
+ */
+
+import type { Epoch, GroupId } from "../../common/base/brands.ts";
+import { COPIES_PROTOCOL } from "../../common/base/cluster-version.ts";
+import { DELAYS, Retry } from "../client/retry.ts";
+import { Waker } from "../client/wait.ts";
+import type {
+  CheckInAnswer,
+  Deletion,
+  DeletionRef,
+  ReportHoldingsRequest,
+} from "../../common/wire/api.ts";
+import { deleteData, type DeletionParts } from "./deletion.ts";
+import { type Holding, isComplete } from "./holdings/holding.ts";
+import type { OwnerContext } from "./owner/context.ts";
+import { checkCopy } from "./owner/data-check.ts";
+import { EMPTY_RANGES_MAX, emptyRangeIds, wantsEmptyCopy } from "./owner/empty-ranges.ts";
+import type { ReplicationParticipant } from "./owner/participant.ts";
+import { WHY_CHARS_MAX } from "./owner/reports.ts";
+import type { ReplicatedRange } from "./owner/replicated-range.ts";
+import { ignoreRefusal, type Peer } from "./ports.ts";
+import { damageIn } from "./store/damage.ts";
+import { keptCopies } from "./store/kept-copies.ts";
+import { StoreError } from "./store/watched-store.ts";
+
+const CHECK_IN_MS = 1_000;
+const FINDINGS_MAX = 100;
+
+type Finding = NonNullable<ReportHoldingsRequest["findings"]>[number];
+
+export interface CheckInParts extends DeletionParts, OwnerContext {
+  readonly owned: ReplicationParticipant;
+  /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
+  readonly loss: () => string | undefined;
+  readonly refreshKeyspaces: () => void;
+}
+
+export class CheckIns {
+  readonly #with: CheckInParts;
+  readonly #group: GroupId;
+  readonly #waker = new Waker();
+  /**
+   * Deletions and checks run in the background, so that a long one does not look like a dead node.
+   */
+  readonly #deleting = new Set<string>();
+  readonly #deleted: DeletionRef[] = [];
+  #isChecking = false;
+  #last: CheckInAnswer | undefined;
+  #probes: readonly Peer[] = [];
+  /** The ranges that the last call reported as empty. While there are none, none are looked for. */
+  #emptyIds = new Set<string>();
+
+  constructor(parts: CheckInParts, group: GroupId) {
+    this.#with = parts;
+    this.#group = group;
+  }
+
+  get isAnnounced(): boolean {
+    return this.#last !== undefined;
+  }
+
+  /** There is news for the shard. */
+  wake(): void {
+    this.#waker.wake();
+  }
+
+  /** The range has begun, or its record has changed. */
+  onRange(replicated: ReplicatedRange): void {
+    const { rangeId } = replicated.descriptor;
+    if (this.#emptyIds.has(rangeId) || this.#emptyIds.size >= EMPTY_RANGES_MAX) return;
+    if (!wantsEmptyCopy(this.#with, replicated)) return;
+    this.#emptyIds.add(rangeId);
+    this.wake();
+  }
+
+  /** Resolves when the shard knows that this process has a mover. Throws a CoordinationError. */
+  async announce(): Promise<void> {
+    if (!this.isAnnounced) await this.#call([]);
+  }
+
+  /** Runs until the node stops. */
+  async run(): Promise<void> {
+    const { stopped, timers } = this.#with;
+    const retry = new Retry(DELAYS.directory, { timers }, stopped, this.#waker);
+    while (!stopped.aborted) {
+      const reported = [...this.#deleted];
+      const answer = await this.#call(reported).catch(ignoreRefusal);
+      if (answer !== undefined) {
+        for (const one of this.#deleted.splice(0, reported.length))
+          this.#deleting.delete(nameOf(one));
+        for (const deletion of answer.deletions) void this.#delete(deletion);
+        if (answer.checkId !== 0 && !this.#isChecking) void this.#check(answer);
+      }
+      await (this.isAnnounced ? this.#waker.pause(timers, CHECK_IN_MS, stopped) : retry.wait());
+    }
+  }
+
+  async #call(deleted: readonly DeletionRef[]): Promise<CheckInAnswer> {
+    const {
+      client,
+      endpoint,
+      links,
+      owner,
+      refreshKeyspaces,
+      reports,
+      stopped: signal,
+    } = this.#with;
+    const group = this.#group;
+    const reached = links.probe(this.#probes);
+    const trouble = this.#with.storeError() ?? this.#with.loss() ?? links.slowness.why;
+    const storeError = trouble?.slice(0, WHY_CHARS_MAX);
+    const health = {
+      protocol: COPIES_PROTOCOL,
+      storeError,
+      unreachable: links.unreachable(),
+      reached,
+    };
+    const empty = emptyRangeIds(
+      this.#with,
+      this.#emptyIds.size > 0 ? this.#with.owned.all() : [],
+      group,
+    );
+    this.#emptyIds = new Set(empty);
+    const { address } = endpoint;
+    const request = { owner, group, address, deleted, ...health, emptyRangeIds: empty };
+    const answer = await client.moves.checkIn(request, { signal });
+    if (answer.protocol === COPIES_PROTOCOL) reports.upgraded.add(group);
+    if (answer.knowsSlowNodes === true) links.slowness.olderShards.delete(group);
+    else links.slowness.olderShards.add(group);
+    if (answer.keyspacesRevision !== this.#last?.keyspacesRevision) refreshKeyspaces();
+    this.#last = answer;
+    this.#probes = answer.probes ?? [];
+    if (links.probe(this.#probes).join() !== reached.join()) this.wake();
+    return answer;
+  }
+
+  async #delete(deletion: Deletion): Promise<void> {
+    const { deletionId, rangeId } = deletion;
+    if (this.#deleting.has(nameOf(deletion))) return;
+    this.#deleting.add(nameOf(deletion));
+    const isDone = await deleteData(this.#with, deletion).catch((error: unknown) =>
+      this.#warn(error),
+    );
+    if (isDone === true) this.#deleted.push({ rangeId, deletionId });
+    else this.#deleting.delete(nameOf(deletion));
+  }
+
+  async #check({ checkId, checksData }: CheckInAnswer): Promise<void> {
+    const { client, owner, stopped: signal } = this.#with;
+    this.#isChecking = true;
+    try {
+      const kept = (await keptCopies(this.#with)).map((one): Finding => {
+        return { kind: "keptCopy", nodeId: owner.nodeId, ...toReported(one) };
+      });
+      const findings = [
+        ...(checksData === true ? await this.#checkData(checkId) : []),
+        ...kept,
+      ].slice(0, FINDINGS_MAX);
+      const holdings = latest(this.#with.holdings.all())
+        .filter((one) => isComplete(one) && damageIn(this.#with, one)?.isLost !== true)
+        .map(toReported);
+      const report = { owner, group: this.#group, checkId, holdings, findings };
+      await client.moves.reportHoldings(report, { signal }).catch(ignoreRefusal);
+    } catch (error) {
+      this.#warn(error);
+    }
+    this.#isChecking = false;
+  }
+
+  async #checkData(checkId: number): Promise<Finding[]> {
+    const findings: Finding[] = [];
+    for (const replicated of this.#with.owned.all()) {
+      if (this.#last?.checkId !== checkId) break;
+      if (replicated.members.group !== this.#group) continue;
+      const { epoch, keyspace, rangeId, span } = replicated.descriptor;
+      const checks = replicated.members.fellows.map(async (follower) => {
+        const kind = await checkCopy(this.#with, replicated, follower);
+        if (kind)
+          findings.push({ kind, nodeId: follower.name.nodeId, keyspace, span, rangeId, epoch });
+      });
+      await Promise.all(checks);
+    }
+    return findings.toSorted(
+      (a, b) => Number(b.kind === "dataDiffers") - Number(a.kind === "dataDiffers"),
+    );
+  }
+
+  /** The probe of the store warns of the store's errors. */
+  #warn(error: unknown): void {
+    if (!(error instanceof StoreError)) this.#with.warn(error);
+  }
+}
+
+/** Of keyspaces that have had the same name, only the one that was used last is reported. */
+function latest(holdings: readonly Holding[]): Holding[] {
+  const newest = new Map<string, Holding>();
+  for (const one of holdings.filter(isComplete)) {
+    if (one.epoch >= (newest.get(one.keyspace)?.epoch ?? 0)) newest.set(one.keyspace, one);
+  }
+  return holdings.filter(
+    ({ keyspace, namespace }) => newest.get(keyspace)?.namespace === namespace,
+  );
+}
+
+function toReported({ epoch, keyspace, span }: Holding): ReportHoldingsRequest["holdings"][number] {
+  return { keyspace, span, epoch: epoch as Epoch };
+}
+
+function nameOf({ deletionId, rangeId }: DeletionRef): string {
+  return `${rangeId}/${deletionId}`;
+}

@@ -1,0 +1,216 @@
+/**
+ * The transfer endpoint of a real process: a gRPC server on its own port, and channels to the
+ * other nodes. With TLS, both sides must present a certificate with the role `node`, and the mover
+ * learns which node is calling. A caller without a certificate is a guest, and can only export or
+ * import data with a pass.
+ */
+
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import {
+  type handleClientStreamingCall,
+  type handleUnaryCall,
+  type ChannelOptions,
+  type MethodDefinition,
+  Server,
+  ServerCredentials,
+  type ServiceDefinition,
+  status,
+} from "@grpc/grpc-js";
+import { loadProtoWith } from "../../../common/wire/load.ts";
+import { RedialingConnection } from "../../../common/channel/redialing-connection.ts";
+import { TlsAcceptor } from "../../../common/tls/acceptor.ts";
+import { channelCredentials, type Expected } from "../../../common/tls/dial.ts";
+import { type Identity, identityInNames } from "../../../common/tls/identity.ts";
+import { presentedOn } from "../../../common/tls/presented.ts";
+import type { TlsFiles, TlsMaterial } from "../../../common/tls/tls-files.ts";
+import type { Frame } from "../messages.ts";
+import type { CheckPass, Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
+
+const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+const CONNECTIONS_MAX = 4_096;
+const GUESTS_MAX = 64;
+const GUEST_CALLS_MAX = 16;
+export const PASS_HEADER = "cadastre-pass";
+const SIZES = {
+  "grpc.max_receive_message_length": FRAME_BYTES_MAX,
+  "grpc.max_send_message_length": FRAME_BYTES_MAX,
+  "grpc.enable_channelz": 0,
+};
+export const OPTIONS: ChannelOptions = {
+  ...SIZES,
+  "grpc.max_reconnect_backoff_ms": 500,
+  // A peer that vanishes without closing its socket would otherwise keep the channel forever.
+  "grpc.keepalive_timeout_ms": 5_000,
+};
+/** The old address of a restarted pod may drop packets. A new channel resolves the name again. */
+export const CONNECT_TIMEOUT_MS = 3_000;
+/** Certificates are checked in the handshake only, so connections are renewed. */
+const CONNECTION_AGE_MS = 3_600_000;
+
+type Exchange = MethodDefinition<Frame, Frame>;
+type Admit = (socket: Socket) => void;
+
+/** Advertises `address`, and listens on `bound`. Rejects if that cannot be bound. */
+export async function openTransfer(
+  address: string,
+  serve: ServeTransfer,
+  tls: TlsFiles | undefined,
+  bound: string = address,
+  checkPass: CheckPass = () => Promise.reject(new Error("this port takes no passes")),
+): Promise<TransferEndpoint> {
+  if (tls !== undefined && tls.current.identity?.role !== "node") {
+    throw new TypeError("with TLS, a node that moves data needs a certificate with the role node");
+  }
+  const service = loadService();
+  const server = new Server({ ...SIZES, "grpc.max_connection_age_ms": CONNECTION_AGE_MS });
+  const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
+    const callerId = tls && nameIn(call.getAuthContext().sslPeerCertificate?.subjectaltname);
+    void serve(call.request, callerId).then((frame) => reply(null, frame));
+  };
+  const withPass = passHandler(serve, checkPass);
+  // As a stream, the request is read only when the handler asks for it.
+  const ExchangeWithPass = { ...(service["ExchangeWithPass"] as Exchange), requestStream: true };
+  server.addService(
+    { ...service, ExchangeWithPass },
+    { Exchange: exchange, ExchangeWithPass: withPass },
+  );
+  const guests = new Server({ ...SIZES, "grpc.max_concurrent_streams": GUEST_CALLS_MAX });
+  guests.addService({ ExchangeWithPass }, { ExchangeWithPass: withPass });
+  const admit = admitter(tls, injectorOf(server), fewAtOnce(injectorOf(guests)));
+  const shutDown = (): void => [server, guests].forEach((one) => one.forceShutdown());
+  const sockets = new Set<Socket>();
+  const listener = createServer({ noDelay: true }, (socket) => {
+    sockets.add(socket.on("error", () => {}).once("close", () => sockets.delete(socket)));
+    admit(socket);
+  });
+  listener.maxConnections = CONNECTIONS_MAX;
+  const host = bound.replace(/:\d+$/, "");
+  const port = Number(bound.slice(host.length + 1));
+  await once(listener.listen(port, host.replace(/^\[(.*)\]$/, "$1")), "listening").catch(
+    (error: Error) => {
+      shutDown();
+      error.message += "; give the mover a free transferAddress, such as 0.0.0.0:0";
+      throw error;
+    },
+  );
+  const channels = new Channels(service["Exchange"] as Exchange, tls);
+  return {
+    address: address.replace(/:0+$/, `:${(listener.address() as AddressInfo).port}`),
+    send: (peer, frame, timeoutMs) => channels.send(peer, frame, timeoutMs),
+    close: async () => {
+      channels.close();
+      shutDown();
+      for (const socket of sockets) socket.destroy();
+      await once(listener.close(), "close");
+    },
+  };
+}
+
+export function loadService(): ServiceDefinition {
+  const loaded = loadProtoWith({ defaults: true }, ["cadastre/transfer/v1/transfer.proto"]);
+  return loaded["cadastre.transfer.v1.Transfer"] as ServiceDefinition;
+}
+
+export function expectedNode(nodeId: string): Expected {
+  return {
+    text: `storage node ${nodeId}`,
+    matches: (identity?: Identity) => identity?.role === "node" && identity.name === nodeId,
+    // The id names exactly one node, whose address may be newer than its certificate.
+    isOnAnyHost: true,
+  };
+}
+
+function passHandler(
+  serve: ServeTransfer,
+  checkPass: CheckPass,
+): handleClientStreamingCall<Frame, Frame> {
+  return (call, reply) => {
+    const answer = (frame: Frame): void => void serve(frame, "").then((one) => reply(null, one));
+    checkPass(String(call.metadata.get(PASS_HEADER)[0])).then(
+      () => call.once("data", answer),
+      ({ message }: Error) => reply({ code: status.PERMISSION_DENIED, details: message }),
+    );
+  };
+}
+
+function injectorOf(server: Server): Admit {
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  return (socket) => injector.injectConnection(socket);
+}
+
+/** Guests have proved nothing yet, so they must not use up the connections of the nodes. */
+function fewAtOnce(admit: Admit): Admit {
+  const open = new Set<Socket>();
+  return (socket) => {
+    const [oldest] = open;
+    if (open.size >= GUESTS_MAX && oldest !== undefined) open.delete(oldest.destroy());
+    open.add(socket.once("close", () => open.delete(socket)));
+    admit(socket);
+  };
+}
+
+function admitter(tls: TlsFiles | undefined, onAdmitted: Admit, onGuest: Admit): Admit {
+  if (tls === undefined) return onAdmitted;
+  const acceptor = new TlsAcceptor(tls, "h2");
+  const check = (socket: Socket, material: TlsMaterial): void => {
+    const presented = presentedOn(socket, material, Date.now());
+    if ("identity" in presented && presented.identity.role === "node") onAdmitted(socket);
+    else if ("cause" in presented && presented.cause === "noCredential") onGuest(socket);
+    else socket.destroy();
+  };
+  return (raw) => void tls.refresh().then(() => acceptor.accept(raw, check));
+}
+
+/** "" matches no node. */
+function nameIn(subjectAltNames: string | undefined): string {
+  const identity = identityInNames(subjectAltNames);
+  return (identity.ok && identity.value?.name) || "";
+}
+
+/** For each node, one channel for live writes and one for bulk copies, to its latest address. */
+class Channels {
+  readonly #method: Exchange;
+  readonly #tls: TlsFiles | undefined;
+  readonly #connections = new Map<string, RedialingConnection>();
+
+  constructor(method: Exchange, tls: TlsFiles | undefined) {
+    this.#method = method;
+    this.#tls = tls;
+  }
+
+  async send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
+    const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
+    const options = { deadline: Date.now() + timeoutMs };
+    return await this.#connectionTo(peer).call(
+      (client) =>
+        new Promise<Frame>((resolve, reject) => {
+          client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
+            if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
+            else resolve(reply);
+          });
+        }),
+    );
+  }
+
+  close(): void {
+    for (const connection of this.#connections.values()) connection.close();
+    this.#connections.clear();
+  }
+
+  #connectionTo({ address, isBulk, nodeId }: Peer): RedialingConnection {
+    const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
+    const known = this.#connections.get(name);
+    if (known?.target.address === address) return known;
+    known?.close();
+    const expected = expectedNode(nodeId);
+    const files = this.#tls;
+    const credentials = files && channelCredentials({ files, address, expected });
+    const connection = new RedialingConnection(
+      { address, credentials, options: OPTIONS },
+      CONNECT_TIMEOUT_MS,
+    );
+    this.#connections.set(name, connection);
+    return connection;
+  }
+}

@@ -1,0 +1,398 @@
+/**
+ * The receiving end of transfers: this node as a replica, or as the destination of a move. It
+ * believes the directory and not the sender about who owns a range (law 16), and it acknowledges
+ * only what is durable.
+ */
+
+import type { Epoch, GroupId, Revision } from "../../../common/base/brands.ts";
+import {
+  type Span,
+  spanContains,
+  spanCovers,
+  spansEqual,
+  spansOverlap,
+} from "../../../common/base/span.ts";
+import type { Descriptor } from "../../../common/wire/api.ts";
+import {
+  asBypassed,
+  type HeldRange,
+  type Holding,
+  horizonOf,
+  isComplete,
+  isWhole,
+} from "../holdings/holding.ts";
+import {
+  type Batch,
+  type Bundle,
+  type Confirm,
+  HORIZON_SUFFIX,
+  type Open,
+  type Question,
+  type Reply,
+  type Reset,
+} from "../messages.ts";
+import { messageOf, type MoverContext } from "../ports.ts";
+import {
+  type Change,
+  isRangeMover,
+  isVoid,
+  type KeyRange,
+  namespaceOf,
+  type RangeMover,
+} from "../range-mover.ts";
+import { SpanIndex } from "../holdings/span-index.ts";
+import { giveUpIfDamaged } from "../store/damage.ts";
+import { keepIfPassedOver } from "../store/kept-copies.ts";
+import { isEmpty } from "../store/reading.ts";
+import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
+import { touchedBy } from "../store/trail.ts";
+import { type Fork, isSameState } from "../holdings/version.ts";
+import { answer, type QuestionedCopy } from "./answers.ts";
+import type { Freshness } from "./owners.ts";
+import { dropPatch, finishPatch } from "./staging.ts";
+
+const READERS_MS = 10_000;
+
+/** A session with the owner of a range. */
+export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
+  readonly id: string;
+  readonly epochFloor: Epoch | undefined;
+  readonly descriptor: Descriptor;
+  readonly open: Open;
+  sequence: number;
+  repliedAtMs: number;
+  /** The copy has been level with the owner in this session. */
+  wasLevel: boolean;
+  forks: readonly Fork[] | undefined;
+  /** The patch that is being staged, until its commit begins. */
+  patch?: StagedPatch | undefined;
+  /** The sequence of the last batch that was staged. Its owner may repeat it. */
+  stagedSequence?: number;
+}
+
+export class Receiver {
+  readonly #with: MoverContext;
+  readonly #onSuperseded: (range: HeldRange, epoch: number) => void;
+  readonly #sessions = new Map<string, Inbound>();
+  readonly #byKey = new SpanIndex<Inbound>();
+  /** Those that are being checked with the directory, and that no deletion has overtaken. */
+  readonly #opening = new Set<Open>();
+  #sessionCount = 0;
+  #readAtMs = -Infinity;
+
+  /** `onSuperseded`: the directory says that another node owns the range under this epoch. */
+  constructor(context: MoverContext, onSuperseded: (range: HeldRange, epoch: number) => void) {
+    this.#with = context;
+    this.#onSuperseded = onSuperseded;
+  }
+
+  get hasReaders(): boolean {
+    return this.#with.clock.nowMs() - this.#readAtMs < READERS_MS;
+  }
+
+  /** Throws to refuse the request. */
+  async serve(
+    request: Reset | Batch | Confirm | Question,
+    callerId: string | undefined,
+  ): Promise<Reply> {
+    const session = this.session(request.session, callerId);
+    if (session === undefined) throw new Error("the session has ended");
+    const startsOver = request.kind === "receipts" ? request.after === 0 : request.kind === "reset";
+    // The owner would compare its data with the copy, and overlook what is staged.
+    if (startsOver && session.patch !== undefined) {
+      this.end(session);
+      throw new Error("a staged patch cannot start over in the same session");
+    }
+    if (!("sequence" in request)) return answer(this.#with, session, request);
+    return this.#with.holdings.locked(session, async () => {
+      if (this.isLive(session) && request.sequence === session.stagedSequence) {
+        return { kind: "done", hasReaders: this.hasReaders };
+      }
+      if (!this.isLive(session) || request.sequence !== session.sequence + 1) {
+        throw new Error("the session has ended, or the request is out of order");
+      }
+      session.sequence++;
+      if (request.kind === "reset") await this.#reset(session);
+      else if (request.kind === "batch") await this.#apply(session, request);
+      else if (!(await this.#confirm(session, request))) return { kind: "notYet" };
+      session.repliedAtMs = this.#with.clock.nowMs();
+      return { kind: "done", hasReaders: this.hasReaders };
+    });
+  }
+
+  async serveAll({ batches }: Bundle, callerId: string | undefined): Promise<Reply> {
+    const served = batches.map((batch) =>
+      this.serve({ kind: "batch", ...batch }, callerId).then(() => undefined, messageOf),
+    );
+    return { kind: "bundled", refusals: await Promise.all(served) };
+  }
+
+  /** undefined: the session has ended, or belongs to another caller. */
+  session(id: string, callerId: string | undefined): Inbound | undefined {
+    const session = this.#sessions.get(id);
+    return callerId === undefined || session?.open.ownerId === callerId ? session : undefined;
+  }
+
+  sessions(): Inbound[] {
+    return [...this.#sessions.values()];
+  }
+
+  /** The session that feeds a key, for a read from this copy. */
+  forRead(keyspace: string, key: Uint8Array): Inbound | undefined {
+    this.#readAtMs = this.#with.clock.nowMs();
+    return this.#byKey.at(keyspace, key);
+  }
+
+  /** After a split, a session for the whole range ends with the first session for a half. */
+  end({ keyspace, span }: KeyRange, namespace?: string): void {
+    for (const session of this.#byKey.overlapping(keyspace, span)) {
+      if (namespace !== undefined && session.namespace !== namespace) continue;
+      this.#sessions.delete(session.id);
+      this.#byKey.delete(keyspace, session);
+      if (session.patch !== undefined) dropPatch(this.#with, session.patch);
+      session.patch = undefined;
+    }
+  }
+
+  /** The owner may not know yet that the cluster has given these copies up. */
+  endBefore({ keyspace, namespace, span }: HeldRange, revision: number): void {
+    const isOver = (open: Open): boolean => open.copyId < revision && spansOverlap(open.span, span);
+    for (const open of this.#opening) if (isOver(open)) this.#opening.delete(open);
+    for (const session of this.#byKey.overlapping(keyspace, span))
+      if (isOver(session.open)) this.end(session, namespace);
+  }
+
+  /** A session also ends when this node stores a later epoch, as it does before it takes over. */
+  isLive({ id, keyspace, open, span }: Inbound): boolean {
+    const { epochs, stopped } = this.#with;
+    const isCurrent = epochs.highWater(keyspace, span) <= open.epoch;
+    return this.#sessions.has(id) && isCurrent && !stopped.aborted;
+  }
+
+  /** A node with a full disk still tells its data position, which a restarted owner may need. */
+  open(open: Open): Promise<Reply> {
+    this.#opening.add(open);
+    return this.#open(open).finally(() => this.#opening.delete(open));
+  }
+
+  async #open(open: Open): Promise<Reply> {
+    const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
+    const group = open.group as GroupId | undefined;
+    const { range: record } = await client.moves.getCopy(
+      { group, rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
+      { deadlineMs: copyTimeoutMs, signal: stopped },
+    );
+    const { descriptor, epochFloor } = record;
+    const { epoch, keyspace } = descriptor;
+    const namespace = namespaceOf({ keyspace, epochFloor });
+    // After a split, an owner may finish its writes under the bounds that this copy has from it.
+    const held = holdings.at(namespace, descriptor.span.startKey);
+    const isUnsplit =
+      held?.epoch === epoch &&
+      spansEqual(held.span, open.span) &&
+      spanCovers(held.span, descriptor.span);
+    const { span } = isUnsplit ? open : descriptor;
+    const isOwner = descriptor.owner?.nodeId === open.ownerId && open.ownerId !== owner.nodeId;
+    if (!isOwner || epoch !== open.epoch || !spansEqual(span, open.span)) {
+      throw new Error(`the directory has another owner, epoch or span for range ${open.rangeId}`);
+    }
+    const range = { keyspace, span, namespace };
+    this.#onSuperseded(range, epoch);
+    return holdings.locked(range, async () => {
+      if (!this.#opening.has(open)) throw new Error("the copy was deleted meanwhile");
+      if (isBusy(range)) throw new Error("a request from this node's time as owner still runs");
+      const isFinal = await this.#finishOwnWrites(range);
+      if (epochs.highWater(keyspace, span) <= epoch) await giveUpIfDamaged(this.#with, range);
+      const known = holdings.within(range);
+      if (epochs.highWater(keyspace, span) > epoch || known.some((one) => one.epoch > epoch)) {
+        throw new Error(`epoch ${epoch} of range ${open.rangeId} is stale`);
+      }
+      const last = this.#byKey.at(keyspace, span.startKey)?.open;
+      if (last?.epoch === epoch && (last.serial ?? 0) >= (open.serial ?? Infinity)) {
+        throw new Error("a later session has been opened");
+      }
+      this.end(range);
+      const { incarnation } = owner;
+      const id = `${incarnation}.${++this.#sessionCount}${HORIZON_SUFFIX}`;
+      const times = { repliedAtMs: clock.nowMs(), currentAtMs: -Infinity };
+      const state = { sequence: 0, wasLevel: false, forks: undefined, ...times };
+      const session = { id, ...range, epochFloor, descriptor, open, ...state };
+      if (isFinal) {
+        this.#sessions.set(id, session);
+        this.#byKey.add(keyspace, session);
+      }
+      const copies = known.flatMap((one) => this.#asCopy(one, session) ?? []);
+      return { kind: "opened", session: id, incarnation, holdings: copies };
+    });
+  }
+
+  /**
+   * Whether the tail has seen all that this node wrote as the range's owner. A handler's failed
+   * write may show only when the store has recovered, and a successful write proves that it has.
+   */
+  async #finishOwnWrites(range: HeldRange): Promise<boolean> {
+    const { holdings, tail } = this.#with;
+    const owned = holdings.overlapping(range).find(({ since }) => since !== undefined);
+    if (owned === undefined) return true;
+    const [written] = await Promise.allSettled([holdings.write(owned)]);
+    await tail?.pull();
+    return written.status === "fulfilled";
+  }
+
+  #asCopy(holding: Holding, { descriptor, open }: Inbound): Holding | undefined {
+    const { tail } = this.#with;
+    // An owner of 0.2.0 can revert writes when it resumes a partial copy, so it is shown none.
+    if (!isComplete(holding)) return open.serial === undefined ? undefined : holding;
+    const copy = { ...(tail?.sealed(holding) ?? holding), role: "copy" } as const;
+    // No other copy would have stayed in sync if a process without a mover had served the range.
+    return holding.mayBeBypassed === true && !this.#isMember(descriptor) ? asBypassed(copy) : copy;
+  }
+
+  #isMember({ replicas }: Descriptor): boolean {
+    return replicas.some(({ inSync, nodeId }) => inSync && nodeId === this.#with.owner.nodeId);
+  }
+
+  get #store(): RangeMover {
+    const { store } = this.#with;
+    if (!isRangeMover(store)) throw new Error("this node's store replicates by itself");
+    return store;
+  }
+
+  async #reset(session: Inbound): Promise<void> {
+    const [store, { namespace, span }] = [this.#store, session];
+    session.currentAtMs = -Infinity;
+    session.wasLevel = false;
+    const { holdings } = this.#with;
+    if (holdings.overlapping(session).length === 0 && (await isEmpty(store, session))) return;
+    await holdings.write(holdingOf(session, span, "dropping"));
+    await store.drop({ namespace, span });
+  }
+
+  async #apply(session: Inbound, batch: Batch): Promise<void> {
+    const { holdings, trails } = this.#with;
+    const store = this.#store;
+    const { catchUp, from, nextKey, span, to } = batch;
+    const changes = catchUp?.isLog === false ? batch.changes.map(withAgedVoid) : batch.changes;
+    checkInside(session, batch);
+    if (catchUp !== undefined && session.forks === undefined) {
+      await keepIfPassedOver(this.#with, session, catchUp.forks);
+      if (!this.isLive(session)) throw new Error("the session has ended");
+      session.forks = catchUp.forks;
+    }
+    if (!batch.isComplete && catchUp !== undefined) session.patch ??= this.#newPatch(session);
+    const { patch } = session;
+    if (patch !== undefined) {
+      await patch.add(changes);
+      if (!this.isLive(session)) throw new Error("the session has ended");
+      if (!batch.isComplete) {
+        session.stagedSequence = batch.sequence;
+        return;
+      }
+      session.patch = undefined;
+      session.currentAtMs = -Infinity;
+    }
+    session.wasLevel ||= catchUp?.isLevel ?? batch.isCurrent;
+    const { copyId, epoch, ownerId: nodeId } = session.open;
+    const version = catchUp?.base ?? { nodeId, epoch, from, to };
+    const known =
+      batch.isComplete && catchUp?.isLog !== false ? this.#copyOf(session, span) : undefined;
+    const isSame = changes.length === 0 && isSameState(known?.version, version);
+    let trail = known?.trail;
+    if (known !== undefined && !isSame) {
+      const touched = touchedBy(changes);
+      trail = trails.keep({ before: known.version, after: version, touched, previous: trail });
+    }
+    // Every live batch comes here, so this avoids the cost of spreading an object.
+    const holding: Holding = {
+      keyspace: session.keyspace,
+      namespace: session.namespace,
+      span,
+      role: batch.isComplete ? "copy" : "partial",
+      epoch,
+      copyId,
+      version,
+      nextKey,
+      forks: session.forks,
+      horizonMs: known === undefined ? this.#horizonAfter(session, batch) : known.horizonMs,
+      trail,
+      verifiedAt: session.wasLevel ? session.descriptor.descriptorRevision : known?.verifiedAt,
+    };
+    const isStored = isSame && known?.copyId === copyId && known.epoch === epoch;
+    if (patch !== undefined) await finishPatch(this.#with, patch, holding);
+    else if (isStored && spansEqual(known.span, span)) holdings.note(holding);
+    else await holdings.write(holding, changes, !batch.isComplete);
+    if (catchUp?.isLog === false && (await ignoresVoids(store, changes))) {
+      await this.#reset(session);
+      throw new Error("its store cannot replace a receipt, so it has to be copied afresh");
+    }
+    if (batch.isCurrent && batch.isComplete) session.currentAtMs = session.repliedAtMs;
+  }
+
+  /**
+   * undefined: the copy may become partial, which needs no room and can be resumed. A copy that was
+   * complete under its present id may have become a member since the session began.
+   */
+  #newPatch(session: Inbound): StagedPatch | undefined {
+    const { holdings, limits } = this.#with;
+    const { descriptor, id, open, sequence, span } = session;
+    const known = holdings.within(session);
+    const isCountedOn =
+      this.#isMember(descriptor) || known.some(({ copyId }) => copyId === open.copyId);
+    if (!isCountedOn || !isWhole(span, known)) return undefined;
+    const parts = { store: this.#store, holdings, pageBytes: limits.pageBytes };
+    return new StagedPatch(parts, `${id}.${sequence}`);
+  }
+
+  /**
+   * The owner's log brings every receipt with it. In any other catch-up the copy lacks what its
+   * owner has forgotten, and an owner before 0.4.0 does not say how much that is.
+   */
+  #horizonAfter({ namespace }: Inbound, { catchUp, reachMs = 0, span }: Batch): number {
+    const { holdings, tail } = this.#with;
+    const inheritedMs = catchUp?.isLog === true ? 0 : (tail?.horizon.nowMs() ?? 0) - reachMs;
+    return Math.max(inheritedMs, horizonOf(holdings.overlapping({ namespace, span })));
+  }
+
+  /** The one complete holding that covers the span, if there is one. */
+  #copyOf({ namespace }: Inbound, span: Span): Holding | undefined {
+    const known = this.#with.holdings.at(namespace, span.startKey);
+    const isUsable = known !== undefined && isComplete(known) && spanCovers(known.span, span);
+    return isUsable ? this.#with.tail?.sealed(known) : undefined;
+  }
+
+  async #confirm(session: Inbound, { position }: Confirm): Promise<boolean> {
+    const { epochs, holdings, store } = this.#with;
+    if (isRangeMover(store)) throw new Error("this node's store does not replicate by itself");
+    const { descriptor, keyspace, open, span } = session;
+    const hasReached = await store.hasReached({ keyspace, span }, position, open.ownerId);
+    // A member that lags by an unacknowledged write is still a complete copy.
+    if (session.wasLevel || (!hasReached && this.#isMember(descriptor))) return hasReached;
+    if (hasReached) {
+      await epochs.remember([{ keyspace, span, epoch: descriptor.epoch }]);
+      session.wasLevel = true;
+    }
+    await holdings.write(holdingOf(session, span, hasReached ? "copy" : "partial"));
+    return hasReached;
+  }
+}
+
+function checkInside(session: Inbound, { changes, span }: Batch): void {
+  const isInside = changes.every(({ entries, namespace, receipt }) => {
+    const keyed = receipt === undefined ? entries : [...entries, receipt];
+    return namespace === session.namespace && keyed.every(({ key }) => spanContains(span, key));
+  });
+  if (!isInside || !spanCovers(session.span, span)) {
+    throw new Error("the owner's store sent a key from outside the range");
+  }
+}
+
+/** A patch may void much of a receipt table. With an age, those voids do not flood the log. */
+function withAgedVoid(change: Change): Change {
+  const { receipt } = change;
+  return receipt && isVoid(receipt) ? { ...change, receipt: { ...receipt, ageMs: 0 } } : change;
+}
+
+function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {
+  const { keyspace, namespace, open } = session;
+  return { keyspace, namespace, span, role, epoch: open.epoch, copyId: open.copyId };
+}

@@ -1,0 +1,44 @@
+/**
+ * What a node does about a copy that its store has found damaged (law 38). Such a copy never takes
+ * over from another member. It is given up to the range's owner, who compares it and sends the keys
+ * that differ. A sole copy stays, and its store serves what it can verify.
+ */
+
+import { type HeldRange, type Holding, isComplete } from "../holdings/holding.ts";
+import type { MoverContext } from "../ports.ts";
+import type { DataRange, StoreDamage } from "../range-mover.ts";
+
+/** In the version of a copy that was given up. No node has such an id. */
+const DAMAGED = "#damaged";
+
+/** Whether the copy may have acknowledged writes that no other copy has. */
+export function mayHaveOnlyWrites(holding: Holding): boolean {
+  return isComplete(holding) || holding.version?.nodeId === DAMAGED;
+}
+
+export function damageIn(
+  { tail }: Pick<MoverContext, "tail">,
+  range: DataRange,
+): ReturnType<StoreDamage["in"]> {
+  return tail?.store.damage?.in(range);
+}
+
+/** Needs the range's lock. The directory has said that another node owns the range. */
+export async function giveUpIfDamaged(
+  context: Pick<MoverContext, "holdings" | "tail">,
+  { keyspace, namespace, span }: HeldRange,
+): Promise<void> {
+  const { holdings, tail } = context;
+  const range = { keyspace, namespace, span };
+  if (damageIn(context, range) === undefined) return;
+  const known = holdings.within(range);
+  const epoch = known.reduce((highest, one) => Math.max(highest, one.epoch), 0);
+  const [last] = known
+    .filter(mayHaveOnlyWrites)
+    .flatMap((one) => tail?.sealed(one).version ?? [])
+    .toSorted((a, b) => b.epoch - a.epoch);
+  const version = last && { ...last, nodeId: DAMAGED };
+  // The holding goes first, because nothing else would tell afterwards that the data is wrong.
+  await holdings.write({ ...range, role: "partial", epoch, version });
+  await tail?.store.damage?.forget({ namespace, span }, false);
+}

@@ -1,0 +1,61 @@
+/**
+ * What a node's holdings prove to the seat and to a restored cluster (laws 17 and 31).
+ */
+
+import type { Epoch } from "../../../common/base/brands.ts";
+import { smallest } from "../../../common/base/collections/extremes.ts";
+import { gapsIn, type Span } from "../../../common/base/span.ts";
+import type { EpochMemory } from "../../fence/epochs/epochs.ts";
+import type { RangeRecord } from "../../../common/wire/api.ts";
+import { epochMarks } from "../epoch-marks.ts";
+import { isComplete } from "../holdings/holding.ts";
+import { namespaceOf } from "../range-mover.ts";
+import { damageIn } from "./damage.ts";
+import type { OpenStore } from "./open-store.ts";
+
+type Memory = Pick<OpenStore, "epochs" | "holdings" | "tail" | "emptiedEpoch">;
+
+/**
+ * The epoch that the node's data of a granted range has reached. A complete copy proves the epoch
+ * that it followed, and a partial or dropped one proves nothing, whatever the node owned before.
+ */
+export function provenEpoch(memory: Memory, record: RangeRecord): Epoch {
+  const { emptiedEpoch, epochs, holdings, tail } = memory;
+  const { keyspace, replicas, span } = record.descriptor;
+  const namespace = namespaceOf({ keyspace, epochFloor: record.epochFloor });
+  const known = holdings.within({ namespace, span });
+  // Data from before the node had a mover has no holding. A range that has been copied must have.
+  const memberCount = replicas.filter(({ inSync }) => inSync).length;
+  if (memberCount > 1 && damageIn(memory, { namespace, span }) !== undefined) return 0 as Epoch;
+  const needsHolding = tail !== undefined && memberCount > (tail.wasBlank ? 0 : 1);
+  const remembered = (part: Span): number =>
+    record.mustHoldEpoch <= emptiedEpoch ? 0 : epochs.lowWater(keyspace, part);
+  const gaps = gapsIn(
+    span,
+    known.map((one) => one.span),
+  );
+  return smallest([
+    ...gaps.map((gap) => (needsHolding ? 0 : remembered(gap))),
+    ...known.map((one) => (isComplete(one) ? Math.max(one.epoch, remembered(one.span)) : 0)),
+  ]) as Epoch;
+}
+
+/** The node's epoch memory, whose marks also tell of the copies and their data positions. */
+export function withCopies({ emptiedEpoch, epochs, holdings, tail }: Memory): EpochMemory {
+  const copies = (): Parameters<typeof epochMarks>[1] =>
+    holdings.all().flatMap((holding) => {
+      const isDamaged = isComplete(holding) && damageIn({ tail }, holding) !== undefined;
+      const role = isDamaged ? "partial" : holding.role;
+      const version = isComplete(holding) ? tail?.sealed(holding).version : undefined;
+      const position = version && { epoch: version.epoch as Epoch, offset: version.to };
+      return role === "kept" ? [] : [{ ...holding, role, position }];
+    });
+  return {
+    remember: (used) => epochs.remember(used),
+    highWater: (keyspace, span) => epochs.highWater(keyspace, span),
+    lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+    ...(epochs.marks && {
+      marks: () => epochMarks(epochs.marks?.() ?? [], copies(), emptiedEpoch),
+    }),
+  };
+}

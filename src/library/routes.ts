@@ -1,0 +1,363 @@
+/**
+ * The client side of a keyspace: sends requests to the owner of a key over HTTP, gRPC or any other
+ * transport. The route cache decides where each attempt goes and what follows a failure.
+ */
+
+import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc-js";
+import { type Key, keyToBytes } from "../common/base/key.ts";
+import { failed, type Result } from "../common/base/result.ts";
+import type { Span } from "../common/base/span.ts";
+import { knownOptions, optionCheck, warnOfIgnored } from "../common/base/text/unknown-options.ts";
+import { callNode } from "./client/grpc/node-call.ts";
+import { CACHE_OPTIONS } from "./client/options/option-names.ts";
+import { noteUncertain } from "./client/routing/attempts/age.ts";
+import type { CachedRoute } from "./client/routing/map/packed-route.ts";
+import type { RouteCache } from "./client/routing/route-cache.ts";
+import type {
+  AttemptControl,
+  Destination,
+  OperationId,
+  RouteCacheOptions,
+  Routed,
+  RouteOptions,
+  RouteStats,
+  Send,
+} from "./client/routing/types.ts";
+import type { Signal } from "./client/signals.ts";
+import type { Refusal } from "../common/wire/api.ts";
+import { ageIn, type CheckedClaim, checkClaim, claimToHeaders } from "./claim.ts";
+import { checkLimits } from "./errors.ts";
+import type { Host } from "./host.ts";
+import { hasTls, withoutScheme } from "./http/address.ts";
+import { sendRequest, type Transport } from "./http/fetch.ts";
+import { type FetchOptions, plainRequest, prepareRequest } from "./http/prepare.ts";
+import {
+  type Presenter,
+  type RoutedResponse,
+  toRoutedResponse,
+  toWebResponse,
+} from "./http/received.ts";
+import { RESPONSE_BYTES_MAX } from "./http/response.ts";
+import {
+  isExhausted,
+  pageOf,
+  positionOfStored,
+  type RoutedPage,
+  SCAN_HEADER,
+  type ScanBounds,
+  scanToHeader,
+  spanOfScan,
+} from "./http/scan.ts";
+import { RouteObserver } from "./observe/route-observer.ts";
+
+const SEND = {
+  deadlineMs: true,
+  attemptMs: true,
+  hopsMax: true,
+  operationId: true,
+  operationAgeMs: true,
+  maxStalenessMs: true,
+  signal: true,
+} as const;
+const warnOfRoutesOptions = optionCheck<RoutesOptions>("routes", {
+  ...CACHE_OPTIONS,
+  maxResponseBytes: true,
+});
+const warnOfSendOptions = optionCheck<SendOptions>("a routed call", SEND);
+const warnOfFetchOptions = optionCheck<FetchOptions & SendOptions & Pick<RequestInit, "duplex">>(
+  "a routed HTTP request",
+  {
+    method: true,
+    headers: true,
+    body: true,
+    path: true,
+    duplex: true,
+    ...SEND,
+  },
+);
+const warnOfScanOptions = optionCheck<RoutedScanOptions>("routes.scan", {
+  startKey: true,
+  endKey: true,
+  prefix: true,
+  cursor: true,
+  path: true,
+  headers: true,
+  deadlineMs: true,
+  attemptMs: true,
+  hopsMax: true,
+  maxStalenessMs: true,
+  signal: true,
+});
+
+const IGNORED_ID =
+  "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
+
+/** Twice the default lease, so that a request outlasts a failover. */
+export const DEADLINE_MS = 20_000;
+
+/** The options of `cadastre.routes`. */
+export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
+  /** The largest body of an HTTP response, before and after decoding. Default: 64 MiB. */
+  readonly maxResponseBytes?: number | undefined;
+}
+
+/** The options of one routed request. */
+export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax"> {
+  /** Deadline for all attempts together. Default: 20,000 ms. */
+  readonly deadlineMs?: number | undefined;
+  /** The id from a RouteError, to retry its operation, or an idempotency key of your own. */
+  readonly operationId?: string | OperationId | undefined;
+  /** For your own retry of `operationId`: the time since its first attempt. Default: 0. */
+  readonly operationAgeMs?: number | undefined;
+  /**
+   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers if
+   * none does. Default: 0, only the owner.
+   */
+  readonly maxStalenessMs?: number | undefined;
+  readonly signal?: AbortSignal | null | undefined;
+}
+
+/** The options of `routes.scan`. Those of a request, such as `deadlineMs`, apply to each page. */
+export interface RoutedScanOptions
+  extends
+    ScanBounds,
+    Pick<FetchOptions, "path" | "headers">,
+    Omit<SendOptions, "operationId" | "operationAgeMs"> {}
+
+/** Where one attempt goes. Send `claim` along and pass it to `node.run` on the other side. */
+export interface Target extends Destination {
+  readonly claim: CheckedClaim;
+}
+
+/** The arguments for one call of a grpc-js stub. */
+export interface GrpcTarget {
+  readonly address: string;
+  /** The node joined with `https://` before this address, so the stub needs TLS credentials. */
+  readonly isTls?: true;
+  readonly metadata: Metadata;
+  readonly deadline: number;
+}
+
+type SendTo<Value> = (to: Target, control?: AttemptControl) => Promise<Result<Value, Signal>>;
+
+/** Every method that sends throws a RouteError if no owner has answered by the deadline. */
+export class Routes {
+  readonly keyspace: string;
+  readonly #cache: RouteCache;
+  readonly #observer: RouteObserver;
+  readonly #host: Host;
+  readonly #maxResponseBytes: number;
+
+  constructor(
+    cache: RouteCache,
+    observer: RouteObserver,
+    host: Host,
+    maxResponseBytes: number = RESPONSE_BYTES_MAX,
+  ) {
+    this.keyspace = cache.keyspace;
+    this.#cache = cache;
+    this.#observer = observer;
+    this.#host = host;
+    this.#maxResponseBytes = maxResponseBytes;
+  }
+
+  /** See `Cadastre.routes`. */
+  static async open(host: Host, keyspace: string, options: RoutesOptions): Promise<Routes> {
+    warnOfRoutesOptions(options, host.log);
+    const { maxResponseBytes } = options;
+    checkLimits({ maxResponseBytes });
+    const observer = new RouteObserver(host, keyspace);
+    const onEvent = observer.listener(options.onEvent);
+    const cache = await host.client.routes({
+      ...knownOptions(options, CACHE_OPTIONS),
+      keyspace,
+      onEvent,
+    });
+    return new Routes(cache, observer, host, maxResponseBytes);
+  }
+
+  /** The cached route of a key, or undefined. Never waits. */
+  peek(key: Key): CachedRoute | undefined {
+    return this.#cache.peek(key);
+  }
+
+  /**
+   * Sends an HTTP request to the key's owner, which serves it with `node.http` or `node.fastify`.
+   * Resolves with the handler's response, whatever its status.
+   */
+  fetch(key: Key, options: FetchOptions & SendOptions = {}): Promise<Response> {
+    return this.#sendHttp(key, options, toWebResponse);
+  }
+
+  /**
+   * As `fetch`, with the same options, retries and errors, but resolves with a plain object. It
+   * takes much less processor time, because it builds no Response.
+   *
+   * @example
+   * const { status, body } = await routes.request("apple", { path: "/price" });
+   * if (status === 200) console.log(body.toString());
+   */
+  request(key: Key, options: FetchOptions & SendOptions = {}): Promise<RoutedResponse> {
+    return this.#sendHttp(key, options, toRoutedResponse);
+  }
+
+  /**
+   * Lists the keyspace with one GET for each page, which the handler answers from `store.scan`. A
+   * key that exists throughout is in exactly one page, whatever splits, merges or moves meanwhile.
+   * A page may be empty. A response that is no page, such as status 403, throws.
+   *
+   * @example
+   * for await (const { body } of routes.scan({ path: "/keys" })) console.log(JSON.parse(body));
+   */
+  async *scan(options: RoutedScanOptions = {}): AsyncIterableIterator<RoutedPage, void> {
+    warnOfScanOptions(options, this.#host.log);
+    const { attemptMs, deadlineMs, headers = {}, hopsMax, maxStalenessMs, path, signal } = options;
+    const limits = { attemptMs, deadlineMs, hopsMax, maxStalenessMs, signal };
+    const { isHashed } = this.#cache;
+    let rest: Span | undefined = spanOfScan(options, isHashed);
+    const given = await prepareRequest({ headers, path });
+    const transport = this.#transport(toRoutedResponse);
+    while (rest !== undefined && !isExhausted(rest)) {
+      const asked = { ...given.headers, [SCAN_HEADER]: scanToHeader(rest, isHashed) };
+      const send: SendTo<RoutedResponse> = (to, control) =>
+        sendRequest(transport, to, { ...given, headers: asked }, control);
+      const position = positionOfStored(rest.startKey, isHashed);
+      const { value } = await this.#route(position, send, limits, { isPosition: true });
+      const [page, after] = pageOf(value, rest);
+      rest = after;
+      yield page;
+    }
+  }
+
+  /**
+   * Calls a unary method that the key's owner serves with `node.grpc`. Create the stubs with
+   * `"grpc.enable_retries": 0`, or a write that was applied could be reported as never sent.
+   */
+  async grpc<Answer>(
+    key: Key,
+    start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
+    options: SendOptions = {},
+  ): Promise<Answer> {
+    const send = (to: Target, control?: AttemptControl): Promise<Result<Answer, Signal>> =>
+      callTarget(to, start, control);
+    return (await this.withOwner(key, send, options)).value;
+  }
+
+  /**
+   * Calls `send` until an owner answers. `send` makes one attempt over any transport and returns
+   * what `node.run` returned at the node, or a Signal if no answer came.
+   */
+  async withOwner<Value>(
+    key: Key,
+    send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
+    options: SendOptions = {},
+  ): Promise<Routed<Value>> {
+    warnOfSendOptions(options, this.#host.log);
+    const attempt: SendTo<Value> = async (to, control) => {
+      const result = await send(to, control);
+      if (result.ok) return result;
+      const { error } = result;
+      return failed("isAnswered" in error ? error : { refusal: error, isAnswered: true });
+    };
+    return await this.#route(key, attempt, options);
+  }
+
+  /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */
+  withReplica<Value>(
+    key: Key,
+    send: (to: Target, control?: AttemptControl) => Promise<Result<Value, Refusal | Signal>>,
+    options: SendOptions & { readonly maxStalenessMs: number },
+  ): Promise<Routed<Value>> {
+    return this.withOwner(key, send, options);
+  }
+
+  /** Returns the counters of the route cache. */
+  stats(): RouteStats {
+    return this.#cache.stats();
+  }
+
+  /** Ends the watch and cancels the requests in flight. */
+  close(): Promise<void> {
+    return this.#cache.close();
+  }
+
+  async #sendHttp<Value>(
+    key: Key,
+    options: FetchOptions & SendOptions,
+    present: Presenter<Value>,
+  ): Promise<Value> {
+    warnOfFetchOptions(options, this.#host.log);
+    const request = plainRequest(options) ?? (await prepareRequest(options));
+    const { headers } = request;
+    if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
+      warnOfIgnored(IGNORED_ID, this.#host.log);
+    }
+    const transport = this.#transport(present);
+    const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
+    return (await this.#route(key, send, options, { headerAgeMs: ageIn(headers) })).value;
+  }
+
+  #transport<Value>(present: Presenter<Value>): Transport<Value> {
+    return { agent: this.#host.agent, maxResponseBytes: this.#maxResponseBytes, present };
+  }
+
+  #route<Value>(
+    given: Key,
+    send: SendTo<Value>,
+    options: SendOptions,
+    { headerAgeMs = 0, isPosition = false } = {},
+  ): Promise<Routed<Value>> {
+    const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
+    const { maxStalenessMs = 0 } = options;
+    const { operationAgeMs: ageMs = headerAgeMs } = options;
+    checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
+    if (!(Number.isFinite(ageMs) && ageMs >= 0)) {
+      throw new RangeError(`the operation's age is ${ageMs}; give a number of ms from 0`);
+    }
+    const key = keyToBytes(given);
+    if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
+    // In Node 20, a spread is many times slower when new fields follow it than when they lead.
+    const attempt: Send<Value> = (to, control) => {
+      const claim = checkClaim({ keyspace: this.keyspace, key, ...to });
+      if (claim.ok) return send({ claim: claim.value, ...to }, control);
+      return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
+    };
+    const operationId = typeof id === "string" ? { clientId: id, sequence: 0 } : id;
+    const { clock } = this.#host;
+    // Our own repeats must go on counting from the stated age.
+    if (operationId && ageMs > 0) noteUncertain(operationId, clock, clock.nowMs() - ageMs);
+    const signal = options.signal ?? undefined;
+    const limits = {
+      attemptMs,
+      deadlineMs,
+      hopsMax,
+      operationId,
+      signal,
+      maxStalenessMs,
+      isPosition,
+    };
+    return this.#observer.request(attempt, (observed) =>
+      this.#cache.withReplica(key, observed, limits),
+    );
+  }
+}
+
+/** One attempt of a unary call, with the claim in its metadata. */
+export function callTarget<Answer>(
+  { address, claim, timeoutMs }: Pick<Target, "address" | "claim" | "timeoutMs">,
+  start: (to: GrpcTarget, done: requestCallback<Answer>) => ClientUnaryCall,
+  control?: AttemptControl,
+): Promise<Result<Answer, Signal>> {
+  const metadata = Metadata.fromHttp2Headers(claimToHeaders(claim));
+  const to = {
+    address: withoutScheme(address),
+    metadata,
+    deadline: Date.now() + timeoutMs,
+    ...(hasTls(address) && { isTls: true as const }),
+  };
+  return callNode({ address, mutates: true }, (done) => {
+    const call = start(to, done);
+    control?.onAbandoned(() => call.cancel());
+    return call;
+  });
+}

@@ -1,0 +1,115 @@
+/**
+ * A worker: a node without an address that runs one function for each range of a keyspace that it
+ * owns. It takes part in a storage node's ranges.
+ */
+
+import { EventEmitter } from "node:events";
+import type { Key } from "../../common/base/key.ts";
+import type { OwnedRange } from "../fence/participant.ts";
+import { isName } from "../claim.ts";
+import type { Host } from "../host.ts";
+import { drainTimesOf } from "../node/join-options.ts";
+import type { NodeEvents } from "../node/ranges/participants.ts";
+import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
+import { outsideSpans } from "../observe/tracing.ts";
+import { partitionOf } from "../partition.ts";
+import { Runs, type WorkFunction } from "./runs.ts";
+import type { WorkOptions } from "./work-options.ts";
+
+/** Returned by `cadastre.work`. */
+export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">> {
+  readonly id: string;
+  readonly keyspace: string;
+  readonly #node: StorageNode;
+
+  private constructor(node: StorageNode, keyspace: string, { log }: Host) {
+    super();
+    this.id = node.id;
+    this.keyspace = keyspace;
+    this.#node = node;
+    node.on("warning", (error) => {
+      if (!this.emit("warning", error) && log === undefined) process.emitWarning(error);
+    });
+    node.on("stopped", (error) => {
+      if (!this.emit("stopped", error) && error !== undefined) node.emit("warning", error);
+    });
+  }
+
+  /** See `Cadastre.work`. */
+  static async start(
+    host: Host,
+    { keyspace, options, work }: { keyspace: string; work: WorkFunction; options: WorkOptions },
+    onStopped: () => void,
+  ): Promise<Worker> {
+    if (!isName(keyspace) || typeof work !== "function") {
+      throw new TypeError(
+        'call work with a keyspace and a function, as in work("jobs", run, { id })',
+      );
+    }
+    // A worker has no requests, so a `drainMs` that it is given is the time for its function.
+    const { drainMs, releaseMs } = drainTimesOf(options);
+    const limitMs = options.drainMs === undefined ? releaseMs : drainMs;
+    const joined = { ...options, address: "", keyspaces: [keyspace], reportLoad: false };
+    const node = await StorageNode.join(host, joined, onStopped, (...made) =>
+      attachRuns(host, work, limitMs, ...made),
+    );
+    return new Worker(node, keyspace, host);
+  }
+
+  /** The ranges that this worker owns now. */
+  ranges(): OwnedRange[] {
+    return this.#node.ranges();
+  }
+
+  /** Whether this worker holds the lease on the key's range now. */
+  owns(key: Key): boolean {
+    return this.#node.owns(this.keyspace, key);
+  }
+
+  /** Stops every call, waits for it, and hands its range to another worker. */
+  leave(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
+    return this.#node.leave(options);
+  }
+
+  /** Aborts every call and tells nobody, as a crash would. */
+  abandon(): Promise<void> {
+    return this.#node.abandon();
+  }
+}
+
+/** Returns a function that waits for the calls that have been told to stop. */
+function attachRuns(
+  { clock, timers }: Host,
+  work: WorkFunction,
+  releaseMs: number,
+  node: StorageNode,
+  { keyspaces, ranges, warn }: NodeInsides,
+): () => Promise<void> {
+  const runs = new Runs({
+    work: (context) => outsideSpans(() => work(context)),
+    clock,
+    timers,
+    releaseMs,
+    warn,
+    partitionOf: async (range, stopping) => {
+      await keyspaces.whenFresh();
+      // Work must not start without its number merely because a shard of the keyspace is silent.
+      while (keyspaces.get(range.keyspace)?.uncounted === true && !stopping.aborted) {
+        await keyspaces.refreshLater();
+      }
+      const record = keyspaces.get(range.keyspace);
+      return record && partitionOf(record, range);
+    },
+    mayStart: ({ keyspace, rangeId, span }) =>
+      node.seat.isHeld(keyspace, span.startKey) && ranges.inUse(rangeId)?.status.closedCount === 0,
+    onFailure: (range, failure) => {
+      const entry = ranges.inUse(range.rangeId);
+      if (entry?.range !== range || entry.status.failure === failure) return;
+      entry.update({ failure });
+      ranges.review(entry);
+    },
+    onReshaped: () => keyspaces.refresh(),
+  });
+  ranges.add(runs);
+  return () => runs.whenIdle();
+}

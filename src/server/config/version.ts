@@ -1,9 +1,0 @@
-/**
- * The version of this product, from its package file.
- */
-
-import { VERSION } from "../../wire/package-files.ts";
-
-export function productVersion(): string {
-  return VERSION;
-}

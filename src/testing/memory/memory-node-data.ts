@@ -1,0 +1,56 @@
+/**
+ * Data directories of storage nodes, in memory. A directory keeps its identity and its high-water
+ * marks between openings, and is locked while it is open, as one on disk is.
+ */
+
+import { randomUUID } from "node:crypto";
+import { EpochMap } from "../../library/fence/epochs/epoch-map.ts";
+import type { NodeData } from "../../library/fence/stores/node-data.ts";
+import { NodeDataError } from "../../library/fence/epochs/node-data-error.ts";
+
+interface Directory {
+  readonly dataUuid: string;
+  readonly lockFile: string;
+  readonly epochs: EpochMap;
+  startCount: number;
+  isOpen: boolean;
+  storeSerial?: number;
+}
+
+export class MemoryNodeData {
+  readonly #bootId = randomUUID();
+  readonly #directories = new Map<string, Directory>();
+
+  async open(name: string): Promise<NodeData> {
+    const directory: Directory = this.#directories.get(name) ?? {
+      dataUuid: randomUUID(),
+      lockFile: `0:${this.#directories.size + 1}`,
+      epochs: new EpochMap(),
+      startCount: 0,
+      isOpen: false,
+    };
+    if (directory.isOpen) {
+      throw new NodeDataError("locked", `${name} is in use; give each node its own dataDir`);
+    }
+    this.#directories.set(name, directory);
+    directory.isOpen = true;
+    const { dataUuid, epochs, lockFile } = directory;
+    return {
+      dataUuid,
+      start: {
+        bootId: this.#bootId,
+        lockFile,
+        startCount: ++directory.startCount,
+        lockSurvivesClose: true,
+      },
+      remember: async (used) => epochs.apply(epochs.changeFor(used)),
+      highWater: (keyspace, span) => epochs.highWater(keyspace, span),
+      lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+      marks: () => epochs.marks(),
+      storeSerial: directory.storeSerial,
+      noteStore: async (serial) => void (directory.storeSerial = serial),
+      voidProof: async () => void directory.startCount++,
+      close: async () => void (directory.isOpen = false),
+    };
+  }
+}
