@@ -35,20 +35,21 @@ const VERIFY_PROCESSES = tests(
   "integration/storage/real-disks",
 );
 /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
-const CORES = tests("sim/raft-network");
+const CORES = tests("sim/raft/raft-network");
 const LONG_UNIT = tests(
   // Of the scripts and of the simulation itself, which start processes or run whole seeds.
   "cli/{bootstrap,ci-run}",
-  "sim/{determinism,main,minimise,progress}",
+  "sim/{determinism,main}",
+  "sim/runner/{minimise,progress}",
   "sim/gray/gray",
   "sim/data/{mixed,moves,splits,slow/seeds}",
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",
   "fence/stores/node-data",
   // Of great sizes or of many random histories.
-  "api/lapsing",
+  "api/node/lapsing",
   "backup/{copies,placed-recover,split-recover}",
-  "cli/commands/grant",
+  "cli/commands/grants/grant",
   "cli/move/large-repair",
   "client/routing/route-map",
   "docs/commands/commands",
@@ -56,8 +57,10 @@ const LONG_UNIT = tests(
   "importers/import-map",
   "server/shards/{any-server,moves}",
   "server/shards/alone/*",
-  "machine/shard/{lease-model,ledger,many-leases,random-entries,snapshot,snapshot-form}",
-  "storage/{crash-points,entry-ring,log-store}",
+  "machine/shard/leases/{lease-model,many-leases}",
+  "machine/shard/{ledger,snapshot,snapshot-form}",
+  "machine/shard/random/random-entries",
+  "storage/log/{crash-points,entry-ring,log-store}",
   "testing/virtual-disk",
 );
 /** These start first, in this order, until a run has recorded the times. */
@@ -81,7 +84,7 @@ const SLOWEST = tests(
   "cli/move/repair",
   "server/auth/roles",
   "level/damage",
-  "sim/healing",
+  "sim/properties/healing",
 );
 /** Tests over other projects' files. They run only when this variable names the folder of those. */
 const SAMPLES = tests("samples/*");

@@ -5,7 +5,7 @@
  */
 
 import { CoordinationError } from "../../src/library/client/errors.ts";
-import type { Violation } from "./violation.ts";
+import type { Violation } from "./checks/violation.ts";
 
 export const ANSWER_SLACK_MS = 5_000;
 

@@ -17,9 +17,9 @@ import { setWallClock, wallClockEnv } from "../kit/processes/wall-clock.ts";
 import { ChaosServer } from "./chaos-server.ts";
 import type { Instrument } from "./host/instruments.ts";
 import { Tmpfs } from "./host/tmpfs.ts";
-import { Links } from "./links.ts";
-import type { ChangingCluster } from "./member-changes.ts";
-import type { Violation } from "./violation.ts";
+import { Links } from "./faults/links.ts";
+import type { ChangingCluster } from "./faults/member-changes.ts";
+import type { Violation } from "./checks/violation.ts";
 
 export interface ChaosClusterOptions {
   readonly servers: number;

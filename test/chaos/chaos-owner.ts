@@ -18,9 +18,9 @@ import {
 import { realClient } from "../kit/processes/clients.ts";
 import { sampleKey } from "../sim/actors/keyspaces.ts";
 import type { Admitted, Guarding } from "../sim/checkers/p16-one-owner.ts";
-import { tapWatches } from "../sim/tap-watches.ts";
-import type { DeafGuard } from "./planted.ts";
-import type { RoundHistory } from "./round-history.ts";
+import { tapWatches } from "../sim/properties/tap-watches.ts";
+import type { DeafGuard } from "./faults/planted.ts";
+import type { RoundHistory } from "./checks/round-history.ts";
 
 export interface ChaosOwnerOptions {
   readonly name: string;

@@ -3,7 +3,7 @@ import os from "node:os";
 import path from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { ChaosServer, type Processes } from "./chaos-server.ts";
-import type { Violation } from "./violation.ts";
+import type { Violation } from "./checks/violation.ts";
 
 const logFolder = mkdtempSync(path.join(os.tmpdir(), "cadastre-test-"));
 afterAll(() => rmSync(logFolder, { recursive: true, force: true }));

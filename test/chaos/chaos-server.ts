@@ -8,8 +8,8 @@ import path from "node:path";
 import type { RealCluster } from "../kit/processes/cluster.ts";
 import { sweepWallClock } from "../kit/processes/wall-clock.ts";
 import type { Tmpfs } from "./host/tmpfs.ts";
-import { ServerLog } from "./server-log.ts";
-import type { Violation } from "./violation.ts";
+import { ServerLog } from "./checks/server-log.ts";
+import type { Violation } from "./checks/violation.ts";
 
 export type Processes = Pick<
   RealCluster,

@@ -3,12 +3,12 @@
 import { Prng } from "../../src/common/base/prng.ts";
 import type { Outcome, OutcomeCounts } from "./calls.ts";
 import { ChaosCluster } from "./chaos-cluster.ts";
-import type { Disturbance } from "./disturbance.ts";
-import type { Planted } from "./planted.ts";
+import type { Disturbance } from "./faults/disturbance.ts";
+import type { Planted } from "./faults/planted.ts";
 import { prepareKeyspace, Round, type RoundReport } from "./round.ts";
-import { OPENERS } from "./schedule.ts";
-import { judgeStored } from "./stored.ts";
-import type { Violation } from "./violation.ts";
+import { OPENERS } from "./faults/schedule.ts";
+import { judgeStored } from "./checks/stored.ts";
+import type { Violation } from "./checks/violation.ts";
 
 export interface RunOptions {
   readonly minutes: number;

@@ -6,7 +6,7 @@
 import type { Prng } from "../../src/common/base/prng.ts";
 import type { ChannelFactory } from "../../src/library/client/channel.ts";
 import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
-import { type Direction, OPEN, type Passage, TcpProxy } from "./tcp-proxy.ts";
+import { type Direction, OPEN, type Passage, TcpProxy } from "./faults/tcp-proxy.ts";
 
 export class ClientWays {
   readonly #proxies: ReadonlyMap<string, TcpProxy>;

@@ -21,8 +21,8 @@ import type { Operation } from "../history/judge.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
-import type { ReadSeen } from "./judge.ts";
-import type { RoundHistory } from "./round-history.ts";
+import type { ReadSeen } from "./checks/judge.ts";
+import type { RoundHistory } from "./checks/round-history.ts";
 
 export interface LoadClientOptions {
   readonly name: string;

@@ -10,7 +10,7 @@ import type { WatchInput } from "../../src/library/client/requests.ts";
 import type { WatchFrame } from "../../src/common/wire/api.ts";
 import { realClient } from "../kit/processes/clients.ts";
 import { delay } from "../kit/processes/waiting.ts";
-import type { RoundHistory } from "./round-history.ts";
+import type { RoundHistory } from "./checks/round-history.ts";
 
 export interface LoadWatcherOptions {
   readonly name: string;

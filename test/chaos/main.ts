@@ -10,7 +10,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cleanups } from "../kit/processes/cleanups.ts";
 import { accusationOf, repetitionOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
-import { DISTURBANCES } from "./disturbances.ts";
+import { DISTURBANCES } from "./faults/disturbances.ts";
 import { leftOutOf } from "./host/instruments.ts";
 import { type ChaosOptions, parseOptions, USAGE, UsageError } from "./options.ts";
 import { routedTablesOf, runRouted } from "./routed/run.ts";

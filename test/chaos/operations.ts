@@ -5,7 +5,7 @@ import type { Prng } from "../../src/common/base/prng.ts";
 import { grpcChannel } from "../../src/library/client/grpc/grpc-channel.ts";
 import { delay } from "../kit/processes/waiting.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
-import { type Disturbance, drawServer, operated } from "./disturbance.ts";
+import { type Disturbance, drawServer, operated } from "./faults/disturbance.ts";
 import { STORE_ROLLED_BACK, STORE_WIPED } from "./host/lost-stores.ts";
 
 const MOVE_MS = 2_000;

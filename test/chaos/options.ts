@@ -1,8 +1,8 @@
 /** The arguments of `npm run chaos`. */
 
 import { parseArgs } from "node:util";
-import { DISTURBANCES } from "./disturbances.ts";
-import { isPlanted, type Planted, PLANTED } from "./planted.ts";
+import { DISTURBANCES } from "./faults/disturbances.ts";
+import { isPlanted, type Planted, PLANTED } from "./faults/planted.ts";
 
 export const USAGE: string = [
   "usage: npm run chaos -- [--minutes M] [--only NAME] [--servers 3|5] [--seed S] [--json FILE]",

@@ -11,12 +11,12 @@ import { delay } from "../kit/processes/waiting.ts";
 import { OneOwnerChecker } from "../sim/checkers/p16-one-owner.ts";
 import { ChaosOwner } from "./chaos-owner.ts";
 import { ClientWays } from "./client-ways.ts";
-import type { Injected, OwnersField } from "./disturbance.ts";
-import { DeafGuard } from "./planted.ts";
-import type { RoundHistory } from "./round-history.ts";
-import type { Passage } from "./tcp-proxy.ts";
-import { servedThoughTaken } from "./taken.ts";
-import { type Violation, violationOf } from "./violation.ts";
+import type { Injected, OwnersField } from "./faults/disturbance.ts";
+import { DeafGuard } from "./faults/planted.ts";
+import type { RoundHistory } from "./checks/round-history.ts";
+import type { Passage } from "./faults/tcp-proxy.ts";
+import { servedThoughTaken } from "./checks/taken.ts";
+import { type Violation, violationOf } from "./checks/violation.ts";
 
 export interface OwnersOptions {
   readonly nodeIds: readonly string[];

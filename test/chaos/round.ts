@@ -14,17 +14,17 @@ import { watchScopes } from "../sim/actors/watcher.ts";
 import type { Operation } from "../history/judge.ts";
 import type { Calls, OutcomeCounts } from "./calls.ts";
 import type { ChaosCluster } from "./chaos-cluster.ts";
-import type { Disturbance, Field } from "./disturbance.ts";
-import { judgeRound } from "./judge.ts";
+import type { Disturbance, Field } from "./faults/disturbance.ts";
+import { judgeRound } from "./checks/judge.ts";
 import { LoadClient } from "./load-client.ts";
 import { LoadWatcher } from "./load-watcher.ts";
-import { MemberChanges } from "./member-changes.ts";
+import { MemberChanges } from "./faults/member-changes.ts";
 import { Owners } from "./owners.ts";
-import { lyingChannels, type Planted } from "./planted.ts";
-import { RoundHistory } from "./round-history.ts";
-import { openersOf, scheduleOf, type Step } from "./schedule.ts";
-import type { Violation } from "./violation.ts";
-import { WitnessedMap } from "./witnessed-map.ts";
+import { lyingChannels, type Planted } from "./faults/planted.ts";
+import { RoundHistory } from "./checks/round-history.ts";
+import { openersOf, scheduleOf, type Step } from "./faults/schedule.ts";
+import type { Violation } from "./checks/violation.ts";
+import { WitnessedMap } from "./checks/witnessed-map.ts";
 
 export interface RoundOptions {
   readonly cluster: ChaosCluster;

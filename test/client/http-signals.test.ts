@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { httpToSignal, refusalToHttp } from "../../src/library/client/http-signals.ts";
 import type { Refusal } from "../../src/common/wire/api.ts";
 import { REASON_NAMES, reasonRow } from "../../src/common/wire/errors.ts";
-import { descriptor } from "../wire/arbitraries.ts";
+import { descriptor } from "../wire/arbitraries/arbitraries.ts";
 import { record, refusal } from "./support.ts";
 
 const ADDRESS = "10.0.0.1:7600";

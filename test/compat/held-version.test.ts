@@ -21,7 +21,7 @@ import { randomCommand } from "../machine/root/random-commands.ts";
 import { GROUP } from "../machine/shard/harness.ts";
 import { MoveHarness } from "../machine/shard/moves/harness.ts";
 import { randomStep } from "../machine/shard/moves/random-steps.ts";
-import { RandomRun } from "../machine/shard/random-run.ts";
+import { RandomRun } from "../machine/shard/random/random-run.ts";
 import { holding } from "../server/held-cluster.ts";
 import { there } from "../there.ts";
 import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";

@@ -2,7 +2,7 @@
  * What every LogStore must do, as tests that run on any implementation.
  *
  * A harness creates, reopens and kills stores; the memory store and the one on LevelDB each bring
- * their own (test/testing/memory-log-store.test.ts, test/storage/log-store.test.ts).
+ * their own (test/testing/memory-log-store.test.ts, test/storage/log/log-store.test.ts).
  */
 
 import { describe, expect, test } from "vitest";

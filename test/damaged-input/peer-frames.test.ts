@@ -17,7 +17,7 @@ import * as forward from "../../src/directory/net/wire/peer-forward.ts";
 import * as snapshot from "../../src/directory/net/wire/peer-snapshot.ts";
 import { Flaw } from "../../src/common/wire/protobuf/codec.ts";
 import type { Serializer } from "../../src/common/wire/protobuf/messages.ts";
-import { envelopeOf, MESSAGES } from "../wire/peer-arbitraries.ts";
+import { envelopeOf, MESSAGES } from "../wire/arbitraries/peer-arbitraries.ts";
 import { DAMAGE_TIMEOUT_MS, damaged, forEachSeed } from "./damage.ts";
 
 const { Exchange, FetchSnapshot, Forward } = PEER_SERVICE;

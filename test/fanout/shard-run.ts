@@ -7,7 +7,7 @@ import { matchesRecord, type WatchFilter } from "../../src/directory/fanout/filt
 import { EventHistory } from "../../src/directory/fanout/history.ts";
 import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
 import { ShardHarness } from "../machine/shard/harness.ts";
-import { randomCommand } from "../machine/shard/random-commands.ts";
+import { randomCommand } from "../machine/shard/random/random-commands.ts";
 
 export class ShardRun {
   readonly prng: Prng;

@@ -31,8 +31,8 @@ import {
   type RaftConfig,
   type SnapshotPoint,
 } from "../../src/directory/raft/types.ts";
-import { RaftCheckers } from "../sim/raft-checkers.ts";
-import { SimDisk } from "../sim/raft-disk.ts";
+import { RaftCheckers } from "../sim/raft/raft-checkers.ts";
+import { SimDisk } from "../sim/raft/raft-disk.ts";
 import type { Given } from "./checked-core.ts";
 import { raftConfig } from "./raft-config.ts";
 import { configurationToText, messageToText, outputToText } from "./step-text.ts";

@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { runSeed, type SeedRun } from "./run-seed.ts";
-import { runOnWorkers } from "./workers.ts";
+import { runOnWorkers } from "./runner/workers.ts";
 
 const SEEDS = [3, 11];
 const program = fileURLToPath(new URL("main.ts", import.meta.url));

@@ -10,10 +10,10 @@ import type { CutKind } from "../../src/testing/faulty-network.ts";
 import type { ProcessClock } from "../../src/testing/virtual/process-clock.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
-import type { Covered } from "./coverage.ts";
-import { CRASH_POINTS, type SimServer, type SnapshotOrigin } from "./sim-server.ts";
+import type { Covered } from "./runner/coverage.ts";
+import { CRASH_POINTS, type SimServer, type SnapshotOrigin } from "./servers/sim-server.ts";
 import type { FaultName, Shape } from "./shape.ts";
-import { hitStore } from "./store-faults.ts";
+import { hitStore } from "./servers/store-faults.ts";
 import { EARLY_COPIES, type Troubles } from "./troubles.ts";
 import type { SimWorld } from "./world.ts";
 

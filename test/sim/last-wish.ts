@@ -9,8 +9,8 @@ import { addServer, removeServer } from "../../src/cli/verbs/cluster/change-clus
 import { isJoint, isPast, isVoter, membersOf } from "../../src/directory/raft/configuration.ts";
 import { replicaOf, serverOf } from "../../src/directory/replica/host.ts";
 import { UNSAFE } from "./actors/operating.ts";
-import type { Healed } from "./healing.ts";
-import type { SimServer } from "./sim-server.ts";
+import type { Healed } from "./properties/healing.ts";
+import type { SimServer } from "./servers/sim-server.ts";
 import type { SimWorld } from "./world.ts";
 
 const COMMAND_MS = 5_000;

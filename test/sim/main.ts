@@ -10,15 +10,15 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { fileURLToPath } from "node:url";
-import { missing, newCoverage } from "./coverage.ts";
+import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
-import { minimise } from "./minimise.ts";
-import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./options.ts";
+import { minimise } from "./runner/minimise.ts";
+import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./runner/options.ts";
 import { runSeed } from "./run-seed.ts";
-import { type Failure, SeedFailure } from "./seed-failure.ts";
+import { type Failure, SeedFailure } from "./runner/seed-failure.ts";
 import type { Chosen } from "./shape.ts";
-import { runChosen, runOnWorkers, type SeedResult, serveSeeds } from "./workers.ts";
+import { runChosen, runOnWorkers, type SeedResult, serveSeeds } from "./runner/workers.ts";
 
 /** So many seeds meet everything that the simulation can do. */
 const COVERING_SEEDS = 1_000;

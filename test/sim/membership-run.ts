@@ -1,9 +1,9 @@
 /** One run's changes of members: while there are faults, and what is demanded of them then. */
 
-import type { Healed } from "./healing.ts";
+import type { Healed } from "./properties/healing.ts";
 import { LastWish } from "./last-wish.ts";
-import { must } from "./must.ts";
-import type { SimServer } from "./sim-server.ts";
+import { must } from "./properties/must.ts";
+import type { SimServer } from "./servers/sim-server.ts";
 import type { SimWorld } from "./world.ts";
 
 /** Some commands, each of some changes that wait for learners, and for servers that are out. */

@@ -9,9 +9,9 @@ import type { RangeEpoch, AcceptRequest } from "../../src/common/wire/api.ts";
 import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
-import { BrokenProperty } from "./must.ts";
-import type { ShardOracle } from "./oracle.ts";
-import { wireRecordOf } from "./wire-records.ts";
+import { BrokenProperty } from "./properties/must.ts";
+import type { ShardOracle } from "./properties/oracle.ts";
+import { wireRecordOf } from "./properties/wire-records.ts";
 
 export class Operations {
   readonly #noted: (Operation | undefined)[] = [];

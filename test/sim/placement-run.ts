@@ -6,8 +6,8 @@
 import { READINESS_TUNING } from "../../src/directory/balancer/readiness/types.ts";
 import { TUNING } from "../../src/directory/balancer/types.ts";
 import { AUTO } from "./actors/keyspaces.ts";
-import type { Healed } from "./healing.ts";
-import { must } from "./must.ts";
+import type { Healed } from "./properties/healing.ts";
+import { must } from "./properties/must.ts";
 import type { SimWorld } from "./world.ts";
 
 const ACT_EVERY_MS = 700;

@@ -29,8 +29,8 @@ import type { ActorWorld, Party } from "./actors/party.ts";
 import { Reader } from "./actors/reader.ts";
 import { Router } from "./actors/router.ts";
 import { Watcher, watchScopes } from "./actors/watcher.ts";
-import { StoresChecker } from "./checkers/p09-stores.ts";
-import { ReadsChecker } from "./checkers/p14-reads.ts";
+import { StoresChecker } from "./checkers/raft/p09-stores.ts";
+import { ReadsChecker } from "./checkers/raft/p14-reads.ts";
 import {
   type Admitted,
   type Guarding,
@@ -39,15 +39,18 @@ import {
 } from "./checkers/p16-one-owner.ts";
 import { renewalJudge } from "./checkers/p18-renewals.ts";
 import { streamJudge } from "./checkers/p20-streams.ts";
-import { ClusterProperties, type ClusterPropertiesOptions } from "./cluster-properties.ts";
-import { Margins } from "./margins.ts";
-import { must } from "./must.ts";
+import {
+  ClusterProperties,
+  type ClusterPropertiesOptions,
+} from "./properties/cluster-properties.ts";
+import { Margins } from "./properties/margins.ts";
+import { must } from "./properties/must.ts";
 import { Operations } from "./operations.ts";
-import { ShardOracle } from "./oracle.ts";
-import { SimServers } from "./servers.ts";
+import { ShardOracle } from "./properties/oracle.ts";
+import { SimServers } from "./servers/servers.ts";
 import type { Shape } from "./shape.ts";
-import type { SimServer, SnapshotOrigin } from "./sim-server.ts";
-import { Trace } from "./trace.ts";
+import type { SimServer, SnapshotOrigin } from "./servers/sim-server.ts";
+import { Trace } from "./runner/trace.ts";
 
 const NO_OVERLAP = { untilMs: 0 } as const;
 /** That a storage node's machine has restarted, and not only its process. */

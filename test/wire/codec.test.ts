@@ -11,7 +11,7 @@ import { inferred, serializer } from "../../src/common/wire/protobuf/messages.ts
 import { string, uint32, uint64 } from "../../src/common/wire/protobuf/scalars.ts";
 import { ProtoType } from "../../src/common/wire/protobuf/schema.ts";
 import { messageIn, PUBLIC_PROTOS } from "../../src/common/wire/public-protos.ts";
-import { SAMPLES } from "./arbitraries.ts";
+import { SAMPLES } from "./arbitraries/arbitraries.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 
 const OWNER = ProtoType.find(PUBLIC_PROTOS, "cadastre.v1.Owner");

@@ -22,8 +22,8 @@ import type { MethodRow } from "../../src/common/wire/rpc.ts";
 import { HEALTH } from "../../src/common/wire/standard/health.ts";
 import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
-import { samplesOf } from "./arbitraries.ts";
-import { envelopeOf, MESSAGES } from "./peer-arbitraries.ts";
+import { samplesOf } from "./arbitraries/arbitraries.ts";
+import { envelopeOf, MESSAGES } from "./arbitraries/peer-arbitraries.ts";
 
 type Plain = Readonly<Record<string, unknown>>;
 /** Returns a whole number below `bound`. */

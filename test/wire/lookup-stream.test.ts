@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { failed, ok } from "../../src/common/base/result.ts";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { refusal } from "../../src/common/wire/refusal.ts";
-import { SAMPLES } from "./arbitraries.ts";
+import { SAMPLES } from "./arbitraries/arbitraries.ts";
 
 const { request, answer } = SAMPLES.directory.lookupBatch;
 const id = fc.nat({ max: Number.MAX_SAFE_INTEGER });

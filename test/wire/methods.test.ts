@@ -6,7 +6,7 @@ import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.t
 import { serviceOf } from "../../src/common/wire/public-protos.ts";
 import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
-import { samplesOf } from "./arbitraries.ts";
+import { samplesOf } from "./arbitraries/arbitraries.ts";
 
 const LOADED = publicServices().flatMap((service) => Object.values(serviceOf(service)));
 

@@ -13,7 +13,7 @@ import { type ProtoField, ProtoType } from "../../src/common/wire/protobuf/schem
 import { PUBLIC_PROTOS, serviceOf } from "../../src/common/wire/public-protos.ts";
 import { there } from "../there.ts";
 import { processWarnings } from "../warnings.ts";
-import { samplesOf } from "./arbitraries.ts";
+import { samplesOf } from "./arbitraries/arbitraries.ts";
 
 type Path = readonly string[];
 

@@ -7,7 +7,7 @@ import type { RaftEnvelope } from "../../src/common/wire/generated/peer.ts";
 import { envelopeBytes } from "../../src/directory/net/wire/peer.ts";
 import { Flaw, toSnakeCase } from "../../src/common/wire/protobuf/codec.ts";
 import { there } from "../there.ts";
-import { envelopeOf, MESSAGES } from "./peer-arbitraries.ts";
+import { envelopeOf, MESSAGES } from "./arbitraries/peer-arbitraries.ts";
 
 const { requestSerialize, requestDeserialize } = PEER_SERVICE.Exchange;
 

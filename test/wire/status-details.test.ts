@@ -12,7 +12,7 @@ import {
   fromGrpcError,
   refusalToStatus,
 } from "../../src/common/wire/status-details.ts";
-import { descriptor } from "./arbitraries.ts";
+import { descriptor } from "./arbitraries/arbitraries.ts";
 
 const ALL = Object.keys(REASONS) as Reason[];
 const CALL: FailedCall = { address: "10.0.0.1:7000", mutates: true, wasSent: true };

@@ -7,7 +7,7 @@
 import type { Prng } from "../../../src/common/base/prng.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
 import type { ChaosServer, Life } from "../chaos-server.ts";
-import { type Disturbance, drawReady, type Injected } from "../disturbance.ts";
+import { type Disturbance, drawReady, type Injected } from "../faults/disturbance.ts";
 import { type SyncTracer, traceSyncs } from "./sync-tracer.ts";
 
 type DiskFault = Required<Pick<Injected, "what" | "heal" | "hasBitten">>;

@@ -14,7 +14,7 @@ import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 import { comesTrue, delay } from "../../kit/processes/waiting.ts";
 import type { ChaosCluster } from "../chaos-cluster.ts";
 import type { ChaosServer } from "../chaos-server.ts";
-import { type Disturbance, drawServer, operated } from "../disturbance.ts";
+import { type Disturbance, drawServer, operated } from "../faults/disturbance.ts";
 
 interface Loss {
   /** What the server may give as the reason why it takes no part. */

@@ -7,7 +7,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import type { Prng } from "../../../src/common/base/prng.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
 import { setWallClock } from "../../kit/processes/wall-clock.ts";
-import { type Disturbance, drawReady, type Field, type Injected } from "../disturbance.ts";
+import { type Disturbance, drawReady, type Field, type Injected } from "../faults/disturbance.ts";
 
 /** A minute, an hour, a year: each is longer than any lease or deadline of a run. */
 const STEPS_SECONDS = [60, 3_600, 31_536_000] as const;

@@ -4,7 +4,7 @@
  */
 
 import type { HistoryEntry } from "../../../src/cli/demo/load.ts";
-import type { Violation } from "../violation.ts";
+import type { Violation } from "../checks/violation.ts";
 
 /** A write that the store has made durable, and not one that it has known again. */
 export interface StoredWrite {

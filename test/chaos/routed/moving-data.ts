@@ -13,7 +13,7 @@ import { connect, CoordinationError } from "../../../src/index.ts";
 import type { Cleanups } from "../../kit/processes/cleanups.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { delay } from "../../kit/processes/waiting.ts";
-import type { Violation } from "../violation.ts";
+import type { Violation } from "../checks/violation.ts";
 import { LEASE_MS } from "./operator.ts";
 
 const KEYSPACE = "moving";

@@ -2,8 +2,8 @@
 
 import type { Prng } from "../../../src/common/base/prng.ts";
 import { NodeProcess } from "../../integration/demo/node-process.ts";
-import type { Injected, OwnersField } from "../disturbance.ts";
-import type { Passage } from "../tcp-proxy.ts";
+import type { Injected, OwnersField } from "../faults/disturbance.ts";
+import type { Passage } from "../faults/tcp-proxy.ts";
 
 export const KEYSPACE = "routed";
 

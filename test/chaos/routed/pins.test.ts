@@ -1,6 +1,6 @@
 // Pins are held against the product at all times but those that laws 7 and 11 excuse.
 import { expect, test } from "vitest";
-import { between } from "../links.ts";
+import { between } from "../faults/links.ts";
 import { type Hit, Pins, Steadiness } from "./pins.ts";
 
 const LEASE_MS = 3_000;

@@ -4,8 +4,8 @@
  */
 
 import { GRACE_MS } from "../../../src/common/base/time/lease-timing.ts";
-import type { Injected } from "../disturbance.ts";
-import type { Violation } from "../violation.ts";
+import type { Injected } from "../faults/disturbance.ts";
+import type { Violation } from "../checks/violation.ts";
 
 /** An election that a fault has set off may be seen so long after its end: two timeouts. */
 const AFTERMATH_MS = 2_400;

@@ -5,8 +5,8 @@ import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import type { Cleanups } from "../../kit/processes/cleanups.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
-import type { Disturbance, Injected } from "../disturbance.ts";
-import type { Violation } from "../violation.ts";
+import type { Disturbance, Injected } from "../faults/disturbance.ts";
+import type { Violation } from "../checks/violation.ts";
 
 /** For a start, which needs the directory: that may be away for the rest of a round. */
 const RELAYING_MS = 60_000;

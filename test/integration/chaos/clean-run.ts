@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFailed } from "vitest";
 import { z } from "zod";
-import { DISTURBANCES } from "../../chaos/disturbances.ts";
+import { DISTURBANCES } from "../../chaos/faults/disturbances.ts";
 import { BOOTSTRAP } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";

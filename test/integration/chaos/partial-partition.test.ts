@@ -15,7 +15,7 @@ import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { ignoreFailure } from "../../history/ask-grant.ts";
 import type { GroupStatus } from "../../../src/common/wire/api.ts";
 import { ChaosCluster } from "../../chaos/chaos-cluster.ts";
-import { between, type Way } from "../../chaos/links.ts";
+import { between, type Way } from "../../chaos/faults/links.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";

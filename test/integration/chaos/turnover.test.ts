@@ -4,7 +4,7 @@ import { Prng } from "../../../src/common/base/prng.ts";
 import { LoadWatcher } from "../../chaos/load-watcher.ts";
 import { Owners } from "../../chaos/owners.ts";
 import { KEYSPACE, prepareKeyspace, RECOVERY_MS } from "../../chaos/round.ts";
-import { RoundHistory } from "../../chaos/round-history.ts";
+import { RoundHistory } from "../../chaos/checks/round-history.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { comesTrue } from "../../kit/processes/waiting.ts";
 

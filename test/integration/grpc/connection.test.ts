@@ -1,7 +1,7 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { expect, test } from "vitest";
 import { ok } from "../../../src/common/base/result.ts";
-import { SAMPLES } from "../../wire/arbitraries.ts";
+import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
 import {
   COMMIT_IMPORT,
   LOOKUP,

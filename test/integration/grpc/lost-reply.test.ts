@@ -20,7 +20,7 @@ import type { OwnershipService } from "../../../src/common/wire/api-services.ts"
 import { GROUP } from "../../machine/shard/harness.ts";
 import { startProxy } from "../net/support.ts";
 import { realClient } from "../../kit/processes/clients.ts";
-import { SAMPLES } from "../../wire/arbitraries.ts";
+import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
 import { HEADER, onCleanup, sample, startHarness } from "./harness.ts";
 
 const HEADER_0 = { ...HEADER, generation: 0 };

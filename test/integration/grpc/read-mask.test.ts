@@ -6,7 +6,7 @@ import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import { messageIn, PUBLIC_PROTOS, serviceOf } from "../../../src/common/wire/public-protos.ts";
 import { record } from "../../client/support.ts";
-import { samplesOf } from "../../wire/arbitraries.ts";
+import { samplesOf } from "../../wire/arbitraries/arbitraries.ts";
 import { HEADER, sample, startHarness } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 

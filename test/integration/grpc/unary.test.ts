@@ -5,7 +5,7 @@ import { failed, ok } from "../../../src/common/base/result.ts";
 import { METHODS, methodRows } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { record } from "../../client/support.ts";
-import { SAMPLES, samplesOf } from "../../wire/arbitraries.ts";
+import { SAMPLES, samplesOf } from "../../wire/arbitraries/arbitraries.ts";
 import {
   COMMIT_IMPORT,
   LOOKUP,

@@ -1,6 +1,6 @@
 // On real servers: thousands of leases make a fail-over no longer, and when all of them end at
 // once, they end in time, in a few entries, and lookups go on meanwhile. What the machine does for
-// them is counted in test/machine/shard/many-leases.test.ts.
+// them is counted in test/machine/shard/leases/many-leases.test.ts.
 
 import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/common/base/brands.ts";

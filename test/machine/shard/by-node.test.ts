@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { rangesOfNode } from "../../../src/directory/machine/shard/ranges/ranges.ts";
-import { NODES } from "./random-commands.ts";
-import { RandomRun } from "./random-run.ts";
+import { NODES } from "./random/random-commands.ts";
+import { RandomRun } from "./random/random-run.ts";
 
 test("the ranges of a node are all that name it as owner, successor or intended owner", () => {
   const seen = { owner: 0, successor: 0, intended: 0 };

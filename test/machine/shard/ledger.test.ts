@@ -18,7 +18,7 @@ import { there } from "../../there.ts";
 import { drain, restore, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, ShardHarness, shardWithOwner } from "./harness.ts";
 import { ownedRange } from "./moves/harness.ts";
-import { RandomRun } from "./random-run.ts";
+import { RandomRun } from "./random/random-run.ts";
 
 const KEY = utf8ToBytes("x");
 

@@ -10,7 +10,7 @@ import type { ShardCommand } from "../../../src/directory/machine/shard/commands
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, reasonOf, ShardHarness } from "./harness.ts";
-import { NODES, randomCommand } from "./random-commands.ts";
+import { NODES, randomCommand } from "./random/random-commands.ts";
 import { there } from "../../there.ts";
 
 const SESSION_MS = 11_000;

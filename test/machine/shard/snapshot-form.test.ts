@@ -26,7 +26,7 @@ import {
 } from "../snapshots.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { GROUP, ShardHarness } from "./harness.ts";
-import { RandomRun } from "./random-run.ts";
+import { RandomRun } from "./random/random-run.ts";
 import type { RangeSlot } from "../../../src/directory/machine/shard/types.ts";
 
 const ids = (

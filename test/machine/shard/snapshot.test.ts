@@ -9,7 +9,7 @@ import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, listed, ShardHarness } from "./harness.ts";
-import { type RandomEntry, RandomRun } from "./random-run.ts";
+import { type RandomEntry, RandomRun } from "./random/random-run.ts";
 
 const SEEDS = 24;
 

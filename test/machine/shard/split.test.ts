@@ -14,7 +14,7 @@ import { SpanCopy } from "../../../src/directory/server/features/splits/copy.ts"
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { there } from "../../there.ts";
 import { ShardHarness } from "./harness.ts";
-import { RandomRun } from "./random-run.ts";
+import { RandomRun } from "./random/random-run.ts";
 
 const CHILD = 2 as GroupId;
 const FIRST = 5_000_000_000 as Revision;

@@ -33,7 +33,7 @@ import { recordingLogger } from "../../integration/net/support.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
-import { samplesOf } from "../../wire/arbitraries.ts";
+import { samplesOf } from "../../wire/arbitraries/arbitraries.ts";
 
 const SERVED = failed(refusal("ALREADY_EXISTS", "served"));
 const [pki, foreign] = [await Pki.create(), await Pki.create()];

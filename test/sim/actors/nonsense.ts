@@ -5,11 +5,11 @@ import type { Prng } from "../../../src/common/base/prng.ts";
 import type { GroupView } from "../../../src/cli/verbs/cluster/cluster-view.ts";
 import type { ClusterService } from "../../../src/common/wire/api-services.ts";
 import type { ChangeMembersRequest } from "../../../src/common/wire/api.ts";
-import type { ClusterProperties } from "../cluster-properties.ts";
-import { must } from "../must.ts";
-import type { SimServers } from "../servers.ts";
-import type { SimServer } from "../sim-server.ts";
-import type { Trace } from "../trace.ts";
+import type { ClusterProperties } from "../properties/cluster-properties.ts";
+import { must } from "../properties/must.ts";
+import type { SimServers } from "../servers/servers.ts";
+import type { SimServer } from "../servers/sim-server.ts";
+import type { Trace } from "../runner/trace.ts";
 
 const CALL_MS = 3_000;
 /** Nobody is ever called so. */

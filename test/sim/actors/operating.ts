@@ -7,7 +7,7 @@ import { failed, type Result } from "../../../src/common/base/result.ts";
 import type { ChannelFactory, ServerChannel } from "../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../src/library/client/errors.ts";
 import type { ChangeMembersRequest, Refusal } from "../../../src/common/wire/api.ts";
-import type { Covered } from "../coverage.ts";
+import type { Covered } from "../runner/coverage.ts";
 
 export interface OperatingOptions {
   readonly channels: ChannelFactory;

@@ -18,9 +18,9 @@ import { Seat, takeSeat } from "../../../src/library/fence/seat.ts";
 import type { SeatOptions } from "../../../src/library/fence/seat-options.ts";
 import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
 import type { Admitted, Guarding } from "../checkers/p16-one-owner.ts";
-import type { Covered } from "../coverage.ts";
+import type { Covered } from "../runner/coverage.ts";
 import type { RegisterAnswer } from "../../../src/common/wire/api.ts";
-import { must } from "../must.ts";
+import { must } from "../properties/must.ts";
 import type { FencedStore } from "./fenced-store.ts";
 import { type ActorWorld, Party } from "./party.ts";
 

@@ -12,9 +12,9 @@ import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { WatchChecker } from "../checkers/p20-watch.ts";
 import type { Operations } from "../operations.ts";
-import type { ShardOracle } from "../oracle.ts";
-import { tapWatches } from "../tap-watches.ts";
-import type { Trace } from "../trace.ts";
+import type { ShardOracle } from "../properties/oracle.ts";
+import { tapWatches } from "../properties/tap-watches.ts";
+import type { Trace } from "../runner/trace.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 
 /** What actors share. */

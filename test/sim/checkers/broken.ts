@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { BrokenProperty } from "../must.ts";
+import { BrokenProperty } from "../properties/must.ts";
 
 /** The property that is broken by this. */
 export function broken(act: () => void): number {

@@ -5,8 +5,8 @@
 import { bytesEqual, type Bytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
 import { isValidSpan } from "../../../src/common/base/span.ts";
 import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
-import { must } from "../must.ts";
-import type { RevisionSeen } from "../range-versions.ts";
+import { must } from "../properties/must.ts";
+import type { RevisionSeen } from "../properties/range-versions.ts";
 
 const CHANGES_BOUNDS: ReadonlySet<string> = new Set([
   "keyspaceCreated",

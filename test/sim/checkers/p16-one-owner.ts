@@ -11,8 +11,8 @@
 import type { Epoch } from "../../../src/common/base/brands.ts";
 import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
 import type { Owner } from "../../../src/directory/machine/shard/types.ts";
-import { BrokenProperty, must } from "../must.ts";
-import type { RevisionSeen } from "../range-versions.ts";
+import { BrokenProperty, must } from "../properties/must.ts";
+import type { RevisionSeen } from "../properties/range-versions.ts";
 
 /** What a guard admits now, or lets end that it has admitted. */
 export interface Admitted {

@@ -8,8 +8,8 @@ import type { Bytes } from "../../../src/common/base/bytes.ts";
 import type { Span } from "../../../src/common/base/span.ts";
 import { spanContains, spansEqual, spansOverlap } from "../../../src/common/base/span.ts";
 import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
-import { must } from "../must.ts";
-import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";
+import { must } from "../properties/must.ts";
+import type { RangeChangeSeen, RevisionSeen } from "../properties/range-versions.ts";
 
 interface Granted {
   readonly span: Span;

@@ -8,7 +8,7 @@
 import type { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { ServedAnswer } from "../../../src/testing/faulty-channels.ts";
 import type { Owner } from "../../../src/common/wire/api.ts";
-import { must } from "../must.ts";
+import { must } from "../properties/must.ts";
 
 /** To be called when the renewal begins; `committed` has every entry as soon as it is that. */
 export function renewalJudge(

@@ -11,8 +11,8 @@ import type { Renewal } from "../../../src/directory/machine/shard/sessions/rene
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import { spansOverlap } from "../../../src/common/base/span.ts";
-import { must } from "../must.ts";
-import type { RangeChangeSeen, RevisionSeen } from "../range-versions.ts";
+import { must } from "../properties/must.ts";
+import type { RangeChangeSeen, RevisionSeen } from "../properties/range-versions.ts";
 
 interface HeldLease {
   readonly owner: Owner;

@@ -4,8 +4,8 @@
  */
 
 import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts";
-import type { MadeEntry } from "../group-history.ts";
-import { must } from "../must.ts";
+import type { MadeEntry } from "../properties/group-history.ts";
+import { must } from "../properties/must.ts";
 
 /** Stamps are whole ms. */
 const ROUNDING_MS = 1;

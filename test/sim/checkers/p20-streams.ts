@@ -7,8 +7,8 @@ import { FrameAssembler } from "../../../src/library/client/watch/watch-assemble
 import { decodeToken } from "../../../src/directory/fanout/tokens.ts";
 import type { WatchFrame, WatchRequest } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
-import { BrokenProperty, must } from "../must.ts";
-import type { MapHistory } from "../range-versions.ts";
+import { BrokenProperty, must } from "../properties/must.ts";
+import type { MapHistory } from "../properties/range-versions.ts";
 import { WatchChecker } from "./p20-watch.ts";
 
 export function streamJudge(

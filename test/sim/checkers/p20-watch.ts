@@ -13,10 +13,10 @@ import type {
   WatchFrame,
 } from "../../../src/common/wire/api.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
-import { hashOf } from "../hash.ts";
-import { must } from "../must.ts";
-import type { MapHistory, RangeChangeSeen } from "../range-versions.ts";
-import { asRecorded, wireRecordOf } from "../wire-records.ts";
+import { hashOf } from "../runner/hash.ts";
+import { must } from "../properties/must.ts";
+import type { MapHistory, RangeChangeSeen } from "../properties/range-versions.ts";
+import { asRecorded, wireRecordOf } from "../properties/wire-records.ts";
 
 export class WatchChecker {
   readonly #oracle: MapHistory;

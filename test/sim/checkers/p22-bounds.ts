@@ -6,8 +6,8 @@
 
 import type { EventHistory, HistoryBounds } from "../../../src/directory/fanout/history.ts";
 import type { RaftBounds } from "../../../src/directory/server/groups/groups.ts";
-import type { Step } from "../group-history.ts";
-import { must } from "../must.ts";
+import type { Step } from "../properties/group-history.ts";
+import { must } from "../properties/must.ts";
 
 export function checkWaiting(bounds: RaftBounds, { server, after }: Step): void {
   const { pendingReads, progress } = after;

@@ -4,8 +4,8 @@
  */
 
 import type { LogIndex, ServerId } from "../../../src/common/base/brands.ts";
-import type { Step } from "../group-history.ts";
-import { must } from "../must.ts";
+import type { Step } from "../properties/group-history.ts";
+import { must } from "../properties/must.ts";
 
 interface Waiting {
   readonly persistedIndex: LogIndex;

@@ -6,8 +6,8 @@
 
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
-import { must } from "../must.ts";
-import type { RevisionSeen } from "../range-versions.ts";
+import { must } from "../properties/must.ts";
+import type { RevisionSeen } from "../properties/range-versions.ts";
 
 /** So many sessions may make a node count as flapping, and balancing then gives it nothing. */
 const FLAP_COUNT = 3;

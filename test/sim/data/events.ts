@@ -1,6 +1,6 @@
 /** The trace and the coverage counters of one seed of the data simulation. */
 
-import { Trace } from "../trace.ts";
+import { Trace } from "../runner/trace.ts";
 
 export interface TraceOptions {
   /** Takes every line of the trace as it happens. */

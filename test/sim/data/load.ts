@@ -23,10 +23,10 @@ import { positionOf } from "../../../src/common/keys/position.ts";
 import type { Receipt } from "../../../src/library/replication/range-mover.ts";
 import type { KeyspaceRecord } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
-import { must } from "../must.ts";
+import { must } from "../properties/must.ts";
 import { DiskError } from "./disk.ts";
-import { KeyHistory, valueAfter, type Write } from "./key-history.ts";
-import { MIN_IN_SYNC, ONE_WRITER } from "./properties.ts";
+import { KeyHistory, valueAfter, type Write } from "./checks/key-history.ts";
+import { MIN_IN_SYNC, ONE_WRITER } from "./checks/properties.ts";
 import { type DataWorld, inside } from "./world.ts";
 
 const NO_ANSWER_MS = 700;

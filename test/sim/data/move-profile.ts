@@ -9,12 +9,12 @@ import type { MoveRecord } from "../../../src/directory/machine/shard/moves/reco
 import type { RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
-import { must } from "../must.ts";
-import { checkAtRest } from "./copy-checks.ts";
+import { must } from "../properties/must.ts";
+import { checkAtRest } from "./checks/copy-checks.ts";
 import { KEYSPACE, LEASE_MS, NODE_IDS } from "./layout.ts";
 import { Load } from "./load.ts";
 import type { Pacer } from "./pacer.ts";
-import { SOURCE_KEEPS } from "./properties.ts";
+import { SOURCE_KEEPS } from "./checks/properties.ts";
 import type { DataWorld, Profile } from "./world.ts";
 
 const STEPS = ["prepare", "copy", "catchUp", "handOver", "cutover", "settle", "cleanup"] as const;

@@ -2,8 +2,8 @@
 
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { there } from "../../there.ts";
-import { must } from "../must.ts";
-import { HEALS } from "./properties.ts";
+import { must } from "../properties/must.ts";
+import { HEALS } from "./checks/properties.ts";
 
 const HEAL_WITHIN_MS = 120_000;
 

@@ -1,7 +1,7 @@
 /** One seed of the data simulation. A profile sizes the world, and chooses what happens in it. */
 
-import type { ProfileName } from "../options.ts";
-import { SeedFailure } from "../seed-failure.ts";
+import type { ProfileName } from "../runner/options.ts";
+import { SeedFailure } from "../runner/seed-failure.ts";
 import { appProfile } from "./apps/app-profile.ts";
 import { show, type TraceOptions } from "./events.ts";
 import { mixedProfile } from "./mixed-profile.ts";

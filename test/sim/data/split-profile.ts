@@ -8,14 +8,14 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../../src/common/bas
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
-import { must } from "../must.ts";
-import { checkAtRest } from "./copy-checks.ts";
+import { must } from "../properties/must.ts";
+import { checkAtRest } from "./checks/copy-checks.ts";
 import { BOUNDS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS, PLAIN } from "./layout.ts";
 import { Load } from "./load.ts";
-import type { MapChecks } from "./map-checks.ts";
+import type { MapChecks } from "./checks/map-checks.ts";
 import { handOver, lookUp, move, moveShard, reshape } from "./operations.ts";
 import type { Pacer } from "./pacer.ts";
-import { SPLIT_ENDS, UNNOTICED } from "./properties.ts";
+import { SPLIT_ENDS, UNNOTICED } from "./checks/properties.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { DataWorld, Profile } from "./world.ts";
 

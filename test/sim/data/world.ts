@@ -32,7 +32,7 @@ import { Disk, type DiskOptions } from "./disk.ts";
 import { Events, show, type TraceOptions } from "./events.ts";
 import { KEYSPACE, LEASE_MS } from "./layout.ts";
 import { Links, SERVERS } from "./links.ts";
-import { MapChecks } from "./map-checks.ts";
+import { MapChecks } from "./checks/map-checks.ts";
 import { Pacer } from "./pacer.ts";
 
 const RESTART_MS = 500;

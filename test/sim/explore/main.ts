@@ -5,7 +5,7 @@
 
 import { Command, InvalidArgumentError } from "commander";
 import { type Mutant, plant, readMutants } from "../mutants/mutant.ts";
-import { wholeNumber } from "../whole-number.ts";
+import { wholeNumber } from "../runner/whole-number.ts";
 
 const command = new Command("npm run explore --")
   .argument("[scopes...]", "of test/sim/explore/scopes.ts; all if none is named")

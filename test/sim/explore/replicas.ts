@@ -17,7 +17,7 @@ import type {
 } from "../../../src/directory/raft/types.ts";
 import type { Given } from "../../raft/checked-core.ts";
 import { firstConfiguration, raftConfig } from "../../raft/raft-config.ts";
-import { SimDisk } from "../raft-disk.ts";
+import { SimDisk } from "../raft/raft-disk.ts";
 
 /** What happens only as often as a scope allows. */
 export const STIMULI = [

@@ -6,7 +6,7 @@
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { ignoreFailure } from "../../history/ask-grant.ts";
 import type { Party } from "../actors/party.ts";
-import { must } from "../must.ts";
+import { must } from "../properties/must.ts";
 import type { SimWorld } from "../world.ts";
 import { throttle } from "./injections.ts";
 import { emptyGrant } from "./probe.ts";

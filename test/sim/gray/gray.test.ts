@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { commandOf, parseOptions } from "../options.ts";
+import { commandOf, parseOptions } from "../runner/options.ts";
 import type { SimWorld } from "../world.ts";
 import { slowDisk } from "./injections.ts";
 import { runGraySeed } from "./run-gray-seed.ts";

@@ -5,7 +5,7 @@ import type { Prng } from "../../../src/common/base/prng.ts";
 import type { SlowChannels } from "../../../src/testing/channel-ways.ts";
 import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import type { Party } from "../actors/party.ts";
-import type { SimServer } from "../sim-server.ts";
+import type { SimServer } from "../servers/sim-server.ts";
 import type { SimWorld } from "../world.ts";
 
 /** Linux waits this long before it sends a lost packet again, and twice as long each next time. */

@@ -6,7 +6,7 @@
 import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
 import type { Problem } from "../../../src/common/wire/api.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
-import { must } from "../must.ts";
+import { must } from "../properties/must.ts";
 import { type Act, ACTS, type Probe, type Sample } from "./probe.ts";
 import { isTooMuch, type Scenario } from "./scenarios.ts";
 import { LEASE_MS } from "./shape.ts";
@@ -104,7 +104,7 @@ function judgeGaps({ samples, beganMs, endedMs }: Observed): void {
 
 /**
  * Property 48: every key is served. A node that cannot keep its leases is left to
- * test/api/lapsing.test.ts, because these nodes are bare seats, which report no readiness.
+ * test/api/node/lapsing.test.ts, because these nodes are bare seats, which report no readiness.
  */
 function judgeService({ unserved, beganMs, scenario, severity }: Observed): void {
   if (isTooMuch(scenario, severity)) return;

@@ -6,7 +6,7 @@
 import type { Prng } from "../../../src/common/base/prng.ts";
 import type { OwnerProcess } from "../actors/owner.ts";
 import type { Party } from "../actors/party.ts";
-import type { SimServer } from "../sim-server.ts";
+import type { SimServer } from "../servers/sim-server.ts";
 import type { SimWorld } from "../world.ts";
 import { flood } from "./flood.ts";
 import {

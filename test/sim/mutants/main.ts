@@ -5,7 +5,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { wholeNumber } from "../whole-number.ts";
+import { wholeNumber } from "../runner/whole-number.ts";
 import { type Mutant, PROFILE_FOLDERS, readMutants } from "./mutant.ts";
 import { tableWith, unwrittenRows } from "./table.ts";
 import { type Simulation, SIMULATIONS, Trials, type Verdict } from "./trial.ts";

@@ -15,7 +15,7 @@ for (let seed = first; seed <= last; seed++) {
 process.exit();
 
 async function load(): Promise<(seed: number) => unknown> {
-  if (simulation === "cores") return (await import("../raft-simulation.ts")).runRaftSeed;
+  if (simulation === "cores") return (await import("../raft/raft-simulation.ts")).runRaftSeed;
   if (simulation === "whole") return (await import("../run-seed.ts")).runSeed;
   const { runDataSeed } = await import("../data/run-data-seed.ts");
   return (seed) => runDataSeed(simulation, seed);

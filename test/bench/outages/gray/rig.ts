@@ -1,7 +1,7 @@
 /** What `gray-failures` needs from each contestant, and the faults that both get alike. */
 
 import { Prng } from "../../../../src/common/base/prng.ts";
-import { TcpProxy } from "../../../chaos/tcp-proxy.ts";
+import { TcpProxy } from "../../../chaos/faults/tcp-proxy.ts";
 import { startProgram } from "../../../kit/processes/child.ts";
 import type { Cleanups } from "../../../kit/processes/cleanups.ts";
 import { eventually } from "../../../kit/processes/waiting.ts";

@@ -3,9 +3,9 @@
  * handler, listener or worker as it begins, and it is compared with the earlier calls for its keys.
  */
 
-import { must } from "../../must.ts";
+import { must } from "../../properties/must.ts";
 import type { Events } from "../events.ts";
-import { ONE_SIGNAL, ONE_WORKER, RELEASED_FIRST, RUNS_ONCE, SERIAL } from "../properties.ts";
+import { ONE_SIGNAL, ONE_WORKER, RELEASED_FIRST, RUNS_ONCE, SERIAL } from "../checks/properties.ts";
 
 /** A node hears that a drain was called off with its next readiness report. */
 const NOTICE_MS = 1_500;

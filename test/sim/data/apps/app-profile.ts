@@ -5,13 +5,13 @@
 
 import { Prng } from "../../../../src/common/base/prng.ts";
 import { there } from "../../../there.ts";
-import { must } from "../../must.ts";
+import { must } from "../../properties/must.ts";
 import { show } from "../events.ts";
 import { FAULT_MS, FAULTS } from "../faults.ts";
 import { BOUNDS, JOBS, KEYS, KEYSPACE, LEASE_MS, NODE_IDS } from "../layout.ts";
-import { inSyncOf } from "../map-checks.ts";
+import { inSyncOf } from "../checks/map-checks.ts";
 import { handOver, insist, move, OPERATIONS, reshape } from "../operations.ts";
-import { HEALS, SICK_AVOIDED, STAYS_PUT, UNNOTICED } from "../properties.ts";
+import { HEALS, SICK_AVOIDED, STAYS_PUT, UNNOTICED } from "../checks/properties.ts";
 import { rejectionOf } from "../rejection.ts";
 import type { DataWorld, Profile } from "../world.ts";
 import { Activities } from "./activities.ts";

@@ -18,10 +18,10 @@ import {
   type Routes,
 } from "../../../../src/index.ts";
 import { there } from "../../../there.ts";
-import { must } from "../../must.ts";
+import { must } from "../../properties/must.ts";
 import { KEYSPACE } from "../layout.ts";
-import { inSyncOf } from "../map-checks.ts";
-import { COPIES_EQUAL, WRITES_KEPT } from "../properties.ts";
+import { inSyncOf } from "../checks/map-checks.ts";
+import { COPIES_EQUAL, WRITES_KEPT } from "../checks/properties.ts";
 import { rejectionOf } from "../rejection.ts";
 import { type DataWorld, inside, type NodeProcess } from "../world.ts";
 import type { Activities, Activity } from "./activities.ts";

@@ -7,12 +7,17 @@ import { Prng } from "../../../../src/common/base/prng.ts";
 import { liveMover } from "../../../../src/directory/machine/shard/moves/in-sync.ts";
 import { LEASE_MS_DEFAULT } from "../../../../src/common/wire/limits.ts";
 import { there } from "../../../there.ts";
-import { must } from "../../must.ts";
-import { checkAtRest, checkMembers, notWhole } from "../copy-checks.ts";
+import { must } from "../../properties/must.ts";
+import { checkAtRest, checkMembers, notWhole } from "../checks/copy-checks.ts";
 import { BOUNDS, KEYS, KEYSPACE, NODE_IDS } from "../layout.ts";
 import { Load } from "../load.ts";
-import { inSyncOf } from "../map-checks.ts";
-import { NOBODY_BLAMED, RETURNS_LATER, SLOW_IS_HARMLESS, SLOW_IS_NAMED } from "../properties.ts";
+import { inSyncOf } from "../checks/map-checks.ts";
+import {
+  NOBODY_BLAMED,
+  RETURNS_LATER,
+  SLOW_IS_HARMLESS,
+  SLOW_IS_NAMED,
+} from "../checks/properties.ts";
 import type { DataWorld, Profile } from "../world.ts";
 import { sizeOf, SLOW_FAULTS, type SlowFault } from "./slow-faults.ts";
 

@@ -1,0 +1,69 @@
+// Slow reads from replicas (law 40), through `routes.fetch` and real movers on virtual time.
+import { expect, test } from "vitest";
+import { Application } from "../application.ts";
+
+const STALE = { maxStalenessMs: 10_000 };
+
+async function replicated() {
+  const app = await Application.start({ data: "local", replicas: 3 });
+  for (const id of "abc") await app.add(id);
+  const inSync = async () => (await app.ranges())[0].replicas.filter((one) => one.inSync);
+  await app.until(async () => (await inSync()).length === 3);
+  await app.pass(5_000);
+  const ownerId = (await app.ranges())[0].owner?.nodeId;
+  return { app, ownerId, routes: await app.cadastre.routes("kv") };
+}
+
+test.each([400, 500, 700, 1_500, 1_600, 19_000])("a read of %i ms runs once", async (ms) => {
+  const { app, ownerId, routes } = await replicated();
+  const runs: string[] = [];
+  for (const [id, node] of app.nodes) {
+    node.http(async () => (runs.push(id), await app.pass(ms), id));
+  }
+  const read = async () => (await routes.fetch("k", { ...STALE, deadlineMs: ms + 300 })).text();
+  const answers = await Promise.all(Array.from({ length: 10 }, read));
+  expect(runs.toSorted((a, b) => a.localeCompare(b))).toEqual(
+    answers.toSorted((a, b) => a.localeCompare(b)),
+  );
+  expect(answers).not.toContain(ownerId);
+});
+
+test.each([
+  { freezesAtMs: 0, leftByMs: 1_200 },
+  { freezesAtMs: 3_000, leftByMs: 5_200 },
+])("a replica that freezes after $freezesAtMs ms is left", async ({ freezesAtMs, leftByMs }) => {
+  const { app, routes } = await replicated();
+  const startMs = app.clock.nowMs();
+  const tookMs = () => app.clock.nowMs() - startMs;
+  let frozenId: string | undefined;
+  const { nodeId: servedBy } = await routes.withReplica(
+    "k",
+    async ({ claim, nodeId }) => {
+      const isFrozen = nodeId === (frozenId ??= nodeId);
+      if (isFrozen && tookMs() >= freezesAtMs) await app.pass(60_000);
+      const handler = () => app.pass(isFrozen ? 60_000 : 0);
+      return app.nodes.get(nodeId).run(claim, handler, { readOnly: true });
+    },
+    STALE,
+  );
+  expect(servedBy).not.toBe(frozenId);
+  expect(tookMs()).toBeGreaterThan(freezesAtMs);
+  expect(tookMs()).toBeLessThan(leftByMs);
+});
+
+test.each([0, 3_000])("a read of %i ms whose response is lost is answered", async (ms) => {
+  const { app, routes } = await replicated();
+  let sent = 0;
+  const { value } = await routes.withReplica(
+    "k",
+    async ({ claim, nodeId }) => {
+      const isLost = sent++ === 0;
+      const handler = async () => (await app.pass(ms), "read");
+      const answer = await app.nodes.get(nodeId).run(claim, handler, { readOnly: true });
+      if (isLost) await app.pass(60_000);
+      return answer;
+    },
+    { ...STALE, deadlineMs: 2 * ms + 3_000 },
+  );
+  expect(value).toBe("read");
+});

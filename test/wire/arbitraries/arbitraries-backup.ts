@@ -1,0 +1,85 @@
+/** Arbitrary calls about backups, restores and recovery. */
+
+import fc from "fast-check";
+import type { Epoch, GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import type { Span } from "../../../src/common/base/span.ts";
+import type * as api from "../../../src/common/wire/api.ts";
+
+interface Words {
+  readonly header: fc.Arbitrary<api.Header>;
+  readonly name: fc.Arbitrary<string>;
+}
+
+const whole = <T extends number>(min = 0, max = 2 ** 31) =>
+  fc.integer({ min, max }) as unknown as fc.Arbitrary<T>;
+const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
+const serverId = whole<ServerId>(1);
+const waits = { ownersStopped: fc.boolean(), acceptDataLoss: fc.boolean() };
+
+export function backupSamples({ header, name }: Words) {
+  const status = fc.record({
+    header,
+    waitMs: whole(),
+    awaitedNodeIds: few(name),
+    conflict: fc.string(),
+  });
+  const source = fc.record({ group: whole<GroupId>(), serverId, lastIndex: fc.maxSafeNat() });
+  const atNode = { group: whole<GroupId>(), nodeId: name };
+  const terms = { keyspace: name, mayImport: fc.boolean() };
+  return {
+    issueDataPass: {
+      request: fc.record({ ...atNode, ...terms }),
+      answer: fc.record({ header, pass: name, address: name, validMs: whole() }),
+    },
+    checkDataPass: {
+      request: fc.record({ ...atNode, pass: name }),
+      answer: fc.record({ header, ...terms, validMs: whole() }),
+    },
+    readBackup: {
+      request: fc.record({ backupId: name, page: whole() }),
+      answer: fc.record({ header, backupId: name, bytes: fc.uint8Array(), isLast: fc.boolean() }),
+    },
+    recover: {
+      request: fc.record({
+        ...waits,
+        apply: fc.boolean(),
+        generation: fc.option(whole(1, 511), { nil: undefined }),
+        waitForNodes: few(name),
+      }),
+      answer: fc.record({
+        header,
+        generation: whole(1, 511),
+        survivorIds: few(serverId),
+        lostIds: few(serverId),
+        sources: few(source),
+      }),
+    },
+    getRestoreStatus: { request: fc.constant({}), answer: status },
+    resumeGrants: { request: fc.record(waits), answer: status },
+  };
+}
+
+export function reportSamples(
+  { header, name }: Words,
+  owner: fc.Arbitrary<api.Owner>,
+  span: fc.Arbitrary<Span>,
+) {
+  const marks = few(
+    fc.record({
+      keyspace: name,
+      span,
+      epoch: whole<Epoch>(),
+      isCopy: fc.constantFrom(true, undefined),
+      holds: fc.constantFrom("complete", "partial", "nothing", "unrecorded", undefined),
+      epochFloor: fc.constantFrom(7 as Epoch, undefined),
+      position: fc.constantFrom(
+        undefined,
+        ...[0, 9].map((at) => ({ epoch: at as Epoch, offset: at })),
+      ),
+    }),
+  );
+  return {
+    request: fc.record({ owner, group: whole<GroupId>(), marks, isLast: fc.boolean() }),
+    answer: fc.record({ header }),
+  };
+}

@@ -1,0 +1,79 @@
+/** Arbitrary requests and answers of ReportLoad, ReportReadiness and GetLoad. */
+
+import fc from "fast-check";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import type { Words } from "./arbitraries-moves.ts";
+
+const [count, flag] = [fc.maxSafeNat(), fc.boolean()];
+const key = fc.uint8Array({ minLength: 1, maxLength: 8 });
+const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
+const usage = fc.record({
+  requests: count,
+  readCpuMicros: count,
+  writeCpuMicros: count,
+  logBytes: count,
+  networkBytes: count,
+  storedBytes: count,
+  compactionDebtBytes: count,
+});
+
+export function loadSamples({ group, header, name, owner, span }: Words) {
+  const where = { rangeId: name, nodeId: name };
+  const facts = { isFull: flag, isAppendOnly: flag, splitKey: fc.option(key, { nil: undefined }) };
+  const rate = { requestsPerSecond: count };
+  const held = { rangeId: name, epoch: fc.integer({ min: 1 }).map((one) => one as Epoch) };
+  const state = fc.constantFrom("waiting", "ready", "putOff");
+  return {
+    reportReadiness: {
+      request: fc.record({
+        owner,
+        group,
+        sequence: count,
+        keyspaces: few(
+          fc.record({ keyspace: name, ready: fc.nat(), preparing: fc.nat(), unready: fc.nat() }),
+        ),
+        unready: few(fc.record({ ...held, why: name, isSlow: flag })),
+        handOvers: few(fc.record({ askId: count, state })),
+      }),
+      answer: fc.record({
+        header,
+        isLeader: flag,
+        nextReportMs: fc.nat(),
+        asks: few(fc.record({ ...held, askId: count, isOptional: flag })),
+      }),
+    },
+    reportLoad: {
+      request: fc.record({
+        owner,
+        group,
+        sequence: count,
+        elapsedMs: count,
+        nodeRequests: count,
+        maxRequestsPerSecond: count,
+        ranges: few(fc.record({ rangeId: name, usage, keys: few(key) })),
+        rests: fc.array(fc.record({ keyspace: name, usage }), { minLength: 1, maxLength: 3 }),
+      }),
+      answer: fc.record({ header, isLeader: flag, rangesWanted: fc.integer({ min: 1, max: 500 }) }),
+    },
+    getLoad: {
+      request: fc.record({
+        keyspace: name,
+        limit: fc.nat(200),
+        tenantSeparator: fc.option(fc.uint8Array({ minLength: 1, maxLength: 1 }), {
+          nil: undefined,
+        }),
+      }),
+      answer: fc.record({
+        header,
+        isLeader: flag,
+        isWarm: flag,
+        ...rate,
+        ranges: few(fc.record({ ...where, ...facts, span, rates: usage })),
+        keys: few(fc.record({ ...where, ...rate, key })),
+        tenants: few(fc.record({ ...rate, prefix: key })),
+        forecastPercent: fc.option(count, { nil: undefined }),
+        nodes: few(fc.record({ ...rate, nodeId: name, zone: name, maxRequestsPerSecond: count })),
+      }),
+    },
+  };
+}
