@@ -10,6 +10,7 @@ import {
   checkComments,
   checkDeadFiles,
   checkExports,
+  checkFolders,
   checkHeaders,
   checkLockfile,
   checkPurity,
@@ -21,7 +22,7 @@ import {
   isGenerated,
   type Exemption,
 } from "./tidy/checks.ts";
-import { checkLayers, parseLayerTable } from "./tidy/layers.ts";
+import { checkArrows, checkLayers, parseLayerTable } from "./tidy/layers.ts";
 import { filesUnder, readSources } from "./tidy/source.ts";
 
 /** `.oxlintrc.json` needs the same exemption from `max-lines`. */
@@ -77,7 +78,12 @@ function read(file: string): string {
 }
 
 test("imports between folders follow the table in docs/architecture.md", () => {
-  expect(checkLayers(typed, parseLayerTable(read("docs/architecture.md")))).toEqual([]);
+  const table = read("docs/architecture.md").split("\n## Layers\n")[1] ?? "";
+  expect(checkLayers(typed, parseLayerTable(table))).toEqual([]);
+});
+
+test("common imports no other part, and the library imports only common", () => {
+  expect(checkArrows(typed)).toEqual([]);
 });
 
 test("every source file starts by saying what it owns", () => {
@@ -153,11 +159,7 @@ test("no file names the place where it was written", () => {
   expect(findings).toEqual([]);
 });
 
-test("no folder of the server or the balancer holds more than 20 files", () => {
-  const folders = source.flatMap(
-    (one) => /^src\/directory\/(?:server|balancer).*\//.exec(one.path)?.[0] ?? [],
-  );
-  const sizeOf = (folder: string): number => folders.filter((one) => one === folder).length;
-  expect(sizeOf("src/directory/server/peers/")).toBeGreaterThan(0);
-  expect([...new Set(folders)].filter((folder) => sizeOf(folder) > 20)).toEqual([]);
+test("no folder holds more than 20 files", () => {
+  const files = ["src", "test"].flatMap((top) => filesUnder(root, top));
+  expect(checkFolders(files.filter((file) => !isFixture(file)))).toEqual([]);
 });

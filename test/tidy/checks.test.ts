@@ -6,6 +6,7 @@ import {
   checkComments,
   checkDeadFiles,
   checkExports,
+  checkFolders,
   checkHeaders,
   checkLockfile,
   checkPurity,
@@ -195,4 +196,10 @@ test("nothing names the place where it was written", () => {
 test("a lockfile names no registry", () => {
   expect(checkLockfile('"resolved": "https://example.org/a.tgz"')).toHaveLength(1);
   expect(checkLockfile('"url": "https://example.org/sponsor"')).toEqual([]);
+});
+
+test("a folder may hold 20 files, not counting those of its subfolders", () => {
+  const files = Array.from({ length: 20 }, (_, at) => `src/a/${at}.ts`);
+  expect(checkFolders([...files, "src/a/b/c.ts"])).toEqual([]);
+  expect(checkFolders([...files, "src/a/SPEC.md"])).toEqual(["src/a: 21 files, at most 20"]);
 });

@@ -6,6 +6,7 @@ export type Exemption = { readonly linesMax: number; readonly reason: string };
 
 const SOURCE_LINES_MAX = 400;
 const TEST_LINES_MAX = 600;
+const FOLDER_FILES_MAX = 20;
 const COLUMNS_MAX = 100;
 const HEADER_LINES_MIN = 2;
 const HEADER_LINES_MAX = 12;
@@ -61,6 +62,17 @@ export function checkSizes(
   const known = new Set(sources.map((source) => source.path));
   const stale = Object.keys(exemptions).filter((exempt) => !known.has(exempt));
   return [...tooLong, ...stale.map((exempt) => `${exempt}: exempt, but there is no such file`)];
+}
+
+export function checkFolders(files: readonly string[]): string[] {
+  const counts = new Map<string, number>();
+  for (const file of files) {
+    const folder = file.slice(0, file.lastIndexOf("/"));
+    counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  }
+  return [...counts]
+    .filter(([, count]) => count > FOLDER_FILES_MAX)
+    .map(([folder, count]) => `${folder}: ${count} files, at most ${FOLDER_FILES_MAX}`);
 }
 
 const UNBREAKABLE = [

@@ -1,6 +1,6 @@
 // The layer check on small tables and sources: what it lets pass, and that it is able to refuse.
 import { describe, expect, test } from "vitest";
-import { checkLayers, packageOf, parseLayerTable } from "./layers.ts";
+import { checkArrows, checkLayers, packageOf, parseLayerTable } from "./layers.ts";
 import { sourceOf } from "./source.ts";
 
 const rows = parseLayerTable(`
@@ -13,7 +13,8 @@ const rows = parseLayerTable(`
 | storage | base, raft (types) | level, node, pino (types) |
 | client/grpc | base, client | @grpc/grpc-js |
 | client | base | none |
-| server | all but client, cli | none |
+| server | storage | none |
+| server/calls | peers | none |
 `);
 
 function findings(filePath: string, text: string): string[] {
@@ -31,6 +32,7 @@ describe("what the table allows passes", () => {
     ["src/storage/store.ts", 'import { Level } from "level";\nimport fs from "node:fs";'],
     ["src/storage/store.ts", 'import type { Logger } from "pino";'],
     ["src/client/grpc/channel.ts", 'import { Client } from "@grpc/grpc-js";'],
+    ["src/server/calls/a.ts", 'import { x } from "../peers/b.ts";'],
     ["src/server/main.ts", 'import { x } from "../storage/store.ts";'],
     ["src/raft/log.ts", '// import { x } from "../server/main.ts";'],
     ["src/raft/log.ts", 'const text = "import x from y";'],
@@ -59,6 +61,19 @@ describe("what the table does not allow is found", () => {
   ])("%s: %s", (filePath, text, expected) => {
     expect(findings(filePath, text)).toEqual([expect.stringContaining(expected)]);
   });
+});
+
+test.each([
+  ["src/common/a.ts", "../directory/b.ts", 1],
+  ["src/common/a.ts", "../library/b.ts", 1],
+  ["src/library/a.ts", "../directory/b.ts", 1],
+  ["src/library/a.ts", "../testing/b.ts", 1],
+  ["src/index.ts", "./directory/b.ts", 1],
+  ["src/library/a.ts", "../common/b.ts", 0],
+  ["src/cli/a.ts", "../directory/b.ts", 0],
+])("the arrows hold for types too: %s imports %s", (filePath, specifier, count) => {
+  const source = sourceOf(filePath, `import type { X } from "${specifier}";`);
+  expect(checkArrows([source])).toHaveLength(count);
 });
 
 test("the name of a package is the part of the specifier that is installed", () => {

@@ -7,8 +7,6 @@ type Allowed = { readonly name: string; readonly typesOnly: boolean };
 export type LayerRow = {
   readonly folder: string;
   readonly imports: readonly Allowed[];
-  /** "all but": `imports` are then the folders that are not allowed. */
-  readonly allBut: boolean;
   readonly packages: readonly Allowed[];
 };
 
@@ -19,11 +17,9 @@ export function parseLayerTable(markdown: string): LayerRow[] {
     .filter((line) => line.startsWith("|") && !/^\|\s*(folder\b|-)/.test(line))
     .flatMap((line) => {
       const [folders = "", imports = "", packages = ""] = line.split("|").slice(1);
-      const allBut = imports.trim().startsWith("all but ");
       return namesIn(folders).map(({ name }) => ({
         folder: name,
-        imports: namesIn(imports.trim().replace(/^all but /, "")),
-        allBut,
+        imports: namesIn(imports),
         packages: namesIn(packages),
       }));
     });
@@ -54,6 +50,23 @@ export function checkLayers(sources: readonly Source[], rows: readonly LayerRow[
   });
 }
 
+/** What these parts may import of src, whatever the table says and even as types. */
+const ARROWS: Readonly<Record<string, readonly string[]>> = {
+  common: ["common"],
+  library: ["common", "library"],
+  index: ["common", "library"],
+};
+
+export function checkArrows(sources: readonly Source[]): string[] {
+  return sources.flatMap((source) => {
+    const [part, allowed] = Object.entries(ARROWS).find(([one]) => isIn(one, source.path)) ?? [];
+    if (allowed === undefined) return [];
+    return source.imports
+      .filter(({ target }) => target !== undefined && !allowed.some((one) => isIn(one, target)))
+      .map(({ line, target }) => `${source.path}:${line}: ${part} never imports ${target}`);
+  });
+}
+
 /** The nearest row: `client/grpc` before `client`. */
 function rowOf(rows: readonly LayerRow[], filePath: string): LayerRow | undefined {
   const inside = rows.filter((row) => isIn(row.folder, filePath));
@@ -69,10 +82,10 @@ function objectionToFile(row: LayerRow, line: ImportLine, target: string): strin
   if (!target.startsWith("src/")) return `src imports ${target}, which is outside src`;
   if (!target.endsWith(".ts")) return `the import of ${target} must end in .ts`;
   if (isIn(row.folder, target)) return undefined;
-  const listed = row.imports.filter(({ name }) => isIn(name, target));
-  if (row.allBut) {
-    return listed.length === 0 ? undefined : `${row.folder} may not import ${target}`;
-  }
+  const [part] = row.folder.split("/");
+  const listed = row.imports.filter(
+    ({ name }) => isIn(name, target) || isIn(`${part}/${name}`, target),
+  );
   if (listed.length === 0) return `${row.folder} may not import ${target}`;
   if (line.typesOnly || listed.some(({ typesOnly }) => !typesOnly)) return undefined;
   return `${row.folder} may import only types from ${target}`;
