@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import {
   createServerCore,
   type ServerCore,
@@ -29,6 +30,8 @@ export class Stage {
   input: string | undefined;
   /** The time of day at virtual time 0. */
   wallStartMs: number = Date.parse("2026-03-01T14:00:00Z");
+  /** The servers that commands are given as their endpoints. */
+  serverIds: readonly ServerId[];
   readonly #clients: VirtualClients;
   readonly #cwd = mkdtempSync(path.join(tmpdir(), "cadastre-manual-"));
   #connections = 0;
@@ -36,17 +39,18 @@ export class Stage {
   constructor(options: VirtualClusterOptions) {
     this.placed = new VirtualNodes({ ...options, coreOf: () => (core) => this.#createCore(core) });
     this.#clients = new VirtualClients(this.placed.cluster);
+    this.serverIds = this.placed.cluster.ids;
     onTestFinished(() => rmSync(this.#cwd, { recursive: true }));
   }
 
   async type(text: string): Promise<CliRun> {
     const words = wordsOf(text).map((word) => this.values.get(word) ?? word);
-    const { clock, ids } = this.placed.cluster;
+    const { clock } = this.placed.cluster;
     const running = startCommand(words, {
       clock,
       connect: () => ({
-        client: this.#clients.client(`cli-${++this.#connections}`),
-        endpoints: ids.map((id) => `server-${id}:1`),
+        client: this.#clients.client(`cli-${++this.#connections}`, this.serverIds),
+        endpoints: this.serverIds.map((id) => `server-${id}:1`),
         channels: (address) => this.#clients.channel(address),
       }),
       cwd: this.#cwd,
@@ -89,7 +93,9 @@ export class Stage {
     const own = { ...options, wallNowMs, storeUuid: `store-${server.id}` };
     if (cluster.servers.some(({ id }) => id === server.id)) return createServerCore(own);
     const servers = [...cluster.servers, { id: server.id, ...listen }];
-    const isAdded = (): boolean => this.#clients.answeredOf("putServer").length > 0;
+    const additions = (): number => this.#clients.answeredOf("putServer").length;
+    const earlier = additions();
+    const isAdded = (): boolean => additions() > earlier;
     return createServerCore({
       ...own,
       config: { ...options.config, cluster: { ...cluster, join: true, servers } },

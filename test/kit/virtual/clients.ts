@@ -52,8 +52,8 @@ export class VirtualClients {
     return this.answered.filter((call) => call.method === method);
   }
 
-  client(clientId: string): Client {
-    const { clock, ids } = this.#cluster;
+  client(clientId: string, ids: readonly ServerId[] = this.#cluster.ids): Client {
+    const { clock } = this.#cluster;
     const endpoints = ids.map((id) => `server-${id}:1`);
     return clientOf(clock, endpoints, (at) => this.channel(at), { seed: ++this.#made, clientId });
   }
