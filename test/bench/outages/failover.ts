@@ -5,6 +5,7 @@
  * And how long it takes to have another lead on purpose, the next grant included.
  */
 
+import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
 import type { Bench, Finding, Scenario } from "../bench.ts";
 import { callEtcd, KV } from "../clusters/etcd-api.ts";
 import type { EtcdCluster, EtcdMember } from "../clusters/etcd-cluster.ts";
@@ -15,6 +16,7 @@ import { atMost, type RowHead, type Measured } from "../report/results.ts";
 import { median, percentile, spreadOf } from "../statistics.ts";
 
 const RANGES = 1_000;
+const LEASES = 2 * ITEMS_MAX;
 const GIVE_UP_MS = 30_000;
 const PUT_TIMEOUT_MS = 100;
 const PUT_PAUSE_MS = 5;
@@ -56,6 +58,12 @@ const ROWS: readonly RowHead[] = [
     unit: "s",
     floor: atMost(0.1),
   },
+  {
+    name: "failover-leases",
+    what: `leader killed while ${LEASES} ranges are owned, until the next grant, the quickest`,
+    unit: "s",
+    floor: atMost(0.5),
+  },
 ];
 
 export const failover: Scenario = {
@@ -86,6 +94,13 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   const planned: Outages = { ours: [], peer: [] };
   for (let turn = 1; turn <= kills; turn++) planned.ours.push(await ourOutage(bench, "planned"));
   findings.push(outageFinding(planned, `${kills} times`, (seconds) => median(seconds)));
+  const pool = await bench.pool(RANGES + LEASES);
+  await pool.refill();
+  for (let owned = 0; owned < LEASES; owned += ITEMS_MAX) await pool.takeOwned(ITEMS_MAX);
+  const leased: Outages = { ours: [], peer: [] };
+  for (let turn = 1; turn <= kills; turn++) leased.ours.push(await ourOutage(bench, "SIGKILL"));
+  findings.push(outageFinding(leased, `${kills} times`, (seconds) => Math.min(...seconds)));
+  await pool.refill();
   return findings;
 }
 
