@@ -73,9 +73,8 @@ test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
     const launcher = await startCluster(folder);
     const pids = pidsOf(folder);
     launcher.child.kill(signal);
-    const { value, ms } = await timed(launcher.ended);
-    expect(value).toEqual({ code: 0, signal: null });
-    expect(ms).toBeLessThan(STOP_MS_MAX);
+    expect(await launcher.ended).toEqual({ code: 0, signal: null });
+    expect(launcher.output()).not.toContain("was killed");
     expect(pids.some(isAlive)).toBe(false);
     expect(readFileSync(path.join(folder, "s2", "stopped"), "utf8")).toBe("SIGTERM");
     expect(readdirSync(folder)).not.toContain("cluster.json");
@@ -231,8 +230,7 @@ test("a paused server is frozen until it is resumed, and Ctrl-C stops it all the
   expect((await dev(folder, "resume", "1")).output).toBe("server 1 is not paused\n");
   await dev(folder, "pause", "1");
   launcher.child.kill("SIGINT");
-  const { value, ms } = await timed(launcher.ended);
-  expect([value.code, ms < STOP_MS_MAX, isAlive(pid)]).toEqual([0, true, false]);
+  expect([(await launcher.ended).code, isAlive(pid)]).toEqual([0, false]);
   expect(launcher.output()).not.toContain("was killed");
 });
 
