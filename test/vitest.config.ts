@@ -17,8 +17,8 @@ const PROCESSES = tests("{integration,compat}/**/*");
 /** The tour runs the main job: storage nodes fail, join and drain under load. */
 const QUICK_PROCESSES = tests("integration/demo/tour", "integration/grpc/{unary,watch}");
 const BUSY = tests(
-  "integration/{counters,history,leaders,sidecar-load,soak,stop,watchers}/*",
-  "integration/{chaos/one-minute,cli/manual,members/growth}",
+  "integration/{counters,history,sidecar-load,soak,stop,watchers}/*",
+  "integration/{chaos/one-minute,cli/manual}",
 );
 /** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts", "docs/commands/simulations");

@@ -221,8 +221,10 @@ test("a server that drains, or is told not to, gives nothing away by itself", as
 
 // ---- Whole servers.
 
-async function leaders(cluster: VirtualCluster): Promise<ServerId[]> {
-  return [await cluster.leader(ROOT), await cluster.leader(SHARD)];
+async function leaders(cluster: VirtualCluster, groups = 2): Promise<ServerId[]> {
+  const found: ServerId[] = [];
+  for (let group = 0; group < groups; group++) found.push(await cluster.leader(group as GroupId));
+  return found;
 }
 
 /** A cluster in which one server was elected by both groups. */
@@ -246,6 +248,21 @@ test("of two groups that one server leads, the shard goes to another, and then a
   await cluster.clock.advance(10 * SETTLE_MS);
   expect(await leaders(cluster)).toEqual([root, shard]);
   expect(cluster.core(former as ServerId).groups.root.replica.core.term).toBe(term);
+});
+
+test("a server that comes back gets its share of five groups, and then nothing moves", async () => {
+  const cluster = await clusterWith([], { shards: 4 });
+  const gone = await cluster.leader(4 as GroupId);
+  cluster.crash(gone);
+  await leaders(cluster, 5);
+  cluster.restart(gone);
+  // Four moves at most, each after a settling time and up to one more for each fuller server.
+  await cluster.clock.advance(10 * SETTLE_MS);
+  const settled = await leaders(cluster, 5);
+  const shares = cluster.ids.map((id) => settled.filter((leader) => leader === id).length);
+  expect(shares.toSorted((a, b) => b - a)).toEqual([2, 2, 1]);
+  await cluster.clock.advance(2 * SETTLE_MS);
+  expect(await leaders(cluster, 5)).toEqual(settled);
 });
 
 test("what an operator has moved is not moved back for five minutes", async () => {

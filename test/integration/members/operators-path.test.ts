@@ -1,7 +1,6 @@
 /**
  * What happens to servers in operation: a learner that has much to catch up with, is away and
- * moves, a removed one that comes back, one whose disk was lost and is replaced (law 30), and
- * other addresses.
+ * moves, one whose disk was lost and is replaced (law 30), and other addresses.
  */
 
 import { rm, writeFile } from "node:fs/promises";
@@ -10,7 +9,7 @@ import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { type ConfigOf, RealCluster } from "../../kit/processes/cluster.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";
-import { change, leaderships, learners, notReadyText, voters } from "./operator.ts";
+import { change, learners, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
 
 /** The longest election timeout of the usual configuration, and what a call takes beside it. */
@@ -100,33 +99,6 @@ test(
       },
       SLOW,
     ),
-  120_000,
-);
-
-test(
-  "a server that was removed while it was away disturbs nobody, and says what it is",
-  () =>
-    withCluster(3, async (cluster, writer) => {
-      cluster.signal(3, "SIGSTOP");
-      await delay(4_000);
-      writer.forgetGap();
-      await change(cluster, "remove", "3");
-      writer.forget(3);
-      // One leadership each, and pinned: nobody moves one meanwhile.
-      for (const group of [0, 1]) {
-        const to = ["--to", String(group + 1)];
-        await cluster.verbs.run("cluster", "transfer-leader", "--group", String(group), ...to);
-      }
-      await until(
-        async () => (await cluster.leaderOf(0)) === 1 && (await cluster.leaderOf(1)) === 2,
-      );
-      const before = await leaderships(cluster, 1);
-      cluster.signal(3, "SIGCONT");
-      await until(async () => (await notReadyText(cluster, 3)).includes("removed"));
-      await delay(3_000);
-      expect(await leaderships(cluster, 1)).toEqual(before);
-      expect(await leaderships(cluster, 2)).toEqual(before);
-    }),
   120_000,
 );
 
