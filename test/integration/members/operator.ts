@@ -32,13 +32,3 @@ export async function notReadyText(cluster: RealCluster, id: number): Promise<st
   const response = await cluster.get(id, "/readyz");
   return response?.ok === false ? await response.text() : "";
 }
-
-/** Term and leader of each group, by a server's word. */
-export async function leaderships(cluster: RealCluster, id: number): Promise<unknown> {
-  const response = await cluster.get(id, "/v1/status");
-  if (response === undefined) throw new Error(`server ${id} does not answer`);
-  const { groups } = (await response.json()) as {
-    groups: { group: number; term: string; leaderServerId: number }[];
-  };
-  return groups.map(({ group, term, leaderServerId }) => ({ group, term, leaderServerId }));
-}
