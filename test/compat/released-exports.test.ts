@@ -75,7 +75,7 @@ test.each(RELEASES)(
     copyDeclarations(released, path.join(folder, "old"));
     copyDeclarations(TODAY, path.join(folder, "today"));
     for (const union of OPEN_UNIONS) widen(folder, union);
-    useTodaysClient(folder);
+    useTodaysParts(folder);
     addEvents(folder);
     const lines = entryPoints(released).map((file) => checksOf(released, file));
     const program = [...lines.flat(), ...requestChecks(SERVICES[release])];
@@ -122,11 +122,17 @@ function addEvents(folder: string): void {
   writeFileSync(old, text.replace("interface NodeEvents {", "$& releasing: [range: OwnedRange];"));
 }
 
-/** Only the library can make a Client, so the one that a program passes on has today's services. */
-function useTodaysClient(folder: string): void {
+/**
+ * Only the library can make a Client, so the one that a program passes on has today's services.
+ * Only `join` makes a seat's `users`, and no program is ever given one.
+ */
+function useTodaysParts(folder: string): void {
   const old = path.join(folder, "old/fence/seat-options.d.ts");
-  const today = JSON.stringify(path.join(folder, todaysPath("client/client.js")));
-  writeFileSync(old, readFileSync(old, "utf8").replace(/"\.\.\/client\/client\.[jt]s"/, today));
+  const today = (file: string): string => JSON.stringify(path.join(folder, todaysPath(file)));
+  const text = readFileSync(old, "utf8")
+    .replace(/"\.\.\/client\/client\.[jt]s"/, today("client/client.js"))
+    .replace(/"\.\/group\/range-users\.[jt]s"/, today("fence/group/range-users.js"));
+  writeFileSync(old, text);
 }
 
 /** One line of TypeScript for each export, which compiles only if that export is compatible. */
