@@ -1,11 +1,11 @@
 // The record of the test files' times, and the order that follows from it, in a run of its own.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { TIMES_FILE } from "./file-times.ts";
+import { testFolder } from "./kit/folders.ts";
 
 const VITEST = fileURLToPath(new URL("../node_modules/vitest/vitest.mjs", import.meta.url));
 const SUBJECT = fileURLToPath(new URL("file-times.ts", import.meta.url));
@@ -19,8 +19,7 @@ const CONFIG = `
   export default { test: { projects, sequence, maxWorkers: 1 } };`;
 
 test("files start longest first, and their times are kept and printed", () => {
-  const root = mkdtempSync(path.join(tmpdir(), "cadastre-times-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = testFolder();
   const write = (name: string, text: string) => writeFileSync(path.join(root, name), text);
   write("vitest.config.mjs", CONFIG);
   for (const name of "abcd")

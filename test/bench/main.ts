@@ -6,6 +6,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { z } from "zod";
+import { endOnSignals, progressLines } from "../kit/processes/lifetime.ts";
 import type { Scenario } from "./bench.ts";
 import { Cleanups } from "../kit/processes/cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";
@@ -14,13 +15,13 @@ import { machineFacts } from "./report/machine.ts";
 import { pagesOf } from "./report/pages.ts";
 import { JsonRow, type Row, rowsToJson } from "./report/results.ts";
 import { toReport } from "./report/tables.ts";
-import { endOnSignals, say } from "./run/lifetime.ts";
 import { type Answer, Worker } from "./run/worker.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 
+const say = progressLines("bench");
 const cleanups = new Cleanups();
-const isStopping = endOnSignals(cleanups);
+const isStopping = endOnSignals(cleanups, say);
 try {
   const options = parseOptions(process.argv.slice(2));
   if (options.pageFiles.length > 0) writePage(options.pageFiles);

@@ -3,28 +3,28 @@
  * its seed and how to repeat it. The exit code is 0 only when nothing failed.
  */
 
-import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
 import { Cleanups } from "../kit/processes/cleanups.ts";
+import { endOnSignals, progressLines } from "../kit/processes/lifetime.ts";
+import { commit } from "../kit/processes/child.ts";
 import { accusationOf, repetitionOf, runChaos, type RunOptions, tablesOf } from "./chaos.ts";
 import { DISTURBANCES } from "./faults/disturbances.ts";
 import { leftOutOf } from "./host/instruments.ts";
 import { type ChaosOptions, parseOptions, USAGE, UsageError } from "./options.ts";
 import { routedTablesOf, runRouted } from "./routed/run.ts";
 
+const say = progressLines("chaos");
 const cleanups = new Cleanups();
-let isStopping = false;
-endOnSignals();
+const isStopping = endOnSignals(cleanups, say);
 try {
   process.exitCode = await run(parseOptions(process.argv.slice(2)));
 } catch (error) {
   const isUsage = error instanceof UsageError;
   const text = error instanceof Error ? (isUsage ? error.message : error.stack) : String(error);
   // What was ended under its feet has not failed by itself.
-  if (!isStopping) say(`${text}${isUsage ? `\n${USAGE}` : ""}`);
+  if (!isStopping()) say(`${text}${isUsage ? `\n${USAGE}` : ""}`);
   process.exitCode = isUsage ? 2 : 1;
 } finally {
   await cleanups.run();
@@ -45,7 +45,7 @@ async function run(options: ChaosOptions): Promise<number> {
   // Whatever does not end well, they are all that is left of it.
   let keepsLogs = true;
   cleanups.add(() => {
-    if (keepsLogs && !isStopping) say(`the servers' logs are in ${logFolder}`);
+    if (keepsLogs && !isStopping()) say(`the servers' logs are in ${logFolder}`);
     else rmSync(logFolder, { recursive: true, force: true });
   });
   say(`seed ${seed}, ${servers} servers, ${minutes} minute(s)`);
@@ -72,30 +72,4 @@ async function run(options: ChaosOptions): Promise<number> {
   const how = { commit: commit(), isRouted, servers, only, logFolder };
   process.stdout.write("pins" in report ? repetitionOf(report, how) : accusationOf(report, how));
   return 1;
-}
-
-function commit(): string {
-  try {
-    const cwd = fileURLToPath(new URL("../..", import.meta.url));
-    return execFileSync("git", ["rev-parse", "HEAD"], { cwd, encoding: "utf8" }).trim();
-  } catch {
-    return "unknown";
-  }
-}
-
-function say(line: string): void {
-  const seconds = (performance.now() / 1_000).toFixed(1);
-  process.stderr.write(`chaos: ${seconds} s: ${line}\n`);
-}
-
-/** A signal, or the end of whoever started us, undoes everything first. */
-function endOnSignals(): void {
-  const end = (signal: "SIGINT" | "SIGTERM" | "SIGHUP"): void => {
-    if (!isStopping) say(`stopping (${signal})`);
-    isStopping = true;
-    void cleanups.run().finally(() => process.exit(128 + os.constants.signals[signal]));
-  };
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, end);
-  process.once("disconnect", () => end("SIGTERM"));
-  process.channel?.unref();
 }

@@ -1,10 +1,10 @@
 // `.ci/run` with a stand-in for npm: which steps it runs, and the count on its last line.
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testFolder } from "../kit/folders.ts";
 
 const RUN = fileURLToPath(new URL("../../.ci/run", import.meta.url));
 const PROGRAMS = {
@@ -22,8 +22,7 @@ test.each([
   ["the tests crash in mid-line", "test", "Segmentation", "0 passed, 1 failed"],
   ["the tests print no count", "", "", "0 passed, 1 failed"],
 ])("every step runs and the last line counts when %s", (_, failing, lastWords, lastLine) => {
-  const bin = mkdtempSync(path.join(tmpdir(), "cadastre-ci-"));
-  onTestFinished(() => rmSync(bin, { recursive: true }));
+  const bin = testFolder();
   for (const [name, text] of Object.entries(PROGRAMS)) {
     writeFileSync(path.join(bin, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   }

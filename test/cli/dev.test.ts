@@ -1,17 +1,8 @@
 // The parts of the development cluster that need no processes.
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import os from "node:os";
 import path from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import { writeClusterFile } from "../../src/cli/verbs/dev/cluster-file.ts";
 import {
@@ -27,14 +18,13 @@ import { isPaused, isRunning, processRef } from "../../src/cli/verbs/dev/process
 import { commandWords, readyWords } from "../../src/cli/verbs/dev/ready-words.ts";
 import { createVoice } from "../../src/cli/verbs/dev/voice.ts";
 import { loadConfig } from "../../src/directory/server/config/load.ts";
+import { testFolder } from "../kit/folders.ts";
 
 let folder: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(path.join(os.tmpdir(), "cadastre dev "));
+  folder = testFolder("cadastre dev ");
 });
-
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const WISHES = { basePort: undefined, servers: undefined };
 

@@ -1,8 +1,7 @@
 // Which servers a verb talks to when nobody says it.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import os from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import type { CliContext, CommandModule } from "../../src/cli/context.ts";
 import {
   readClusterFile,
@@ -16,15 +15,14 @@ import {
   givenEndpoints,
   noClusterError,
 } from "../../src/cli/local-cluster.ts";
+import { testFolder } from "../kit/folders.ts";
 import { run } from "./run-cli.ts";
 
 let root: string;
 
 beforeEach(() => {
-  root = mkdtempSync(path.join(os.tmpdir(), "cadastre local "));
+  root = testFolder("cadastre local ");
 });
-
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const SELF = processRef(process.pid);
 /** Ids of processes that cannot be: above what the system gives. */

@@ -5,8 +5,7 @@ import type { GroupId, Incarnation } from "../../src/common/base/brands.ts";
 import type { CallOptions } from "../../src/library/client/calls/call.ts";
 import type { Client } from "../../src/library/client/client.ts";
 import { CoordinationError } from "../../src/library/client/errors.ts";
-import type { Reason, ReasonRow } from "../../src/common/wire/errors.ts";
-import { REASONS } from "../../src/common/wire/errors.ts";
+import { type Reason, type ReasonRow, REASONS } from "../../src/common/wire/errors.ts";
 import { answer, errorOf, FakeNetwork, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];

@@ -1,32 +1,19 @@
 // Request ids, floors and what the client fills in.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import type { GroupId, Revision } from "../../src/common/base/brands.ts";
 import { ok } from "../../src/common/base/result.ts";
 import type { Client } from "../../src/library/client/client.ts";
 import type { RequestId } from "../../src/common/wire/api.ts";
-import type { Answer } from "./support.ts";
+import { registration } from "../kit/values.ts";
+import { type Answer, idsOf, ITEM } from "./support.ts";
 import { answer, errorOf, FakeNetwork, header, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];
 const GROUP = 1 as GroupId;
 
-const ITEM = {
-  rangeId: "r1",
-  expectedEpoch: 0 as Epoch,
-  expectedDescriptorRevision: 3 as Revision,
-  nodeId: "n1",
-  incarnation: undefined,
-};
-
 function grant(client: Client, requestId?: RequestId): Promise<unknown> {
   return client.ownership.grant({ requestId, group: GROUP, items: [ITEM], onlyUnowned: false });
-}
-
-function idsOf(network: FakeNetwork): RequestId[] {
-  return network
-    .callsOf("grant")
-    .map((call) => (call.request as { requestId: RequestId }).requestId);
 }
 
 test("a client that has seen nothing of a group reads a revision before it makes an id (law 5)", async () => {
@@ -78,14 +65,7 @@ test("answers are acknowledged below the lowest that is outstanding in that grou
   await network.clock.settle();
   const second = grant(client);
   await network.clock.settle();
-  await client.ownership.register({
-    nodeId: "n1",
-    dataUuid: "0".repeat(32),
-    addresses: ["n1:1"],
-    zone: "",
-    labels: {},
-    capacity: 0,
-  });
+  await client.ownership.register(registration("n1"));
   const registered = network.callsOf("register")[0]?.request as { requestId: RequestId };
   expect(registered.requestId).toMatchObject({ sequence: 3, acknowledgedBelow: 3 });
   held[1]?.(answer());

@@ -1,23 +1,26 @@
 // What the client does about ids that a group no longer remembers, and so that it need not (law 5).
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import type { GroupId, Revision } from "../../src/common/base/brands.ts";
 import type { Client } from "../../src/library/client/client.ts";
 import type { GetStatusRequest, RequestId } from "../../src/common/wire/api.ts";
-import { type Answer, answer, errorOf, FakeNetwork, header, refuse, status } from "./support.ts";
+import {
+  type Answer,
+  answer,
+  errorOf,
+  FakeNetwork,
+  header,
+  idsOf,
+  ITEM,
+  refuse,
+  status,
+} from "./support.ts";
 
 const ADDRESSES = ["a:1", "b:1", "c:1"];
 const GROUP = 1 as GroupId;
 
 function grant(client: Client, requestId?: RequestId): Promise<unknown> {
-  const item = {
-    rangeId: "r1",
-    expectedEpoch: 0 as Epoch,
-    expectedDescriptorRevision: 3 as Revision,
-    nodeId: "n1",
-    incarnation: undefined,
-  };
-  return client.ownership.grant({ requestId, group: GROUP, items: [item], onlyUnowned: false });
+  return client.ownership.grant({ requestId, group: GROUP, items: [ITEM], onlyUnowned: false });
 }
 
 /** Grants are answered one after the other; the status says revision 5, and then stays behind. */
@@ -27,12 +30,6 @@ function networkWith(...answers: Answer[]): FakeNetwork {
     method === "getStatus" ? status(ADDRESSES) : (answers.shift() ?? answer({ revision: 900 })),
   );
   return network;
-}
-
-function idsOf(network: FakeNetwork): RequestId[] {
-  return network
-    .callsOf("grant")
-    .map(({ request }) => (request as { requestId: RequestId }).requestId);
 }
 
 function expired(revision: number | string): Answer {

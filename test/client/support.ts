@@ -20,6 +20,7 @@ import type { CallContext } from "../../src/common/wire/api-services.ts";
 import type * as api from "../../src/common/wire/api.ts";
 import type { Reason } from "../../src/common/wire/errors.ts";
 import { clientOf } from "../kit/virtual/clients.ts";
+import { grantItem } from "../kit/values.ts";
 
 export interface RecordedCall {
   readonly address: string;
@@ -281,4 +282,13 @@ export async function errorOf(promise: Promise<unknown>): Promise<unknown> {
     return error;
   }
   throw new Error("it did not fail");
+}
+
+export const ITEM = grantItem(record({ revision: 3 }).descriptor, { nodeId: "n1" });
+
+/** The request ids of the grants that were sent. */
+export function idsOf(network: FakeNetwork): api.RequestId[] {
+  return network
+    .callsOf("grant")
+    .map((call) => (call.request as { requestId: api.RequestId }).requestId);
 }

@@ -1,6 +1,6 @@
 // The client's window, against a fake server in virtual time (laws 41 and 43).
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Revision } from "../../src/common/base/brands.ts";
+import type { GroupId } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { ok } from "../../src/common/base/result.ts";
 import type { CallOptions } from "../../src/library/client/calls/call.ts";
@@ -14,17 +14,10 @@ import {
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { RequestId } from "../../src/common/wire/api.ts";
 import { finish } from "../kit/virtual/time.ts";
-import { type Answer, answer, FakeNetwork, header, refuse, status } from "./support.ts";
+import { type Answer, answer, FakeNetwork, header, ITEM, refuse, status } from "./support.ts";
 
 const ADDRESSES = ["a:1"];
 const DEADLINE_MS = 5_000;
-const ITEM = {
-  rangeId: "r1",
-  expectedEpoch: 0 as Epoch,
-  expectedDescriptorRevision: 3 as Revision,
-  nodeId: "n1",
-  incarnation: undefined,
-};
 
 interface Asked {
   readonly group?: number;

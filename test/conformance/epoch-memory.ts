@@ -4,13 +4,13 @@
  * never taken for an empty memory of the same data.
  */
 
-import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import type { EpochMemory, RememberedEpoch } from "../../src/library/fence/epochs/epochs.ts";
 import { errorOf, span } from "../client/support.ts";
+import { testFolder, withTempDir } from "../kit/folders.ts";
 
 /** As one process has it open. */
 export interface OpenMemory extends EpochMemory {
@@ -43,11 +43,6 @@ export interface EpochStorage {
 }
 
 export type Batch = readonly RememberedEpoch[];
-
-export function withDataDir<T>(run: (dataDir: string) => Promise<T>): Promise<T> {
-  const dataDir = mkdtempSync(path.join(tmpdir(), "cadastre-epochs-"));
-  return run(dataDir).finally(() => rmSync(dataDir, { recursive: true, force: true }));
-}
 
 function entry(start: string, end: string, epoch: number, keyspace = "k"): RememberedEpoch {
   return { keyspace, span: span(start, end), epoch: epoch as Epoch };
@@ -91,38 +86,36 @@ async function fill(memory: EpochMemory, batches = BATCHES): Promise<void> {
 
 export function epochMemoryConformance(storage: EpochStorage): void {
   test("what is remembered fences each key at once and in the next process (law 17)", async () => {
-    await withDataDir(async (dataDir) => {
-      for (const [count, batch] of BATCHES.entries()) {
-        const memory = await storage.open(dataDir);
-        expect(fencesOf(memory)).toEqual(fencesAfter(count));
-        await memory.remember(batch);
-        expect(fencesOf(memory)).toEqual(fencesAfter(count + 1));
-        await memory.close();
-      }
-      const last = await storage.open(dataDir);
-      expect(fencesOf(last)).toEqual(fencesAfter(BATCHES.length));
-      await last.close();
-    });
+    const dataDir = testFolder();
+    for (const [count, batch] of BATCHES.entries()) {
+      const memory = await storage.open(dataDir);
+      expect(fencesOf(memory)).toEqual(fencesAfter(count));
+      await memory.remember(batch);
+      expect(fencesOf(memory)).toEqual(fencesAfter(count + 1));
+      await memory.close();
+    }
+    const last = await storage.open(dataDir);
+    expect(fencesOf(last)).toEqual(fencesAfter(BATCHES.length));
+    await last.close();
   });
 
   test("all that is remembered at the same time is there, for keys of any bytes", async () => {
-    await withDataDir(async (dataDir) => {
-      const first = await storage.open(dataDir);
-      const spans = Array.from({ length: 40 }, (_, at) => ({
-        startKey: Uint8Array.of(0, at * 6),
-        endKey: Uint8Array.of(0, at * 6 + 6),
-      }));
-      const epochs = spans.map((one, at) => ({
-        keyspace: "k",
-        span: one,
-        epoch: (at + 1) as Epoch,
-      }));
-      await Promise.all(epochs.map((one) => first.remember([one])));
-      await first.close();
-      const next = await storage.open(dataDir);
-      expect(spans.map((one) => next.highWater("k", one))).toEqual(epochs.map((one) => one.epoch));
-      await next.close();
-    });
+    const dataDir = testFolder();
+    const first = await storage.open(dataDir);
+    const spans = Array.from({ length: 40 }, (_, at) => ({
+      startKey: Uint8Array.of(0, at * 6),
+      endKey: Uint8Array.of(0, at * 6 + 6),
+    }));
+    const epochs = spans.map((one, at) => ({
+      keyspace: "k",
+      span: one,
+      epoch: (at + 1) as Epoch,
+    }));
+    await Promise.all(epochs.map((one) => first.remember([one])));
+    await first.close();
+    const next = await storage.open(dataDir);
+    expect(spans.map((one) => next.highWater("k", one))).toEqual(epochs.map((one) => one.epoch));
+    await next.close();
   });
 
   test(
@@ -145,67 +138,63 @@ export function epochMemoryConformance(storage: EpochStorage): void {
   );
 
   test("every rotten byte of what was remembered is found, and named", async () => {
-    await withDataDir(async (dataDir) => {
-      await (await storage.open(dataDir)).close();
-      const memory = await storage.open(dataDir);
-      await fill(memory, BATCHES.slice(0, 1));
-      // A write that is cut off at the end may be one that nobody was told of.
-      const toldBytes = statSync(storage.newestFile(dataDir)).size;
-      await fill(memory);
-      await memory.close();
-      const file = storage.newestFile(dataDir);
-      const sound = readFileSync(file);
-      for (let at = 0; at < toldBytes; at++) {
-        writeFileSync(
-          file,
-          sound.map((byte, index) => (index === at ? byte ^ 16 : byte)),
-        );
-        const error = await errorOf(storage.open(dataDir));
-        expect(error, `byte ${at}`).toMatchObject({ name: "NodeDataError", code: "damaged" });
-        expect((error as Error).message).toMatch(/^.*re-onboard.*$/);
-      }
-      writeFileSync(file, sound);
-      const next = await storage.open(dataDir);
-      expect(fencesOf(next)).toEqual(fencesAfter(BATCHES.length));
-      await next.close();
-    });
+    const dataDir = testFolder();
+    await (await storage.open(dataDir)).close();
+    const memory = await storage.open(dataDir);
+    await fill(memory, BATCHES.slice(0, 1));
+    // A write that is cut off at the end may be one that nobody was told of.
+    const toldBytes = statSync(storage.newestFile(dataDir)).size;
+    await fill(memory);
+    await memory.close();
+    const file = storage.newestFile(dataDir);
+    const sound = readFileSync(file);
+    for (let at = 0; at < toldBytes; at++) {
+      writeFileSync(
+        file,
+        sound.map((byte, index) => (index === at ? byte ^ 16 : byte)),
+      );
+      const error = await errorOf(storage.open(dataDir));
+      expect(error, `byte ${at}`).toMatchObject({ name: "NodeDataError", code: "damaged" });
+      expect((error as Error).message).toMatch(/^.*re-onboard.*$/);
+    }
+    writeFileSync(file, sound);
+    const next = await storage.open(dataDir);
+    expect(fencesOf(next)).toEqual(fencesAfter(BATCHES.length));
+    await next.close();
   });
 
   test("when the file with the last epochs is lost, the others never pass for the memory", async () => {
-    await withDataDir(async (dataDir) => {
-      await (await storage.open(dataDir)).close();
-      const memory = await storage.open(dataDir);
+    const dataDir = testFolder();
+    await (await storage.open(dataDir)).close();
+    const memory = await storage.open(dataDir);
+    await fill(memory);
+    await memory.close();
+    rmSync(storage.newestFile(dataDir));
+    expect(await uuidOrRefusal(storage, dataDir)).not.toBe(memory.dataUuid);
+  });
+
+  test("a lost memory and another node's never pass for that of these data", async () => {
+    const dataDir = testFolder();
+    await withTempDir(async (otherDir) => {
+      const [memory, other] = [await storage.open(dataDir), await storage.open(otherDir)];
       await fill(memory);
-      await memory.close();
-      rmSync(storage.newestFile(dataDir));
+      await Promise.all([memory.close(), other.close()]);
+      const place = path.join(dataDir, storage.entry);
+      rmSync(place, { recursive: true });
+      expect(await uuidOrRefusal(storage, dataDir)).not.toBe(memory.dataUuid);
+      rmSync(place, { recursive: true, force: true });
+      cpSync(path.join(otherDir, storage.entry), place, { recursive: true });
       expect(await uuidOrRefusal(storage, dataDir)).not.toBe(memory.dataUuid);
     });
   });
 
-  test("a lost memory and another node's never pass for that of these data", async () => {
-    await withDataDir(async (dataDir) => {
-      await withDataDir(async (otherDir) => {
-        const [memory, other] = [await storage.open(dataDir), await storage.open(otherDir)];
-        await fill(memory);
-        await Promise.all([memory.close(), other.close()]);
-        const place = path.join(dataDir, storage.entry);
-        rmSync(place, { recursive: true });
-        expect(await uuidOrRefusal(storage, dataDir)).not.toBe(memory.dataUuid);
-        rmSync(place, { recursive: true, force: true });
-        cpSync(path.join(otherDir, storage.entry), place, { recursive: true });
-        expect(await uuidOrRefusal(storage, dataDir)).not.toBe(memory.dataUuid);
-      });
-    });
-  });
-
   test("of two that have the same memory open, at most one can remember", async () => {
-    await withDataDir(async (dataDir) => {
-      const first = await storage.open(dataDir);
-      const second = await storage.open(dataDir).catch((error: unknown) => error);
-      const shutOut = second instanceof Error ? second : await errorOf(fill(first));
-      expect(shutOut).toMatchObject({ name: "NodeDataError", code: "locked" });
-      await first.close();
-    });
+    const dataDir = testFolder();
+    const first = await storage.open(dataDir);
+    const second = await storage.open(dataDir).catch((error: unknown) => error);
+    const shutOut = second instanceof Error ? second : await errorOf(fill(first));
+    expect(shutOut).toMatchObject({ name: "NodeDataError", code: "locked" });
+    await first.close();
   });
 }
 

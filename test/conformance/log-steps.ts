@@ -3,13 +3,7 @@
  * and for each moment since the last check the state that a crash may leave.
  */
 
-import type {
-  GroupId,
-  LogIndex,
-  LogTimeMs,
-  ReplicaId,
-  Term,
-} from "../../src/common/base/brands.ts";
+import type { GroupId, LogIndex, ReplicaId, Term } from "../../src/common/base/brands.ts";
 import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { Prng } from "../../src/common/base/prng.ts";
 import { type Configuration, configurationOf } from "../../src/directory/raft/configuration.ts";
@@ -22,6 +16,7 @@ import {
   type SnapshotPoint,
 } from "../../src/directory/raft/types.ts";
 import type { DurableStep, LoadedReplica } from "../../src/directory/replica/ports.ts";
+import { logEntry } from "../kit/values.ts";
 
 export interface TestReplica {
   readonly group: GroupId;
@@ -53,13 +48,8 @@ export function replicaOf(group: number, replicaId = 1): TestReplica {
 }
 
 export function entryOf(index: number, term: number, text = `entry ${index} of ${term}`): Entry {
-  return {
-    index: index as LogIndex,
-    term: term as Term,
-    kind: text === "" ? "noop" : "command",
-    timeMs: (index * 10) as LogTimeMs,
-    payload: utf8ToBytes(text),
-  };
+  const kind = text === "" ? "noop" : "command";
+  return { ...logEntry(index, term, index * 10, utf8ToBytes(text)), kind };
 }
 
 export function hardStateOf(term: number, votedFor?: number, commitIndex = 0): HardState {

@@ -1,5 +1,3 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import path from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -9,19 +7,17 @@ import { FencedTable } from "../../src/cli/demo/fenced-table.ts";
 import type { Write } from "../../src/cli/demo/store.ts";
 import type { FenceToken } from "../../src/library/fence/index.ts";
 import { span } from "../client/support.ts";
+import { testFolder } from "../kit/folders.ts";
 
 let folder: string;
 let table: FencedTable;
 
 beforeEach(async () => {
-  folder = await mkdtemp(path.join(tmpdir(), "cadastre-table-"));
+  folder = testFolder();
   table = await FencedTable.open(path.join(folder, "values"));
 });
 
-afterEach(async () => {
-  await table.close();
-  await rm(folder, { recursive: true });
-});
+afterEach(() => table.close());
 
 async function restart(): Promise<void> {
   await table.close();

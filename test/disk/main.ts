@@ -6,7 +6,8 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
+import { wholeNumber } from "../sim/runner/whole-number.ts";
 import { FACTS } from "./facts.ts";
 import { PLANTED, tryPlanted } from "./planted.ts";
 import { type Image, writeImage } from "./replayed-disk.ts";
@@ -89,11 +90,6 @@ function onViolation({ script, fault, where, what }: Violation, image: Image): v
   writeImage(image, files);
   const part = script === "crowded" ? "appends" : `states --seed ${script} --states 1`;
   fail(`${fault}, ${where}: ${what}\n  kept in ${files}; npm run disks -- --only ${part}`);
-}
-
-function wholeNumber(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError("Give a whole number from 1.");
-  return Number(text);
 }
 
 function fail(line: string): void {

@@ -19,6 +19,7 @@ import {
   type CursorFrame,
   type Snapshot,
   WatchCursor,
+  type WatchCursorOptions,
 } from "../../src/directory/fanout/watch-cursor.ts";
 import type { RangeRecord } from "../../src/directory/machine/shard/types.ts";
 import { sameRecord } from "../../src/directory/machine/shard/ranges/store/statuses.ts";
@@ -27,13 +28,26 @@ import { inShort, ShardRun } from "./shard-run.ts";
 const ENTRIES = 170;
 
 type WatcherOptions = Pick<
-  ConstructorParameters<typeof WatchCursor>[0],
+  WatchCursorOptions,
   "frameBytesMax" | "failIfCompacted" | "everyRevision"
 >;
 
 function snapshotOf(run: ShardRun, filter?: WatchFilter): Snapshot {
   const records = filter === undefined ? run.present() : run.matching(filter);
   return { revision: run.history.revision, records };
+}
+
+function cursorOf(run: ShardRun, more: Partial<WatchCursorOptions>): WatchCursor {
+  return new WatchCursor({
+    filter: { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined },
+    history: run.history,
+    snapshot: () => snapshotOf(run),
+    frameBytesMax: 1_000_000,
+    resumeAfter: undefined,
+    failIfCompacted: true,
+    everyRevision: true,
+    ...more,
+  });
 }
 
 /** A client: builds its table from frames, and knows only what frames and tokens tell. */
@@ -292,14 +306,10 @@ test("snapshots that are installed under watches are told as marked fresh ones (
 test("whoever loses a range to a successor is told by the same entry whose it is now", () => {
   const run = new ShardRun(3, { changesMax: 10_000, revisionsMax: 10_000 });
   const filter = { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: "a" };
-  const cursor = new WatchCursor({
+  const cursor = cursorOf(run, {
     filter,
-    history: run.history,
     snapshot: () => snapshotOf(run, filter),
-    frameBytesMax: 1_000_000,
     resumeAfter: run.revision,
-    failIfCompacted: true,
-    everyRevision: true,
   });
   let lost = 0;
   for (let entry = 0; entry < 2_000; entry++) {
@@ -324,15 +334,7 @@ test("a frame holds whole revisions up to its size, and one that is too large go
   for (let entry = 0; entry < 120; entry++) run.step();
   const total = [...run.changeCounts.values()].reduce((sum, count) => sum + count, 0);
   for (const frameBytesMax of [1, 700, 1_000_000]) {
-    const cursor = new WatchCursor({
-      filter: { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined },
-      history: run.history,
-      snapshot: () => snapshotOf(run),
-      frameBytesMax,
-      resumeAfter: 0 as Revision,
-      failIfCompacted: true,
-      everyRevision: true,
-    });
+    const cursor = cursorOf(run, { frameBytesMax, resumeAfter: 0 as Revision });
     const counts = new Map<number, number>();
     let frames = 0;
     for (let frame = cursor.next(); frame !== undefined; frame = cursor.next()) {
@@ -352,15 +354,7 @@ test("a frame holds whole revisions up to its size, and one that is too large go
 test("a token of the future is not taken back: what it covers is never told again", () => {
   const run = new ShardRun(5, { changesMax: 1_000, revisionsMax: 1_000 });
   const resumeAfter = 60 as Revision;
-  const cursor = new WatchCursor({
-    filter: { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined },
-    history: run.history,
-    snapshot: () => snapshotOf(run),
-    frameBytesMax: 1_000_000,
-    resumeAfter,
-    failIfCompacted: false,
-    everyRevision: true,
-  });
+  const cursor = cursorOf(run, { resumeAfter, failIfCompacted: false });
   while (run.revision < 60) {
     run.step();
     expect(cursor.next()).toBeUndefined();
@@ -378,15 +372,7 @@ test("a snapshot that is taken while the history runs on goes on where it stood"
   const run = new ShardRun(7, { changesMax: 1_000, revisionsMax: 1_000 });
   for (let entry = 0; entry < 40; entry++) run.step();
   const takenAt = run.revision;
-  const cursor = new WatchCursor({
-    filter: { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined },
-    history: run.history,
-    snapshot: () => snapshotOf(run),
-    frameBytesMax: 1,
-    resumeAfter: undefined,
-    failIfCompacted: false,
-    everyRevision: true,
-  });
+  const cursor = cursorOf(run, { frameBytesMax: 1, failIfCompacted: false });
   const records: RangeRecord[] = [];
   for (;;) {
     const frame = cursor.next();
@@ -419,15 +405,7 @@ test("of an import a watch looks at no more than it tells, however large it is (
   const resumeAfter = run.revision;
   const revision = (resumeAfter + 1) as Revision;
   run.history.add(revision, [{ cause: "imported", keyspaceId: 1, changes }]);
-  const cursor = new WatchCursor({
-    filter: { keyspaceId: undefined, span: WHOLE_SPAN, nodeId: undefined },
-    history: run.history,
-    snapshot: () => snapshotOf(run),
-    frameBytesMax: 2_000,
-    resumeAfter,
-    failIfCompacted: true,
-    everyRevision: false,
-  });
+  const cursor = cursorOf(run, { frameBytesMax: 2_000, resumeAfter, everyRevision: false });
   expect(cursor.takesLong).toBe(true);
   expect(cursor.next()).toMatchObject({ kind: "changes", revision, continues: true });
   expect(looks).toBeLessThan(100);

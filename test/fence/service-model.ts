@@ -22,6 +22,15 @@ interface ModelRange {
   mustHold: number;
 }
 
+const UNOWNED = {
+  epoch: 0,
+  node: undefined,
+  deadlineMs: 0,
+  successor: undefined,
+  handOver: 0,
+  mustHold: 0,
+};
+
 export class ServiceModel {
   leaseMs = LEASE_MS;
   /** The keyspace's mode is affinity. */
@@ -30,28 +39,8 @@ export class ServiceModel {
   logTimeMs = 0;
   revision = 10;
   readonly ranges: ModelRange[] = [
-    {
-      id: "r0",
-      start: "",
-      end: "m",
-      epoch: 0,
-      node: undefined,
-      deadlineMs: 0,
-      successor: undefined,
-      handOver: 0,
-      mustHold: 0,
-    },
-    {
-      id: "r1",
-      start: "m",
-      end: "",
-      epoch: 0,
-      node: undefined,
-      deadlineMs: 0,
-      successor: undefined,
-      handOver: 0,
-      mustHold: 0,
-    },
+    { id: "r0", start: "", end: "m", ...UNOWNED },
+    { id: "r1", start: "m", end: "", ...UNOWNED },
   ];
   /** Frames that the watch of node n1 has not delivered yet. */
   readonly frames: api.WatchFrame[] = [];

@@ -4,8 +4,9 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../src/common/base/brands.ts";
+import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
 import type { Cause, RangeRecord, RevisionChanges } from "../../src/common/wire/api.ts";
+import { record as plainRecord } from "../client/support.ts";
 import { judge, type Operation, type Witness } from "./judge.ts";
 
 interface Shape {
@@ -17,24 +18,8 @@ interface Shape {
 
 function record({ epoch = 0, owner, revision = 3, accepted = 0 }: Shape): RangeRecord {
   return {
-    descriptor: {
-      rangeId: "1.3.0",
-      keyspace: "k",
-      span: { startKey: new Uint8Array(0), endKey: undefined },
-      epoch: epoch as Epoch,
-      owner: owner === undefined ? undefined : { nodeId: owner, incarnation: 1 as Incarnation },
-      replicas: [],
-      descriptorRevision: revision as Revision,
-      group: 1 as GroupId,
-    },
-    successor: undefined,
-    intendedNodeId: undefined,
+    ...plainRecord({ id: "1.3.0", epoch, node: owner, revision }),
     acceptedEpoch: accepted as Epoch,
-    handOverRevision: 0 as Revision,
-    overlapMs: 0,
-    mustHoldEpoch: 0 as Epoch,
-    untrustedNodeId: undefined,
-    wish: undefined,
   };
 }
 

@@ -348,7 +348,7 @@ function nodeOf(record: RangeRecord | undefined): string {
   return record?.descriptor.owner?.nodeId ?? "";
 }
 
-function revisionOf(operation: Operation): number | undefined {
+export function revisionOf(operation: Operation): number | undefined {
   if (operation.kind === "lookup") return operation.revision;
   return "revision" in operation.outcome ? operation.outcome.revision : undefined;
 }

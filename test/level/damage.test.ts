@@ -11,7 +11,8 @@ import { acceptLoss, type LevelStore, openLevelStore } from "../../src/library/l
 import { valueName } from "../../src/library/level/layout.ts";
 import { scrub } from "../../src/library/level/integrity/scrubber.ts";
 import { there } from "../there.ts";
-import { ALL, at, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, at, open } from "./stores.ts";
 
 const KEYS = Array.from({ length: 300 }, (_, key) => `k${1_000 + key}`);
 const REFUSED = "refused";
@@ -22,7 +23,7 @@ function valueOf(key: string, round: number): string {
 
 /** Three rounds of writes and deletions. Two end up in tables, and the last in the log. */
 async function filled(rounds = 3): Promise<{ folder: string; model: Map<string, string> }> {
-  const [folder, model] = [freshFolder(), new Map<string, string>()];
+  const [folder, model] = [testFolder(), new Map<string, string>()];
   for (let round = 1; round <= rounds; round++) {
     const store = await openLevelStore(folder, { logBytes: 64 * 1024 });
     const keys = KEYS.filter((_, index) => index % round === 0);
@@ -107,7 +108,7 @@ test.each(Object.entries(HARMS))(
       for (const share of name === "a missing file"
         ? [0]
         : [0, 0.2, 0.5, 0.8, 0.985, 0.997, 0.9999]) {
-        const copy = freshFolder();
+        const copy = testFolder();
         cpSync(folder, copy, { recursive: true });
         const [target, bytes] = [path.join(copy, path.basename(file)), readFileSync(file)];
         const harmed = harm(bytes, Math.floor(share * bytes.length));
@@ -251,7 +252,7 @@ test("the files of a store that is open elsewhere are left alone", async () => {
 test("an accepted loss ends the refusals, and a drop ends the damage", async () => {
   const { folder, model } = await filled();
   expect(await acceptLoss(folder)).toBeUndefined();
-  await expect(acceptLoss(freshFolder())).rejects.toThrow("there is no store");
+  await expect(acceptLoss(testFolder())).rejects.toThrow("there is no store");
   flip(there(filesOf(folder, /\.ldb$/)[0]), inValue("k1145", 1));
   expect(await acceptLoss(folder)).toMatch(/wrong checksum/);
   const store = await open(folder);
@@ -267,7 +268,7 @@ test("an accepted loss ends the refusals, and a drop ends the damage", async () 
 
 /** Six tables or so, of which all but the first have only values. One has a rotten key. */
 async function large(): Promise<{ folder: string; names: string[]; rotten: string }> {
-  const folder = freshFolder();
+  const folder = testFolder();
   const entries = Array.from({ length: 2_000 }, (_, index) => {
     const key = createHash("sha1").update(String(index)).digest();
     return { key, value: createHash("shake128", { outputLength: 5_000 }).update(key).digest() };
@@ -315,7 +316,7 @@ test("damage that a compaction has hidden before its check is found at the next 
 });
 
 test("a log that was cut short is noticed, also if the store's first batch was empty", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const before = await openLevelStore(folder);
   await before.drop({ ...ALL, namespace: "other" });
   await before.put(at("k1000"), "value");

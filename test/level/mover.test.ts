@@ -7,7 +7,8 @@ import { compareStrings } from "../../src/common/base/collections/ordered-map.ts
 import { type Change, ChangeLog } from "../../src/index.ts";
 import { checkRangeMover, type MoverUnderTest } from "../../src/testing/index.ts";
 import { DATA, KEYS } from "../compat/stored-contents.ts";
-import { ALL, at, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, at, open } from "./stores.ts";
 
 /** Calls `after` when LevelDB has written a batch, before the store hears of it. */
 function onBatch(after: () => unknown): () => void {
@@ -53,7 +54,7 @@ async function underTest(folder: string): Promise<MoverUnderTest> {
 }
 
 test("the store passes checkRangeMover", async () => {
-  await expect(checkRangeMover(() => underTest(freshFolder()))).resolves.toBeUndefined();
+  await expect(checkRangeMover(() => underTest(testFolder()))).resolves.toBeUndefined();
 });
 
 test("concurrent writes and applies share one synced batch of about 4 MiB at most", async () => {
@@ -116,7 +117,7 @@ test("a failed batch that reached the disk is in the log after the recovery", as
 });
 
 test("a store whose files have vanished does not recover as an empty one", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const store = await open(folder);
   const heal = onBatch(() => Promise.reject(new Error("sync failed")));
   await expect(store.put(at("a"), "1")).rejects.toThrow("sync failed");
@@ -144,7 +145,7 @@ test("concurrent drops remove many pages and queued writes, and revive no receip
 });
 
 test("it opens the values and epochs of a demo node of 0.1.0", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   cpSync(path.join(DATA, "demo/values"), folder, { recursive: true });
   const store = await open(folder);
   const { entries } = await store.scan(at("", { keyspace: "local" }));
@@ -155,7 +156,7 @@ test("it opens the values and epochs of a demo node of 0.1.0", async () => {
 });
 
 test("records in the base64 of 0.2.0 stay readable beside new ones", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const db = new Level(folder);
   const receipt = { id: "old", key: Uint8Array.of(97), result: Uint8Array.of(1) };
   const { put } = new ChangeLog().append([set("a"), set("a"), { ...set("a"), receipt }]);

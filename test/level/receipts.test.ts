@@ -4,7 +4,8 @@ import { Database } from "../../src/library/level/database.ts";
 import { Batch } from "../../src/library/level/group-commit.ts";
 import type { LevelStore } from "../../src/library/level/index.ts";
 import { findReceipt } from "../../src/library/replication/store/reading.ts";
-import { ALL, at, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, at, open } from "./stores.ts";
 
 const OPTIONS = { logBytes: 64 * 1024 };
 const MINUTE_MS = 60_000;
@@ -35,7 +36,7 @@ async function idsIn(store: LevelStore) {
 }
 
 test("a receipt lasts five minutes of the store's time, and the reach tells what has expired", async () => {
-  const [pass, folder] = [controlTime(), freshFolder()];
+  const [pass, folder] = [controlTime(), testFolder()];
   let store = await open(folder, OPTIONS);
   const reopen = async (afterMs: number, retentionMs?: number) => {
     await store.put(at("other"), "");
@@ -70,7 +71,7 @@ test("a receipt lasts five minutes of the store's time, and the reach tells what
 });
 
 test("the receipts of another table do not push changes out of the log", async () => {
-  const store = await open(freshFolder(), OPTIONS);
+  const store = await open(testFolder(), OPTIONS);
   await store.put(at("a"), "1");
   await receive(
     store,
@@ -87,7 +88,7 @@ test.each([
   [0, undefined],
   [0, 0],
 ])("the later receipt of an id counts, with ages %s and then %s", async (first, second) => {
-  const store = await open(freshFolder(), OPTIONS);
+  const store = await open(testFolder(), OPTIONS);
   await receive(store, ["voided"], first);
   await receive(store, ["voided"], second, Buffer.of());
   await receive(store, ["redone"], first, Buffer.of());
@@ -103,7 +104,7 @@ test.each([
 });
 
 test("an id that is not in the table costs no read, and none that is there is missed", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const before = await open(folder, OPTIONS);
   await receive(before, ["old"], 0);
   await before.close();

@@ -3,14 +3,15 @@ import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { middleKey } from "../../src/library/replication/store/middle.ts";
-import { ALL, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, open } from "./stores.ts";
 
 test.each([
   ["small values in the write buffer", 4_000, 500],
   ["large values in the write buffer", 40, 100_000],
   ["values of which most are flushed", 160, 2 ** 18],
 ])("%s count once, also after a restart", async (_, count, valueBytes) => {
-  const folder = freshFolder();
+  const folder = testFolder();
   let store = await open(folder);
   const keys = Array.from({ length: count }, (_one, at) => `row${10_000 + ((at * 37) % count)}`);
   for (let from = 0; from < count; from += count / 20) {

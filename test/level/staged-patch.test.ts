@@ -1,17 +1,14 @@
 // A staged patch in a real store, with the largest values and a log that is smaller than one.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { openLevelStore } from "../../src/library/level/index.ts";
 import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
 import { entryOf, isEmpty, PAGE_BYTES } from "../../src/library/replication/store/reading.ts";
 import { StagedPatch } from "../../src/library/replication/store/staged-patch.ts";
+import { testFolder } from "../kit/folders.ts";
 
 test("a patch of 8 MiB values that broke off is finished when the store reopens", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "cadastre-patch-"));
-  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const dir = testFolder();
   const open = async () => {
     const store = await openLevelStore(dir, { logBytes: PAGE_BYTES });
     return { store, holdings: await Holdings.load(store), pageBytes: PAGE_BYTES };

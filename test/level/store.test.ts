@@ -4,7 +4,8 @@ import { positionOf } from "../../src/common/keys/index.ts";
 import { openLevelStore, type ScanOptions } from "../../src/library/level/index.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 import { there } from "../there.ts";
-import { ALL, at, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, at, open } from "./stores.ts";
 
 /** A node that remembers no results, so that every repeat is answered from its receipt. */
 async function served() {
@@ -21,7 +22,7 @@ async function served() {
 }
 
 test("strings, bytes and empty values are kept, and close finishes the writes", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const store = await open(folder);
   const values = ["grün", Uint8Array.of(0, 255), "", "gone"];
   const writes = values.map((value, key) => store.put(at(String(key)), value));
@@ -96,7 +97,7 @@ test("putAll is one change with one receipt", async () => {
 });
 
 test("concurrent updates lose nothing, and one that throws changes nothing", async () => {
-  const store = await open(freshFolder(), { logBytes: 128 * 1024 });
+  const store = await open(testFolder(), { logBytes: 128 * 1024 });
   const counts = Array.from({ length: 200 }, (_, count) => count);
   const add = (count: number): Promise<number> =>
     store.update(at("n"), (old) => {
@@ -128,7 +129,7 @@ test("a scan pages through the admitted range and never leaves it", async () => 
 });
 
 test("bad input is rejected with its remedy, and writes nothing", async () => {
-  const folder = freshFolder();
+  const folder = testFolder();
   const store = await open(folder);
   await expect(openLevelStore(folder)).rejects.toThrow("no other store has open");
   await expect(openLevelStore("")).rejects.toThrow("pass a path");

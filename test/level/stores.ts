@@ -1,7 +1,4 @@
 // Stores in temporary folders, and contexts as a node would make them.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import path from "node:path";
 import { onTestFinished } from "vitest";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import { type Key, keyToBytes } from "../../src/common/base/key.ts";
@@ -12,17 +9,12 @@ import {
   type LevelStoreOptions,
   openLevelStore,
 } from "../../src/library/level/index.ts";
+import { testFolder } from "../kit/folders.ts";
 
 export const ALL: DataRange = { namespace: "kv", span: WHOLE_SPAN };
 
-export function freshFolder(): string {
-  const folder = mkdtempSync(path.join(tmpdir(), "cadastre-level-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
-
 export async function open(
-  folder: string = freshFolder(),
+  folder: string = testFolder(),
   options: LevelStoreOptions = {},
 ): Promise<LevelStore> {
   const store = await openLevelStore(folder, options);

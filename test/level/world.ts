@@ -6,7 +6,8 @@ import { Database } from "../../src/library/level/database.ts";
 import type { LevelStore } from "../../src/library/level/index.ts";
 import { type Key, World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
-import { ALL, freshFolder, open } from "./stores.ts";
+import { testFolder } from "../kit/folders.ts";
+import { ALL, open } from "./stores.ts";
 
 export class LevelWorld extends World {
   readonly stores = new Map<string, LevelStore>();
@@ -16,7 +17,7 @@ export class LevelWorld extends World {
   /** Node "a" owns all of keyspace "kv". A PUT stores its body, and a GET lists keys. */
   static async start(ids: string, terms: KeyspaceOptions, first?: LevelStore): Promise<LevelWorld> {
     const stores = [];
-    for (const id of ids) stores.push((id === "a" && first) || (await open(freshFolder())));
+    for (const id of ids) stores.push((id === "a" && first) || (await open(testFolder())));
     const world = new LevelWorld();
     world.#waitForDisks();
     const kind = terms.partitions === undefined ? "range" : "hash";

@@ -1,5 +1,4 @@
-import { createPeerNetwork, type PeerNetwork } from "../../src/directory/net/peer-network.ts";
-import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
+import type { PeerNetwork } from "../../src/directory/net/peer-network.ts";
 import type { ServerId } from "../../src/common/base/brands.ts";
 import {
   type ConformanceCluster,
@@ -8,14 +7,7 @@ import {
   REFUSE_FORWARD,
   transportConformance,
 } from "../conformance/transport.ts";
-import {
-  CLUSTER,
-  id,
-  realClock,
-  realTimers,
-  recordingLogger,
-  until,
-} from "../integration/net/support.ts";
+import { closeAll, id, startServer, until } from "../integration/net/support.ts";
 
 transportConformance(startCluster);
 
@@ -24,19 +16,10 @@ async function startCluster(): Promise<ConformanceCluster> {
   const start = async (value: number): Promise<ConformanceServer> => {
     const self = id.server(value);
     const events = recordingEvents();
-    const network = await createPeerNetwork({
+    const { network } = await startServer({
       self,
-      clusterId: CLUSTER,
-      standing: volatileStanding(`store ${value}`),
-      listen: "127.0.0.1:0",
-      peers: [],
       events,
       onForward: (from, call) => server.onForward(from, call),
-      snapshots: { openFile: () => Promise.resolve(undefined) },
-      snapshotBytesPerSecond: 1e9,
-      logger: recordingLogger(),
-      clock: realClock,
-      timers: realTimers,
     });
     networks.set(self, network);
     const { transport, forwarder } = network;
@@ -62,7 +45,7 @@ async function startCluster(): Promise<ConformanceCluster> {
       await networks.get(self)?.close();
     },
     close: async () => {
-      await Promise.all([...networks.values()].map((network) => network.close()));
+      await closeAll();
     },
   };
 }

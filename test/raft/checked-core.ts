@@ -4,14 +4,8 @@
  */
 
 import { assert, defined } from "../../src/common/base/assert.ts";
-import type {
-  LogIndex,
-  LogTimeMs,
-  MonotonicMs,
-  ReplicaId,
-  Term,
-} from "../../src/common/base/brands.ts";
-import { EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { RaftCore } from "../../src/directory/raft/core.ts";
 import type { Input } from "../../src/directory/raft/input.ts";
 import { checkBasic, checkStep } from "../../src/directory/raft/inspect/invariants.ts";
@@ -19,6 +13,7 @@ import type { Message } from "../../src/directory/raft/messages.ts";
 import type { Output, Persist } from "../../src/directory/raft/output.ts";
 import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
 import { type Entry, LOG_START, type RaftConfig } from "../../src/directory/raft/types.ts";
+import { logEntry } from "../kit/values.ts";
 import { type ConfigChanges, firstConfiguration, raftConfig } from "./raft-config.ts";
 
 export interface Start {
@@ -172,13 +167,7 @@ export function replica(id: number): ReplicaId {
 }
 
 export function entry(term: number, index: number, timeMs = 0): Entry {
-  return {
-    index: index as LogIndex,
-    term: term as Term,
-    kind: "command",
-    timeMs: timeMs as LogTimeMs,
-    payload: EMPTY_BYTES,
-  };
+  return logEntry(index, term, timeMs);
 }
 
 export function preVote(fields: {

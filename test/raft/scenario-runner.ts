@@ -7,13 +7,7 @@
  */
 
 import { assert, defined } from "../../src/common/base/assert.ts";
-import type {
-  LogIndex,
-  LogTimeMs,
-  MonotonicMs,
-  ReplicaId,
-  Term,
-} from "../../src/common/base/brands.ts";
+import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import {
   type Configuration,
@@ -33,6 +27,7 @@ import {
 } from "../../src/directory/raft/types.ts";
 import { RaftCheckers } from "../sim/raft/raft-checkers.ts";
 import { SimDisk } from "../sim/raft/raft-disk.ts";
+import { logEntry } from "../kit/values.ts";
 import type { Given } from "./checked-core.ts";
 import { raftConfig } from "./raft-config.ts";
 import { configurationToText, messageToText, outputToText } from "./step-text.ts";
@@ -230,13 +225,7 @@ export class ScenarioRunner {
   /** Equal index and term is the same entry, as after replication. */
   #entryOf(index: number, term: number): Entry {
     const key = `${index}:${term}`;
-    const known = this.#entries.get(key) ?? {
-      index: index as LogIndex,
-      term: term as Term,
-      kind: "command",
-      timeMs: 0 as LogTimeMs,
-      payload: utf8ToBytes(key),
-    };
+    const known = this.#entries.get(key) ?? logEntry(index, term, 0, utf8ToBytes(key));
     this.#entries.set(key, known);
     return known;
   }

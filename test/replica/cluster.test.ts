@@ -5,9 +5,8 @@ import { Prng } from "../../src/common/base/prng.ts";
 import type { ServerId } from "../../src/common/base/brands.ts";
 import type { SubmitOutcome } from "../../src/directory/replica/requests/group-access.ts";
 import { Cluster, type CountingServer, type Disk, SERVERS } from "./cluster.ts";
-import { GROUP } from "./lone-replica.ts";
+import { GROUP, watchOutcome } from "./lone-replica.ts";
 import { add, type CountAnswer } from "./counting-machine.ts";
-import { watchOutcome } from "./lone-replica.ts";
 
 test("what one server is asked, all apply in one order, wherever it came in", async () => {
   const cluster = new Cluster();

@@ -16,8 +16,9 @@ import {
 } from "../../src/testing/memory/memory-snapshots.ts";
 import { MemoryNetwork } from "../../src/testing/memory/memory-transport.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { QUIET } from "../kit/values.ts";
 import { type CountAnswer, CountingMachine, type CountRequest } from "./counting-machine.ts";
-import { GROUP, QUIET, RAFT, TICK_MS } from "./lone-replica.ts";
+import { GROUP, RAFT, TICK_MS } from "./lone-replica.ts";
 
 export const SERVERS: readonly ServerId[] = [1, 2, 3].map((id) => id as ServerId);
 

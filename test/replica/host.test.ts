@@ -9,8 +9,9 @@ import {
   replicaOf,
   serverOf,
 } from "../../src/directory/replica/host.ts";
+import { QUIET } from "../kit/values.ts";
 import { add } from "./counting-machine.ts";
-import { LoneReplica, QUIET, TICK_MS, watchOutcome } from "./lone-replica.ts";
+import { LoneReplica, TICK_MS, watchOutcome } from "./lone-replica.ts";
 
 const MESSAGE: Message = { kind: "requestVoteReply", term: 1 as Term, granted: false };
 

@@ -1,13 +1,6 @@
 /** One replica of three whose peers are the test: it sees all messages and sends what it likes. */
 
-import type {
-  GroupId,
-  LogIndex,
-  LogTimeMs,
-  MonotonicMs,
-  ReplicaId,
-  Term,
-} from "../../src/common/base/brands.ts";
+import type { GroupId, MonotonicMs, ReplicaId, Term } from "../../src/common/base/brands.ts";
 import { configurationOf } from "../../src/directory/raft/configuration.ts";
 import type { Message } from "../../src/directory/raft/messages.ts";
 import type { Transition } from "../../src/directory/raft/output.ts";
@@ -25,6 +18,7 @@ import {
   type SnapshotOperation,
 } from "../../src/testing/memory/memory-snapshots.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
+import { appendOf, type AppendPlace, logEntry, QUIET } from "../kit/values.ts";
 import { add, type CountAnswer, CountingMachine, type CountRequest } from "./counting-machine.ts";
 import { Gate } from "./gate.ts";
 
@@ -50,7 +44,6 @@ export const RAFT: Omit<ReplicaOptions<CountRequest, CountAnswer, string>["raft"
   pendingReadsMax: 100,
 };
 
-export const QUIET = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 function ignore(): void {}
 
 export class LoneReplica {
@@ -200,20 +193,16 @@ export class LoneReplica {
   }
 
   /** PEER leads a later term, and this replica's log ends at `prev` with these entries after it. */
-  async follow(
-    entries: readonly Entry[],
-    place: { readonly term: number; readonly prev: [number, number]; readonly commit: number },
-  ): Promise<void> {
-    await this.receive(PEER, {
-      kind: "appendEntries",
-      term: place.term as Term,
-      prevIndex: place.prev[0] as LogIndex,
-      prevTerm: place.prev[1] as Term,
-      commitIndex: place.commit as LogIndex,
-      entries,
-    });
+  async follow(entries: readonly Entry[], place: AppendPlace): Promise<void> {
+    await this.receive(PEER, appendOf(entries, place));
     await this.flush();
   }
+}
+
+export async function loneLeader(...given: ConstructorParameters<typeof LoneReplica>) {
+  const lone = new LoneReplica(...given);
+  await lone.lead();
+  return lone;
 }
 
 function isKind<K extends Message["kind"]>(
@@ -245,13 +234,7 @@ function firstOf(replicas: readonly LoadedReplica[]): LoadedReplica {
 }
 
 export function entry(index: number, term: number, payload?: Uint8Array): Entry {
-  return {
-    index: index as LogIndex,
-    term: term as Term,
-    kind: payload === undefined ? "noop" : "command",
-    timeMs: 0 as LogTimeMs,
-    payload: payload ?? new Uint8Array(0),
-  };
+  return { ...logEntry(index, term, 0, payload), kind: payload === undefined ? "noop" : "command" };
 }
 
 export function addBytes(amount: number): Uint8Array {

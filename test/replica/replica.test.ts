@@ -3,8 +3,17 @@
 import { expect, test } from "vitest";
 import type { LogIndex, Term } from "../../src/common/base/brands.ts";
 import type { Message } from "../../src/directory/raft/messages.ts";
+import { appendOf } from "../kit/values.ts";
 import { add } from "./counting-machine.ts";
-import { addBytes, entry, LoneReplica, OTHER, PEER, watchOutcome } from "./lone-replica.ts";
+import {
+  addBytes,
+  entry,
+  loneLeader,
+  LoneReplica,
+  OTHER,
+  PEER,
+  watchOutcome,
+} from "./lone-replica.ts";
 
 const VOTE: Message = {
   kind: "requestVote",
@@ -29,14 +38,10 @@ test("a vote leaves only when it is on disk", async () => {
 
 test("an acknowledgement leaves only when its entries are on disk, in order of the writes", async () => {
   const lone = new LoneReplica();
-  const append = (index: number): Message => ({
-    kind: "appendEntries",
-    term: 1 as Term,
-    prevIndex: (index - 1) as LogIndex,
-    prevTerm: (index === 1 ? 0 : 1) as Term,
-    commitIndex: 0 as LogIndex,
-    entries: [entry(index, 1, addBytes(1))],
-  });
+  const append = (index: number): Message => {
+    const prev = [index - 1, index === 1 ? 0 : 1] as const;
+    return appendOf([entry(index, 1, addBytes(1))], { term: 1, prev, commit: 0 });
+  };
   for (const index of [1, 2, 3]) await lone.receive(PEER, append(index));
   // A repeat needs no write of its own, and still vouches for what is under way.
   await lone.receive(PEER, append(3));
@@ -55,8 +60,7 @@ test("an acknowledgement leaves only when its entries are on disk, in order of t
 });
 
 test("a proposal is answered once it is committed and applied, with the machine's answer", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const outcomes = [3, 4].map((amount) =>
     watchOutcome(lone.replica.propose(add(amount), lone.deadline(1_000))),
   );
@@ -79,8 +83,7 @@ test("a replica that does not lead refuses proposals: certainly without effect",
 });
 
 test("at its deadline a proposal's outcome is unknown, and it may be applied afterwards", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const outcome = watchOutcome(lone.replica.propose(add(3), lone.deadline(30)));
   await lone.ticks(2);
   expect(outcome.value).toBeUndefined();
@@ -95,8 +98,7 @@ test("at its deadline a proposal's outcome is unknown, and it may be applied aft
 });
 
 test("a proposal that still waits to be appended at its deadline is dropped", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const outcome = watchOutcome(lone.replica.propose(add(3), lone.deadline(0)));
   // The tick comes before the flush.
   lone.replica.tick();
@@ -107,8 +109,7 @@ test("a proposal that still waits to be appended at its deadline is dropped", as
 });
 
 test("a proposal is lost for certain only when another entry was applied in its place", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { term } = lone;
   const outcome = watchOutcome(lone.replica.propose(add(3), lone.deadline(10_000)));
   await lone.flush();
@@ -126,8 +127,7 @@ test("a proposal is lost for certain only when another entry was applied in its 
 });
 
 test("an entry that left this log, and whose place is taken by a new proposal, is unknown", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { term } = lone;
   const first = watchOutcome(lone.replica.propose(add(3), lone.deadline(10_000)));
   await lone.flush();
@@ -253,8 +253,7 @@ test("Expire is proposed by a ready leader when something is due, and one at a t
 });
 
 test("a command that cannot be read stops the replica exactly there, and takes nothing in", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { term } = lone;
   const index = lone.replica.core.lastIndex;
   const unknown = entry(index + 1, term + 1, new Uint8Array([99]));
@@ -285,8 +284,7 @@ test("a command that cannot be read stops the replica exactly there, and takes n
 });
 
 test("a halted leader appends nothing of what it has just refused", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { term } = lone;
   void lone.replica.proposeEncoded(new Uint8Array([99]), lone.deadline(1_000));
   await lone.flush();
@@ -306,8 +304,7 @@ test("a halted leader appends nothing of what it has just refused", async () => 
 });
 
 test("stop answers everyone, those who come afterwards included", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { replica } = lone;
   const index = (replica.core.lastIndex + 5) as LogIndex;
   const inLog = watchOutcome(replica.propose(add(1), lone.deadline(9_000)));
@@ -339,8 +336,7 @@ test("stop answers everyone, those who come afterwards included", async () => {
 });
 
 test("more proposals than fit are refused as overloaded, and none is left without an answer", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const outcomes = Array.from({ length: 10_050 }, () =>
     watchOutcome(lone.replica.propose(add(1), lone.deadline(1_000))),
   );
@@ -356,8 +352,7 @@ test("more proposals than fit are refused as overloaded, and none is left withou
 });
 
 test("a replica that restarts applies again what it knew to be committed, and only that", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   for (const amount of [1, 2]) {
     void lone.replica.propose(add(amount), lone.deadline(1_000));
     await lone.acknowledge();

@@ -4,14 +4,23 @@ import { expect, test } from "vitest";
 import type { LogIndex } from "../../src/common/base/brands.ts";
 import type { ForwardAnswer } from "../../src/directory/replica/ports.ts";
 import { OLD_LEADER_GRACE_MS } from "../../src/directory/replica/requests/forwards.ts";
+import { appendOf } from "../kit/values.ts";
 import { accessOf } from "./cluster.ts";
 import { add } from "./counting-machine.ts";
 import { serverOf } from "../../src/directory/replica/host.ts";
-import { addBytes, entry, LoneReplica, OTHER, PEER, SELF, watchOutcome } from "./lone-replica.ts";
+import {
+  addBytes,
+  entry,
+  loneLeader,
+  LoneReplica,
+  OTHER,
+  PEER,
+  SELF,
+  watchOutcome,
+} from "./lone-replica.ts";
 
 test("while a write is under way, the calls that come until the sockets were read share an append", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   lone.take("appendEntries");
   lone.holdsSlices = true;
   for (let call = 0; call < 10; call++) {
@@ -36,14 +45,7 @@ test("a follower submits its write before it applies what the same append commit
   await lone.receive(
     PEER,
     { kind: "heartbeat", term, commitIndex: index, round: 0 },
-    {
-      kind: "appendEntries",
-      term,
-      prevIndex: index,
-      prevTerm: term,
-      commitIndex: index,
-      entries: [entry(2, 1, addBytes(1))],
-    },
+    appendOf([entry(2, 1, addBytes(1))], { term, prev: [index, term], commit: index }),
   );
   expect(storedWhenApplied).toEqual([2]);
 });

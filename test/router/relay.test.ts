@@ -13,7 +13,8 @@ import { refusal } from "../../src/common/wire/refusal.ts";
 import { addKeyspace, clusterWith, grant, join } from "../kit/virtual/calls.ts";
 import { VirtualClients } from "../kit/virtual/clients.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
-import { endOf, open, pull, watchRequest } from "../server/watch/watch-table.ts";
+import { endOf, open, pull } from "../server/watch/watch-table.ts";
+import { watchRequest } from "../kit/values.ts";
 
 /** A server ends its watches so long after it last heard a quorum. */
 const SERVER_CUT_OFF_MS = 3_000;

@@ -3,11 +3,11 @@
 import { expect, test } from "vitest";
 import type { GroupId, Revision } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { WatchFrame } from "../../src/common/wire/api.ts";
 import { clusterWith, SETTINGS } from "../kit/virtual/calls.ts";
 import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
+import { watchRequest } from "../kit/values.ts";
 
 const key = utf8ToBytes("k");
 
@@ -77,16 +77,7 @@ test("a watch grows to all shards, and misses and repeats nothing while servers 
 test("a released library's watch ends when shards are enabled, and is then denied", async () => {
   const { cluster, enable } = await threeShards();
   const { directory } = cluster.at(await cluster.leader(SHARD));
-  const request = {
-    keyspace: undefined,
-    span: WHOLE_SPAN,
-    nodeId: undefined,
-    resumeToken: undefined,
-    failIfCompacted: false,
-    everyRevision: false,
-    withAddresses: false,
-    promptProgress: false,
-  };
+  const request = watchRequest({ keyspace: undefined });
   const endOf = async () => {
     for await (const frame of directory.watch(request, {})) if (!frame.ok) return frame.error;
     return undefined;

@@ -1,15 +1,15 @@
 // The writer of a service's output, on a real named pipe whose reader stalls, leaves and returns.
 import { execFileSync } from "node:child_process";
-import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
-import os from "node:os";
+import { closeSync, constants, openSync, readSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BackgroundOutput } from "../../src/directory/server/process/background-output.ts";
+import { testFolder } from "../kit/folders.ts";
 
 const MIB = 1024 * 1024;
 
 function pipe() {
-  const folder = mkdtempSync(path.join(os.tmpdir(), "cadastre-output-"));
+  const folder = testFolder();
   const file = path.join(folder, "pipe");
   execFileSync("mkfifo", [file]);
   const openReader = (): number => openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -22,7 +22,6 @@ function pipe() {
   onTestFinished(() => {
     closeSync(reader);
     closeSync(writer);
-    rmSync(folder, { recursive: true });
   });
   return {
     output,

@@ -10,7 +10,7 @@ import { createPeerNetwork, type PeerNetwork } from "../../src/directory/net/pee
 import type { PeerStats } from "../../src/directory/net/stream/peer-link.ts";
 import { configurationOf } from "../../src/directory/raft/configuration.ts";
 import { replicaOf } from "../../src/directory/replica/host.ts";
-import type { Logger, LogStore } from "../../src/directory/replica/ports.ts";
+import type { LogStore } from "../../src/directory/replica/ports.ts";
 import {
   createServerCore,
   type ServerCore,
@@ -19,11 +19,11 @@ import { systemClock, systemTimers } from "../../src/directory/server/transport/
 import { MemoryLogStore } from "../../src/testing/memory/memory-log-store.ts";
 import { MemorySnapshotStore } from "../../src/testing/memory/memory-snapshots.ts";
 import { configOf } from "../kit/virtual/cluster.ts";
-import { peerList, until } from "../integration/net/support.ts";
+import { NOT_LEADER, peerList, until } from "../integration/net/support.ts";
+import { QUIET } from "../kit/values.ts";
 
 const GROUPS = 64;
 const SERVERS = [1, 2] as ServerId[];
-const QUIET: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 /** Nothing is sent or ended because a busy machine let time pass between two ticks. */
 const PATIENT = { keepAliveMs: 100_000, silenceMsMax: 600_000 };
 
@@ -106,8 +106,6 @@ async function startServer(
   running.push(server);
   return server;
 }
-
-const NOT_LEADER = { kind: "failed", outcome: "notApplied", reason: "notLeader" } as const;
 
 /** All that one turn submits is one write, done soon after. */
 function prompt(store: MemoryLogStore): LogStore {

@@ -16,6 +16,7 @@ import { DutyRunner } from "../../src/directory/server/groups/duty-runner.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { clusterWith, others } from "../kit/virtual/calls.ts";
 import { ROOT, SHARD, type VirtualCluster, WAIT } from "../kit/virtual/cluster.ts";
+import { QUIET } from "../kit/values.ts";
 
 const SETTLE_MS = 9_600;
 const SELF = 1 as ServerId;
@@ -79,7 +80,6 @@ class Fixture {
 
   constructor(groups: number) {
     this.groups = Array.from({ length: groups }, (_, group) => new FakeGroup(group));
-    const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
     const { duties } = new LeaderSpreader({
       self: SELF,
       groups: () => this.groups,
@@ -88,7 +88,7 @@ class Fixture {
       isReachable: (server) => !this.unreached.has(server),
       wantsNoGroups: (server) => this.slow.has(server),
       clock: this.clock,
-      logger: quiet,
+      logger: QUIET,
       settleMs: SETTLE_MS,
       mayMove: () => this.mayMove,
       drain: this.drain.signal,

@@ -1,17 +1,11 @@
 /** What a server has promised holds over a restart with other settings. */
 
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { takeOverPromises } from "../../src/directory/server/process/promise-file.ts";
 import { NodeFileStore } from "../../src/common/disk/node-files.ts";
-
-function newDir(): string {
-  const dir = mkdtempSync(path.join(tmpdir(), "cadastre-promise-"));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  return dir;
-}
+import { testFolder } from "../kit/folders.ts";
 
 /** Gives how long it waited. */
 async function start(dir: string, promiseMs: number): Promise<number> {
@@ -26,19 +20,19 @@ async function start(dir: string, promiseMs: number): Promise<number> {
 }
 
 test("a start with shorter promises, or with none, waits out the former ones, once", async () => {
-  const dir = newDir();
+  const dir = testFolder();
   const waitsMs: number[] = [];
   for (const promiseMs of [600, 600, 5_000, 100, 0, 0]) waitsMs.push(await start(dir, promiseMs));
   expect(waitsMs).toEqual([0, 0, 0, 5_000, 100, 0]);
 });
 
 test("without lease reads nothing is written, and nothing waited for", async () => {
-  const dir = newDir();
+  const dir = testFolder();
   expect([await start(dir, 0), readdirSync(dir)]).toEqual([0, []]);
 });
 
 test("a damaged file is not taken for no promise", async () => {
-  const dir = newDir();
+  const dir = testFolder();
   writeFileSync(path.join(dir, "promise-ms"), "");
   await expect(start(dir, 0)).rejects.toThrow("promise-ms in the data directory is damaged");
 });

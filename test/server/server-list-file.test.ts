@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { ServerListFile } from "../../src/directory/server/process/server-list-file.ts";
 import type { FileStore } from "../../src/common/disk/files.ts";
-import { QUIET } from "../replica/lone-replica.ts";
+import { QUIET } from "../kit/values.ts";
 
 function reading(readWhole: FileStore["readWhole"]): Promise<unknown> {
   return new ServerListFile({ readWhole } as FileStore, QUIET).read();

@@ -6,10 +6,10 @@
  * With --seed one seed runs in this process and prints every event, a line each.
  */
 
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { fileURLToPath } from "node:url";
+import { commit } from "../kit/processes/child.ts";
 import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
@@ -211,17 +211,6 @@ function printFailure(
   if (tally.failed.length <= LOGS_PRINTED) process.stdout.write(`${log}\n`);
   say(`seed ${seed} FAILED at commit ${commit()}: ${what}`);
   say(`again: ${commandOf(seed, chosen)}`);
-}
-
-function commit(): string {
-  try {
-    const cwd = fileURLToPath(new URL(".", import.meta.url));
-    const args = ["describe", "--always", "--dirty", "--abbrev=12"];
-    const stdio = ["ignore", "pipe", "ignore"] as const;
-    return execFileSync("git", args, { cwd, encoding: "utf8", stdio: [...stdio] }).trim();
-  } catch {
-    return "unknown";
-  }
 }
 
 function say(line: string): void {

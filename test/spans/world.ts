@@ -6,10 +6,11 @@ import type { Client } from "../../src/library/client/client.ts";
 import { RangeTable } from "../../src/library/client/watch/range-table.ts";
 import type { WatchInput } from "../../src/library/client/requests.ts";
 import type { Descriptor, WatchFrame } from "../../src/common/wire/api.ts";
-import { clusterWith, grantItem, join } from "../kit/virtual/calls.ts";
+import { clusterWith, join } from "../kit/virtual/calls.ts";
 import { routerOver, VirtualClients } from "../kit/virtual/clients.ts";
 import { SHARD, type VirtualClusterOptions } from "../kit/virtual/cluster.ts";
 import { pass } from "../kit/virtual/time.ts";
+import { grantItem } from "../kit/values.ts";
 
 export const keyspace = "demo";
 /** One in each range. All but the first are the start of theirs. */

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect } from "vitest";
 import type { ServerId } from "../../src/common/base/brands.ts";
-import type { Bytes } from "../../src/common/base/bytes.ts";
+import { type Bytes } from "../../src/common/base/bytes.ts";
 import { crc32c } from "../../src/common/base/crc32c.ts";
 import type { LogStore, Timers } from "../../src/directory/replica/ports.ts";
 import { codeOf, StorageError, type StorageErrorCode } from "../../src/common/disk/errors.ts";
@@ -26,6 +26,7 @@ import {
   type TestReplica,
 } from "../conformance/log-steps.ts";
 import type { LogStoreHarness } from "../conformance/log-store.ts";
+import { testFolder, withTempDir } from "../kit/folders.ts";
 
 export const IDENTITY: StoreIdentity = {
   clusterId: "cluster-a",
@@ -37,16 +38,6 @@ export const EXPECTED = { clusterId: "cluster-a", serverId: 1 as ServerId };
 
 /** Nothing happens later than its cause. */
 export const NO_TIMERS: Pick<Timers, "after"> = { after: () => () => {} };
-
-/** A folder that is removed when the run ends. */
-export async function withTempDir<T>(run: (dir: string) => Promise<T>): Promise<T> {
-  const dir = mkdtempSync(join(tmpdir(), "cadastre-storage-"));
-  try {
-    return await run(dir);
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
-}
 
 export async function createStore(
   dir: string,
@@ -121,14 +112,16 @@ export const FIRST_STEP = stepOf({
 });
 
 /** A closed store with FIRST_STEP, in a folder of its own. */
+export async function usedStore(dir = testFolder()): Promise<string> {
+  await createStore(dir, [replicaOf(0)]);
+  const { store } = await openStore(dir);
+  await submitAndWait(store, FIRST_STEP);
+  await store.close();
+  return dir;
+}
+
 export function withUsedStore<T>(run: (dir: string) => Promise<T>): Promise<T> {
-  return withTempDir(async (dir) => {
-    await createStore(dir, [replicaOf(0)]);
-    const { store } = await openStore(dir);
-    await submitAndWait(store, FIRST_STEP);
-    await store.close();
-    return await run(dir);
-  });
+  return withTempDir(async (dir) => run(await usedStore(dir)));
 }
 
 /** Resolves when a step was told to be durable. */
@@ -219,4 +212,10 @@ function tablesOf(dir: string): string {
 
 function failTest(error: StorageError): void {
   expect.fail(`the store failed: ${error.message}`);
+}
+
+export function flip(bytes: Bytes, bit: number): Bytes {
+  const flipped = bytes.slice();
+  flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
+  return flipped;
 }

@@ -10,8 +10,9 @@ import {
   SnapshotFiles,
 } from "../../src/directory/storage/snapshots/snapshot-files.ts";
 import { groupOf, hardStateOf, pointOf, positionOf, replicaOf } from "../conformance/log-steps.ts";
+import { withTempDir } from "../kit/folders.ts";
 import { type FileCall, FaultyFiles } from "./faulty-files.ts";
-import { storageErrorOf, withTempDir } from "./level-harness.ts";
+import { storageErrorOf } from "./level-harness.ts";
 
 interface Context {
   readonly dir: string;

@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import type { Bytes } from "../../src/common/base/bytes.ts";
 import { openLevelDb } from "../../src/directory/storage/level-db.ts";
 import { findWalDamage } from "../../src/common/disk/level/wal-check.ts";
-import { withTempDir } from "./level-harness.ts";
+import { withTempDir } from "../kit/folders.ts";
+import { flip } from "./level-harness.ts";
 
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
@@ -97,9 +98,3 @@ test("a lost block in the middle is found", () => {
   zeroed.fill(0, BLOCK_BYTES, 2 * BLOCK_BYTES);
   expect(findWalDamage(zeroed)).toBe(`a gap at byte ${BLOCK_BYTES}`);
 });
-
-function flip(bytes: Bytes, bit: number): Bytes {
-  const flipped = bytes.slice();
-  flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-  return flipped;
-}

@@ -7,6 +7,7 @@ import {
   unaskedAddresses,
 } from "../../src/directory/verdict/cluster-health.ts";
 import type { GroupStatus } from "../../src/common/wire/api.ts";
+import { listedServer } from "../cli/commands/fake-directory.ts";
 
 interface View {
   readonly role?: GroupStatus["role"];
@@ -71,13 +72,7 @@ function answer(id: number, view: View = {}): ServerAnswer {
       clusterName: "test",
       productVersion: "1",
       uptimeMs: 1_000,
-      servers: SERVERS.map((one) => ({
-        serverId: one as ServerId,
-        grpcAddress: `s${one}:1`,
-        peerAddress: "",
-        httpAddress: "",
-        reachable: reaches.includes(one),
-      })),
+      servers: SERVERS.map((one) => listedServer(one, reaches.includes(one))),
       groups: [group],
       abstention,
     },

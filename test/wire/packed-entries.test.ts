@@ -12,18 +12,12 @@ import {
   packedEntriesBytes,
   unpackEntries,
 } from "../../src/directory/net/wire/packed-entries.ts";
+import { logEntry } from "../kit/values.ts";
 
 const CONTEXT = { prevIndex: 9 as LogIndex, prevTerm: 2 as Term, term: 4 as Term };
 
 function entry(index: number, change: Partial<Entry> = {}): Entry {
-  return {
-    index: index as LogIndex,
-    term: 3 as Term,
-    kind: "command",
-    timeMs: 1_000 as LogTimeMs,
-    payload: new Uint8Array([0xca, 0xfe]),
-    ...change,
-  };
+  return { ...logEntry(index, 3, 1_000, new Uint8Array([0xca, 0xfe])), ...change };
 }
 
 function unpack(packed: Uint8Array, context = CONTEXT): Entry[] | InvalidArgument {

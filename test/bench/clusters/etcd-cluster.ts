@@ -3,10 +3,9 @@
  * by default. Only the compaction of old revisions is left out, as it is on the other side.
  */
 
-import { execFileSync } from "node:child_process";
 import path from "node:path";
 import type { Client } from "@grpc/grpc-js";
-import { type Running, startProgram } from "../../kit/processes/child.ts";
+import { type Running, startProgram, versionLine } from "../../kit/processes/child.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freeBasePort } from "../../kit/processes/ports.ts";
 import { eventually } from "../../kit/processes/waiting.ts";
@@ -143,17 +142,6 @@ function askStatus({ client }: EtcdMember) {
 async function statusOf(member: EtcdMember): Promise<Status | undefined> {
   try {
     return await askStatus(member);
-  } catch {
-    return undefined;
-  }
-}
-
-/** The first line that a program prints when asked for its version; undefined: it is not here. */
-export function versionLine(file: string, args: readonly string[]): string | undefined {
-  try {
-    return execFileSync(file, args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] })
-      .split("\n")[0]
-      ?.trim();
   } catch {
     return undefined;
   }

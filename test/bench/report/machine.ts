@@ -5,7 +5,8 @@ import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
-import { etcdVersion, versionLine } from "../clusters/etcd-cluster.ts";
+import { etcdVersion } from "../clusters/etcd-cluster.ts";
+import { versionLine } from "../../kit/processes/child.ts";
 
 const SYNC_BYTES = 512;
 const SYNC_MEASURE_MS = 500;

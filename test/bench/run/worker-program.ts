@@ -7,11 +7,12 @@ import { EtcdCluster, etcdVersion } from "../clusters/etcd-cluster.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { Profiles } from "../clusters/profiles.ts";
 import { parseOptions } from "../options.ts";
-import { endOnSignals, say } from "./lifetime.ts";
+import { endOnSignals, progressLines } from "../../kit/processes/lifetime.ts";
 import type { Answer, Order } from "./worker.ts";
 
+const say = progressLines("bench");
 const cleanups = new Cleanups();
-const isStopping = endOnSignals(cleanups);
+const isStopping = endOnSignals(cleanups, say);
 const options = parseOptions(process.argv.slice(2));
 const setting: Setting = {
   sizes: options.sizes,

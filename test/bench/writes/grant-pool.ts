@@ -14,6 +14,7 @@ import {
 } from "../../../src/common/wire/limits.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
+import { EXCLUSIVE_RANGES, grantItem as grantItemOf } from "../../kit/values.ts";
 import { keyOf, uuidOf } from "./names.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 
@@ -120,14 +121,8 @@ export class GrantPool {
   }
 }
 
-export function grantItem({ rangeId, epoch, descriptorRevision }: Descriptor): GrantItem {
-  return {
-    rangeId,
-    expectedEpoch: epoch,
-    expectedDescriptorRevision: descriptorRevision,
-    nodeId: NODE_ID,
-    incarnation: undefined,
-  };
+export function grantItem(descriptor: Descriptor): GrantItem {
+  return grantItemOf(descriptor, { nodeId: NODE_ID });
 }
 
 /** Why an answer to a Grant of unowned ranges is not what it must be; undefined: it is. */
@@ -152,14 +147,7 @@ export async function makeKeyspace(
   rangeCount: number,
   terms: LeaseTerms = { leaseDurationMs: LEASE_MS_MAX, renewIntervalMs: LEASE_MS_MAX / 3 },
 ): Promise<void> {
-  await client.keyspaces.createKeyspace({
-    name,
-    kind: "range",
-    hashFunction: undefined,
-    leaseMode: "exclusive",
-    dataKind: "none",
-    ...terms,
-  });
+  await client.keyspaces.createKeyspace({ name, ...EXCLUSIVE_RANGES, ...terms });
   if (rangeCount === 1) return;
   const splitKeys = Array.from({ length: rangeCount - 1 }, (_, at) => keyOf(at + 1));
   await client.keyspaces.defineRanges({ keyspace: name, splitKeys });

@@ -4,46 +4,22 @@
  */
 
 import { expect, test } from "vitest";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { Revision } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { Cause, Header, RangeRecord, WatchFrame } from "../../../src/common/wire/api.ts";
 import type { Operation } from "../../history/judge.ts";
+import { record, type RecordFields } from "../../client/support.ts";
 import { judgeRound, type ReadSeen, type RoundSeen } from "./judge.ts";
 import { WitnessedMap } from "./witnessed-map.ts";
 
-function range(shape: {
-  readonly epoch?: number;
-  readonly owner?: string;
-  readonly revision?: number;
-  readonly endKey?: Uint8Array;
-}): RangeRecord {
-  const { epoch = 0, owner, revision = 3, endKey } = shape;
-  return {
-    descriptor: {
-      rangeId: "1.3.0",
-      keyspace: "k",
-      span: { startKey: new Uint8Array(0), endKey },
-      epoch: epoch as Epoch,
-      owner: owner === undefined ? undefined : { nodeId: owner, incarnation: 1 as Incarnation },
-      replicas: [],
-      descriptorRevision: revision as Revision,
-      group: 1 as GroupId,
-    },
-    successor: undefined,
-    intendedNodeId: undefined,
-    acceptedEpoch: 0 as Epoch,
-    handOverRevision: 0 as Revision,
-    overlapMs: 0,
-    mustHoldEpoch: 0 as Epoch,
-    untrustedNodeId: undefined,
-    wish: undefined,
-  };
+function range(fields: RecordFields): RangeRecord {
+  return record({ id: "1.3.0", revision: 3, ...fields });
 }
 
 const FREE = range({});
-const OWNED = range({ epoch: 10, owner: "a", revision: 10 });
+const OWNED = range({ epoch: 10, node: "a", revision: 10 });
 const FREED = range({ epoch: 10, revision: 12 });
-const AGAIN = range({ epoch: 14, owner: "b", revision: 14 });
+const AGAIN = range({ epoch: 14, node: "b", revision: 14 });
 
 function headerAt(revision: number): Header {
   return { group: 1, revision } as Header;
@@ -189,19 +165,19 @@ test("an acknowledged write that is lost is accused", () => {
 });
 
 test("a range that is granted twice at once is accused, by its epoch and by its owners", () => {
-  const twice = changed(14, "granted", OWNED, range({ epoch: 10, owner: "b", revision: 14 }));
+  const twice = changed(14, "granted", OWNED, range({ epoch: 10, node: "b", revision: 14 }));
   const frames = [...FRAMES.slice(0, 2), twice];
   const seen = round({ frames, operations: [grant(1, 10, "a", FREE)], reads: [] });
   expect(accused(seen)).toEqual(["epochs", "positions"]);
 });
 
 test("an epoch that comes again is accused", () => {
-  const again = changed(16, "granted", AGAIN, range({ epoch: 10, owner: "a", revision: 16 }));
+  const again = changed(16, "granted", AGAIN, range({ epoch: 10, node: "a", revision: 16 }));
   expect(accused(round({ frames: [...FRAMES, again] }))).toContain("epochs");
 });
 
 test("a range that shrinks without a neighbour is accused", () => {
-  const shrunk = range({ epoch: 14, owner: "b", revision: 16, endKey: utf8ToBytes("m") });
+  const shrunk = range({ epoch: 14, node: "b", revision: 16, end: "m" });
   expect(accused(round({ frames: [...FRAMES, changed(16, "accepted", AGAIN, shrunk)] }))).toContain(
     "tiling",
   );

@@ -13,7 +13,7 @@ import type {
 } from "../../../src/common/wire/api.ts";
 import { firstStatesOf, judgeBlackBox } from "../../history/black-box.ts";
 import { Floors } from "../../history/floors.ts";
-import { judge, type Operation } from "../../history/judge.ts";
+import { judge, type Operation, revisionOf } from "../../history/judge.ts";
 import { ReadsChecker } from "../../sim/checkers/raft/p14-reads.ts";
 import { WatchChecker } from "../../sim/checkers/p20-watch.ts";
 import { type Violation, violationOf } from "./violation.ts";
@@ -81,7 +81,7 @@ function judgeReads(
 ): readonly Violation[] {
   const floors = new Floors([
     ...operations.flatMap((operation) => {
-      const revision = acknowledgedBy(operation);
+      const revision = revisionOf(operation);
       return revision === undefined ? [] : [{ endedAt: operation.endedAt, revision }];
     }),
     ...reads.map(({ endedAt, answer }) => ({ endedAt, revision: answer.header.revision })),
@@ -125,11 +125,6 @@ function judgeWatch(map: WitnessedMap, watch: WatchSeen): Violation | undefined 
     if (violation !== undefined) return by(watch.watcher, violation);
   }
   return undefined;
-}
-
-function acknowledgedBy(operation: Operation): number | undefined {
-  if (operation.kind === "lookup") return operation.revision;
-  return "revision" in operation.outcome ? operation.outcome.revision : undefined;
 }
 
 function by(client: string, { check, what }: Violation): Violation {

@@ -1,17 +1,12 @@
 import { expect, test } from "vitest";
-import {
-  type GroupId,
-  type LogIndex,
-  type LogTimeMs,
-  revisionOf,
-  type Term,
-} from "../../../src/common/base/brands.ts";
+import { type GroupId, type LogIndex, revisionOf } from "../../../src/common/base/brands.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";
 import { ApplySlices } from "../../../src/directory/replica/apply/apply-slices.ts";
 import { Applier } from "../../../src/directory/replica/apply/applier.ts";
 import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
 import { applyEntry } from "../../kit/processes/stored-state.ts";
+import { logEntry } from "../../kit/values.ts";
 import { judgeCatchingUp, judgeReplicas, type StoredReplica } from "./stored.ts";
 
 /** Its state at an index is named by the index, unless another one is given. */
@@ -56,14 +51,9 @@ test("a replica in another state is accused, and so is a log that ends before wh
 });
 
 test("a log is read as a server applies it: a leader's noop gives grace, a configuration does not (law 11)", () => {
+  const payload = machine().encodeRequest({ requestId: undefined, command: { kind: "expire" } });
   const entries = (["noop", "configuration", "command", "configuration", "noop"] as const).map(
-    (kind, at): Entry => ({
-      kind,
-      index: (at + 1) as LogIndex,
-      term: 1 as Term,
-      timeMs: ((at + 1) * 1_000) as LogTimeMs,
-      payload: machine().encodeRequest({ requestId: undefined, command: { kind: "expire" } }),
-    }),
+    (kind, at): Entry => ({ ...logEntry(at + 1, 1, (at + 1) * 1_000, payload), kind }),
   );
   for (let count = 1; count <= entries.length; count++) {
     const [served, read] = [machine(), machine()];

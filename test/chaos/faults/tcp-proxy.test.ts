@@ -80,10 +80,14 @@ async function connected(address: string): Promise<Caller> {
   return caller;
 }
 
-test("an open way lets bytes pass both ways, and the end of a connection", async () => {
+async function calledEcho() {
   const echo = await Echo.start();
   const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  return { echo, proxy, caller: await connected(proxy.address) };
+}
+
+test("an open way lets bytes pass both ways, and the end of a connection", async () => {
+  const { caller, echo } = await calledEcho();
   caller.say(1);
   await until(() => caller.heard.length === 2);
   expect([echo.heard, caller.heard]).toEqual([
@@ -113,9 +117,7 @@ test("nobody who listens at the far end is an end of the connection, too", async
 });
 
 test("a way that is cut out swallows what is said, and what is answered passes", async () => {
-  const echo = await Echo.start();
-  const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  const { caller, echo, proxy } = await calledEcho();
   proxy.setPassage("out", { kind: "swallowed" });
   caller.say(1);
   echo.sockets[0]?.write(Buffer.of(9));
@@ -134,9 +136,7 @@ test("a way that is cut out swallows what is said, and what is answered passes",
 });
 
 test("a way that is cut back swallows answers only", async () => {
-  const echo = await Echo.start();
-  const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  const { caller, echo, proxy } = await calledEcho();
   proxy.setPassage("back", { kind: "swallowed" });
   caller.say(1);
   await until(() => echo.heard.length === 2);
@@ -144,9 +144,7 @@ test("a way that is cut back swallows answers only", async () => {
 });
 
 test("a caller that leaves a way that is cut is not missed before it is free again", async () => {
-  const echo = await Echo.start();
-  const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  const { caller, echo, proxy } = await calledEcho();
   let isMissed = false;
   echo.sockets[0]?.on("close", () => (isMissed = true));
   proxy.setPassage("out", { kind: "swallowed" });
@@ -163,9 +161,7 @@ test("a caller that leaves a way that is cut is not missed before it is free aga
 });
 
 test("held bytes come late, whole and in order, and all at once when the way is free", async () => {
-  const echo = await Echo.start();
-  const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  const { caller, echo, proxy } = await calledEcho();
   proxy.setPassage("out", { kind: "held", msMin: 150, msMax: 150 });
   const startedAtMs = performance.now();
   for (const byte of [1, 2, 3]) caller.say(byte);
@@ -196,9 +192,7 @@ test("held connections overtake each other, because each has a delay of its own"
 });
 
 test("a reset breaks the connections there are, and new ones are made", async () => {
-  const echo = await Echo.start();
-  const proxy = await proxyTo(echo.address);
-  const caller = await connected(proxy.address);
+  const { caller, proxy } = await calledEcho();
   proxy.reset();
   await until(() => caller.isClosed);
   expect((await connected(proxy.address)).heard).toEqual([0]);

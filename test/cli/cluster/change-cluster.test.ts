@@ -5,7 +5,7 @@ import { failed, ok } from "../../../src/common/base/result.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { FakeDirectory } from "../commands/fake-directory.ts";
+import { FakeDirectory, listedServer } from "../commands/fake-directory.ts";
 import { runVerb, type VerbRun } from "../commands/run-verb.ts";
 
 /** A cluster in memory: one server leads both groups, and the others tell that. */
@@ -135,13 +135,7 @@ class FakeCluster {
       storeUuid: `store-${id}`,
       header: { ...own.header, serverId: id as ServerId },
       abstention: isNew ? { reason: this.newcomer, details: "it waits" } : undefined,
-      servers: [...new Set([...this.#ids, id])].map((one) => ({
-        serverId: one as ServerId,
-        grpcAddress: `s${one}:1`,
-        peerAddress: `s${one}:2`,
-        httpAddress: `s${one}:3`,
-        reachable: true,
-      })),
+      servers: [...new Set([...this.#ids, id])].map((one) => listedServer(one, true)),
       groups: own.groups.map((group) => ({
         ...group,
         role:

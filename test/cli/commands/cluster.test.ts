@@ -4,7 +4,7 @@ import type { ServerId, Term } from "../../../src/common/base/brands.ts";
 import { failed, ok, type Result } from "../../../src/common/base/result.ts";
 import type * as api from "../../../src/common/wire/api.ts";
 import type { ApiServices } from "../../../src/common/wire/api-services.ts";
-import { FakeDirectory, refusal } from "./fake-directory.ts";
+import { FakeDirectory, listedServer, refusal } from "./fake-directory.ts";
 import { runVerb, type VerbRun } from "./run-verb.ts";
 
 type Transfer = Result<api.TransferLeaderAnswer, api.Refusal>;
@@ -43,13 +43,7 @@ function server(id: number, view: Server): ApiServices {
     ...own,
     header: { ...own.header, serverId: id as ServerId },
     abstention: reason === undefined ? undefined : { reason, details: "why" },
-    servers: [1, 2, 3].map((one) => ({
-      serverId: one as ServerId,
-      grpcAddress: `s${one}:1`,
-      peerAddress: `s${one}:2`,
-      httpAddress: `s${one}:3`,
-      reachable: reaches.includes(one),
-    })),
+    servers: [1, 2, 3].map((one) => listedServer(one, reaches.includes(one))),
     groups: [
       {
         ...group,

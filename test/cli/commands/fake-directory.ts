@@ -21,6 +21,11 @@ import type * as api from "../../../src/common/wire/api.ts";
 import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import type { Reason } from "../../../src/common/wire/errors.ts";
 import { byMethod } from "../../../src/common/wire/methods.ts";
+import {
+  header as plainHeader,
+  record as plainRecord,
+  refusal as plainRefusal,
+} from "../../client/support.ts";
 
 const SHARD = 1 as GroupId;
 
@@ -28,14 +33,7 @@ type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 type MutableServices = { [Service in keyof ApiServices]: Mutable<ApiServices[Service]> };
 
 export function refusal(reason: Reason, message: string): api.Refusal {
-  return {
-    reason,
-    message,
-    metadata: {},
-    field: undefined,
-    retryAfterMs: undefined,
-    descriptors: [],
-  };
+  return plainRefusal(reason, { message });
 }
 
 const NOT_HERE = failed(refusal("INTERNAL", "not in this fake"));
@@ -63,15 +61,7 @@ export class FakeDirectory {
   }
 
   header(): api.Header {
-    return {
-      clusterId: "c1",
-      group: SHARD,
-      generation: 0,
-      revision: this.#revision as Revision,
-      serverId: 1 as ServerId,
-      leaderServerId: 1 as ServerId,
-      term: 3 as Term,
-    };
+    return plainHeader({ clusterId: "c1", revision: this.#revision, leaderServerId: 1, term: 3 });
   }
 
   /** A ready keyspace with boundaries at these keys. */
@@ -169,26 +159,8 @@ export class FakeDirectory {
     const sorted = rows.toSorted((a, b) => compareBytes(a.startKey, b.startKey));
     const ranges = sorted.map(({ startKey, intendedNodeId }, at): api.RangeRecord => {
       const span: Span = { startKey, endKey: sorted[at + 1]?.startKey };
-      return {
-        descriptor: {
-          rangeId: `1.${revision}.${at}`,
-          keyspace,
-          span,
-          epoch: 0 as Epoch,
-          owner: undefined,
-          replicas: [],
-          descriptorRevision: revision as Revision,
-          group: SHARD,
-        },
-        successor: undefined,
-        intendedNodeId,
-        acceptedEpoch: 0 as Epoch,
-        handOverRevision: 0 as Revision,
-        overlapMs: 0,
-        mustHoldEpoch: 0 as Epoch,
-        untrustedNodeId: undefined,
-        wish: undefined,
-      };
+      const plain = plainRecord({ id: `1.${revision}.${at}`, keyspace, revision });
+      return { ...plain, descriptor: { ...plain.descriptor, span }, intendedNodeId };
     });
     this.ranges.set(keyspace, ranges);
   }
@@ -508,4 +480,10 @@ export class FakeDirectory {
     this.#setRanges(request.keyspace, rows);
     return ok({ header: this.header(), rangeCount: rows.length, grantedCount: 0 });
   }
+}
+
+/** How a status lists the server with this id. */
+export function listedServer(id: number, reachable: boolean) {
+  const addresses = { grpcAddress: `s${id}:1`, peerAddress: `s${id}:2`, httpAddress: `s${id}:3` };
+  return { serverId: id as ServerId, ...addresses, reachable };
 }

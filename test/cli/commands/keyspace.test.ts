@@ -1,11 +1,11 @@
 // `cadastre keyspace create | update | list`.
-import { mkdtempSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { failed } from "../../../src/common/base/result.ts";
 import { VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { FakeDirectory, refusal } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
@@ -114,7 +114,7 @@ test("lease terms are changed together, the interval by default to a third", asy
 });
 
 test("boundaries come from a file, a line each", async () => {
-  const cwd = mkdtempSync(path.join(tmpdir(), "cadastre-split-"));
+  const cwd = testFolder();
   writeFileSync(path.join(cwd, "keys"), "g\r\n\\x00\\xff\r\n");
   const fake = new FakeDirectory();
   await runVerb(fake, ["keyspace", "create", "demo", "--split-file", "keys"], { cwd });

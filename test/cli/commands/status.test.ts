@@ -1,9 +1,8 @@
 // `cadastre status`: one screen, also with dead servers.
 import { expect, test } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
 import { ok } from "../../../src/common/base/result.ts";
 import { problemsOf } from "../../../src/directory/verdict/problems.ts";
-import { FakeDirectory } from "./fake-directory.ts";
+import { FakeDirectory, listedServer } from "./fake-directory.ts";
 import { runVerb } from "./run-verb.ts";
 
 function demo(): FakeDirectory {
@@ -17,13 +16,7 @@ function demo(): FakeDirectory {
 /** Its status, but as one of three servers of which it alone answers. */
 function withThreeServers(fake: FakeDirectory): void {
   const alone = fake.status();
-  const servers = [1, 2, 3].map((id) => ({
-    serverId: id as ServerId,
-    grpcAddress: `s${id}:1`,
-    peerAddress: "",
-    httpAddress: "",
-    reachable: id === 1,
-  }));
+  const servers = [1, 2, 3].map((id) => listedServer(id, id === 1));
   const groups = alone.groups.map((group) => ({
     ...group,
     role: "follower" as const,

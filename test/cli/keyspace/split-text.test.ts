@@ -1,27 +1,23 @@
 // --split-file as editors and shells save it.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { FakeDirectory } from "../commands/fake-directory.ts";
 import { runVerb, type VerbRun } from "../commands/run-verb.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 async function create(
   content: string | Uint8Array,
   ...options: string[]
 ): Promise<VerbRun & { readonly keys: string[] | undefined }> {
-  const cwd = mkdtempSync(path.join(tmpdir(), "cadastre-split-"));
-  try {
-    writeFileSync(path.join(cwd, "keys"), content);
-    const fake = new FakeDirectory();
-    const argv = ["keyspace", "create", "demo", "--split-file", "keys", ...options];
-    const run = await runVerb(fake, argv, { cwd });
-    const ranges = fake.ranges.get("demo")?.slice(1);
-    return { ...run, keys: ranges?.map(({ descriptor }) => bytesToHex(descriptor.span.startKey)) };
-  } finally {
-    rmSync(cwd, { recursive: true });
-  }
+  const cwd = testFolder();
+  writeFileSync(path.join(cwd, "keys"), content);
+  const fake = new FakeDirectory();
+  const argv = ["keyspace", "create", "demo", "--split-file", "keys", ...options];
+  const run = await runVerb(fake, argv, { cwd });
+  const ranges = fake.ranges.get("demo")?.slice(1);
+  return { ...run, keys: ranges?.map(({ descriptor }) => bytesToHex(descriptor.span.startKey)) };
 }
 
 test.each([

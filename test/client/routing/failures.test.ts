@@ -1,7 +1,16 @@
 // Route cache failures that must neither spread to other operations nor hide their cause.
 import { expect, test } from "vitest";
 import type { RouteError } from "../../../src/library/client/index.ts";
-import { LEFT, MOVED, redirect, REFUSED_CONNECTION, RoutingBench, said } from "./routing-bench.ts";
+import {
+  coldBench,
+  LEFT,
+  MOVED,
+  redirect,
+  REFUSED_CONNECTION,
+  RoutingBench,
+  said,
+  warmBench,
+} from "./routing-bench.ts";
 
 test("a key that is no token of a keyspace with given tokens fails alone", async () => {
   const world = new RoutingBench();
@@ -15,8 +24,7 @@ test("a key that is no token of a keyspace with given tokens fails alone", async
 test.each([LEFT, { ...LEFT, epoch: 7 }, { ...LEFT, epoch: 11 }])(
   "a node whose NOT_OWNER names that same node is left for the directory's answer: %o",
   async (named) => {
-    const world = new RoutingBench();
-    const cache = await world.warm();
+    const { cache, world } = await warmBench();
     world.commit({ ...MOVED, epoch: 12 });
     world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(named) : undefined);
     expect(await world.ask(cache, "a", { deadlineMs: 1_000 })).toMatchObject({ value: "n2" });
@@ -25,8 +33,7 @@ test.each([LEFT, { ...LEFT, epoch: 7 }, { ...LEFT, epoch: 11 }])(
 );
 
 test("while the directory agrees with such a node, it is asked less and less often", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = () => redirect(LEFT);
   const error = (await world.ask(cache, "a", { deadlineMs: 10_000 })) as RouteError;
   expect(error).toMatchObject({ reason: "NOT_OWNER" });
@@ -39,8 +46,7 @@ test.each([
   ["refuses the request", said("LOST_AUTHORITY"), 1_000],
   ["is dead", REFUSED_CONNECTION, 5_000],
 ])("when the owner %s and the directory is down, the error says so", async (_, signal, ms) => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.isUp = false;
   world.nodes = () => signal;
   const error = (await world.ask(cache, "a", { deadlineMs: ms })) as RouteError;
@@ -54,8 +60,7 @@ test.each([
 });
 
 test("an operation that ends while its first lookup is unanswered names the directory", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.isUp = false;
   const error = (await world.ask(cache, "a", { deadlineMs: 1_000 })) as RouteError;
   expect(error.message).toContain("the directory is unavailable (no answer for");

@@ -6,6 +6,7 @@ import type { RouteCache, Routed, RouteError } from "../../../src/library/client
 import { ATTEMPTS_PER_TURN } from "../../../src/library/client/routing/turn-quota.ts";
 import { record, refusal } from "../support.ts";
 import {
+  coldBench,
   LEASE_MS,
   LEFT,
   MOVED,
@@ -14,6 +15,7 @@ import {
   RIGHT,
   RoutingBench,
   said,
+  warmBench,
 } from "./routing-bench.ts";
 
 const A = utf8ToBytes("a");
@@ -28,8 +30,7 @@ function splitInto(world: RoutingBench, count: number, more = {}): string[] {
 }
 
 test("a burst of operations begins over several turns of the event loop", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   await world.clock.settle();
   const all = Array.from({ length: 1_000 }, () => world.begin(cache, "a", {}));
   expect(world.sent).toHaveLength(ATTEMPTS_PER_TURN);
@@ -40,16 +41,14 @@ test("a burst of operations begins over several turns of the event loop", async 
 });
 
 test("ten redirects to an older epoch move nothing, and cost no look-up", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = () => (world.sent.length <= 10 ? redirect({ ...MOVED, epoch: 7 }) : undefined);
   expect(await world.ask(cache)).toMatchObject({ value: "n1", route: { epoch: 10 } });
   expect([world.sent.length, world.lookups.length]).toEqual([11, 0]);
 });
 
 test("a late answer does not bring back the parent of a split, and neighbours stay", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.lookupMs = 900;
   world.nodes = ({ epoch }) => (epoch === 10 ? stale("12") : undefined);
   const ended = world.begin(cache, "h");
@@ -63,8 +62,7 @@ test("a late answer does not bring back the parent of a split, and neighbours st
 });
 
 test("a hint from before a split does not cover the half that is known better", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   const half = { ...LEFT, id: "r3", start: "g", epoch: 13, node: "n3" };
   world.commit({ ...MOVED, end: "g", revision: 12 }, half);
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? stale("13") : undefined);
@@ -75,8 +73,7 @@ test("a hint from before a split does not cover the half that is known better", 
 });
 
 test("a hundred callers share a look-up that outlives the first of them", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.lookupMs = 500;
   const cancel = new AbortController();
   world.clock.after(100, () => cancel.abort());
@@ -92,8 +89,7 @@ test("a hundred callers share a look-up that outlives the first of them", async 
 });
 
 test("a shared look-up that has failed is not remembered", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.isUp = false;
   const both = Promise.all([world.begin(cache), world.begin(cache)]);
   await world.clock.runUntil(Infinity, () => cache.stats().lookups === 2);
@@ -107,8 +103,7 @@ test("a shared look-up that has failed is not remembered", async () => {
 });
 
 test("many keys of a stale range cost one key's look-up, and one more for its new half", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.commit({ ...MOVED, end: "g" }, { ...MOVED, id: "r3", start: "g", node: "n3" });
   world.nodes = ({ epoch }) => (epoch < 11 ? stale("11") : undefined);
   await world.run(Promise.all(["a", "b", "h", "i"].map((key) => world.begin(cache, key))));
@@ -128,8 +123,7 @@ test("a range that has become a thousand is not found out one call at a time", a
 });
 
 test("a refresh under way does not do for who has heard of a later revision (law 19)", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ lookups: "local" });
+  const { cache, world } = await warmBench({ lookups: "local" });
   world.lookupMs = 100;
   world.nodes = () => said("NOT_OWNER");
   await world.ask(cache, "a", { deadlineMs: 10 });
@@ -144,8 +138,7 @@ test("a refresh under way does not do for who has heard of a later revision (law
 });
 
 test("a floor that a node has made up does not keep a cache from its answer", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ lookups: "local" });
+  const { cache, world } = await warmBench({ lookups: "local" });
   world.commit(MOVED);
   world.nodes = ({ epoch }) => (epoch < 11 ? stale("999") : undefined);
   expect(await world.ask(cache)).toMatchObject({ value: "n2" });
@@ -195,8 +188,7 @@ test("calls to the directory keep to the token bucket", async () => {
 });
 
 test("the breaker leaves a failing directory alone, and closes when that is back", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.isUp = false;
   const waiting = world.begin(cache);
   expect(await world.clock.runUntil(15_000, () => cache.stats().isBreakerOpen)).toBe(true);
@@ -225,8 +217,7 @@ test.each([REFUSED_CONNECTION, "hangs"] as const)(
 );
 
 test("a cache whose watch is heard does not ask about a dead owner, nor about its empty place", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.clock.after(LEASE_MS, () => world.commit({ ...LEFT, node: undefined, revision: 11 }));
   world.clock.after(2 * LEASE_MS, () => world.commit({ ...MOVED, epoch: 12 }));
@@ -265,8 +256,7 @@ test.each([
   "a frozen router holds nobody at a dead owner; watching: %s (%#)",
   async (watch, how) => {
     for (let frozenAtMs = 0; frozenAtMs < LEASE_MS; frozenAtMs += LEASE_MS / 10) {
-      const world = new RoutingBench();
-      const cache = await world.warm({ watch, lookups: "local" });
+      const { cache, world } = await warmBench({ watch, lookups: "local" });
       world.nodes = ({ nodeId }) => (nodeId === "n1" ? how : undefined);
       const freeze = { isFrozen: true, stuckWatch: "silence" };
       world.clock.after(frozenAtMs, () => Object.assign(world, freeze));
@@ -279,8 +269,7 @@ test.each([
 );
 
 test("a router that was slow, and then froze, holds nobody at a dead owner", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ lookups: "local" });
+  const { cache, world } = await warmBench({ lookups: "local" });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.lookupMs = 750;
   world.clock.after(LEASE_MS, () => {
@@ -293,8 +282,7 @@ test.each([
   [800, 800],
   [60_000, 0],
 ])("a router that asks for %i ms of peace holds look-ups up for %i", async (retryAfterMs, ms) => {
-  const world = new RoutingBench();
-  const cache = await world.open({ lookups: "local" });
+  const { cache, world } = await coldBench({ lookups: "local" });
   const full = failed(refusal("OVERLOADED", { retryAfterMs }));
   world.network.serve(["d:1", "d:2"], () => Promise.resolve(full));
   await world.ask(cache, "a", { deadlineMs: 1_000 });
@@ -313,8 +301,7 @@ test("routers that are slow are asked once in vain, and not at each look-up", as
 });
 
 test("a watch that is stuck holds nobody at a range that was found without an owner", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   world.stuckWatch = "progress";
   world.clock.after(LEASE_MS, () => world.commit({ id: "r1", end: "m", epoch: 10, revision: 11 }));
@@ -325,8 +312,7 @@ test("a watch that is stuck holds nobody at a range that was found without an ow
 });
 
 test("a cache whose watch falls silent does not wait out the pause that it set beside it", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
   const grantedMs = LEASE_MS + 1_500;
   world.clock.after(LEASE_MS, () => (world.stuckWatch = "silence"));
@@ -359,8 +345,7 @@ test("a silent owner that has lost one range is doubted for all", async () => {
 });
 
 test("an owner that leaves some requests unanswered and refuses others is not doubted", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = ({ position }) => (position[0] === A[0] ? "hangs" : said("OVERLOADED"));
   await world.run(Promise.all([world.begin(cache, "a"), world.begin(cache, "b")]));
   expect(world.lookups).toEqual([]);
@@ -369,8 +354,7 @@ test("an owner that leaves some requests unanswered and refuses others is not do
 test.each(["hangs", said("LOST_AUTHORITY"), redirect({ ...LEFT, epoch: 7 })] as const)(
   "operations that are too short for any pause still get away from an old owner (%#)",
   async (signal) => {
-    const world = new RoutingBench();
-    const cache = await world.warm();
+    const { cache, world } = await warmBench();
     world.commit(MOVED);
     world.nodes = ({ nodeId }) => (nodeId === "n1" ? signal : undefined);
     for (let ms = 0; ms < LEASE_MS + 2_000; ms += 500) {
@@ -381,8 +365,7 @@ test.each(["hangs", said("LOST_AUTHORITY"), redirect({ ...LEFT, epoch: 7 })] as 
 );
 
 test("nodes that send a client round and round are followed three times", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.commit({ ...MOVED, node: "n3" });
   world.nodes = ({ epoch, nodeId }) => {
     if (nodeId === "n3") return undefined;
@@ -394,8 +377,7 @@ test("nodes that send a client round and round are followed three times", async 
 });
 
 test("a hint that has served is kept, and yields to the directory however new it claims to be", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect({ ...MOVED, epoch: 999 }) : undefined);
   await world.ask(cache);
   expect([cache.peek(A)?.epoch, world.lookups.length]).toEqual([999, 0]);
@@ -430,15 +412,13 @@ test.each([
   ["UNCERTAIN", "INVALID", "check", "unknown"],
   ["OVERLOADED", "DENIED", "fail", "notApplied"],
 ] as const)("after %s and then %s the advice is to %s", async (first, reason, advice, outcome) => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = () => said(world.sent.length === 1 ? first : reason);
   expect(await world.ask(cache)).toMatchObject({ reason, advice, outcome });
 });
 
 test("an error shows every attempt, and the id by which it is resolved", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(MOVED) : "hangs");
   const operationId = { clientId: "me", sequence: 7 };
   const error = (await world.ask(cache, "a", { deadlineMs: 2_000, operationId })) as RouteError;
@@ -451,8 +431,7 @@ test("an error shows every attempt, and the id by which it is resolved", async (
 });
 
 test("a repeat that gets nowhere does not say that nothing was done", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.nodes = () => REFUSED_CONNECTION;
   const given = { deadlineMs: 100, operationId: { clientId: "me", sequence: 1 } };
   expect(await world.ask(cache, "a", given)).toMatchObject({ outcome: "unknown" });
@@ -464,8 +443,7 @@ test.each([
   ["cancelled", "hangs"],
   ["refused by a stranger at its address", { ...said("INVALID"), isAnswered: false }],
 ] as const)("a dead owner is left though every operation is %s", async (_, signal) => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.commit(MOVED);
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? signal : undefined);
   for (let ms = 0; ms < LEASE_MS; ms += 500) {
@@ -478,31 +456,27 @@ test.each([
 });
 
 test.each([true, false])("a long attempt at a dead owner is left; watching: %s", async (watch) => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch });
+  const { cache, world } = await warmBench({ watch });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? "hangs" : undefined);
   world.clock.after(LEASE_MS + 900, () => world.commit(MOVED));
   expect((await world.ask(cache, "a", { attemptMs: 8_000 })).tookMs).toBeLessThan(LEASE_MS + 2_000);
 });
 
 test("an owner that is slower than an attempt is waited for, and not doubted", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   const slowly = cache.withOwner(A, (to) => world.after(1_500).then(() => world.send(to)));
   expect(await world.run(slowly)).toMatchObject({ value: "n1" });
   expect(world.lookups).toEqual([]);
 });
 
 test("a directory that is slow is waited for longer", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.lookupMs = 2_500;
   expect(await world.ask(cache)).toMatchObject({ value: "n1" });
 });
 
 test("a key that is too long fails alone", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   const both = Promise.all([world.begin(cache, "x".repeat(4_097)), world.begin(cache)]);
   expect(await world.run(both)).toMatchObject([{ reason: "INVALID" }, { value: "n1" }]);
 });

@@ -5,6 +5,7 @@ import { failed, ok } from "../../../src/common/base/result.ts";
 import { positionOf } from "../../../src/common/keys/position.ts";
 import { errorOf, refusal, snapshotFrame, span, token } from "../support.ts";
 import {
+  coldBench,
   LEFT,
   MemoryStore,
   MOVED,
@@ -12,6 +13,7 @@ import {
   RIGHT,
   RoutingBench,
   said,
+  warmBench,
 } from "./routing-bench.ts";
 
 const A = utf8ToBytes("a");
@@ -24,8 +26,7 @@ async function saved(watch = false): Promise<{ world: RoutingBench; store: Memor
 }
 
 test("a watch fills the cache before it opens, and follows grants and merges", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open({ watch: true });
+  const { cache, world } = await coldBench({ watch: true });
   const before = cache.peek(A);
   world.commit({ ...MOVED, end: "" });
   await world.clock.advance(50);
@@ -50,16 +51,14 @@ test("a watch that is refused after each snapshot is not begun again at once", a
 });
 
 test("what lies outside a watched span is looked up", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: span("a", "c") });
+  const { cache, world } = await warmBench({ watch: span("a", "c") });
   world.commit({ ...RIGHT, epoch: 11, node: "n3" });
   world.nodes = ({ nodeId }) => (nodeId === "n2" ? REFUSED_CONNECTION : undefined);
   expect(await world.ask(cache, "x")).toMatchObject({ value: "n3" });
 });
 
 test.each([true, false])("a new address is an event of its own; watching: %s", async (watch) => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch });
+  const { cache, world } = await warmBench({ watch });
   const before = cache.peek(A)?.descriptor;
   world.addresses.set("n1", ["new:1"]);
   world.commit();
@@ -83,8 +82,7 @@ test("keys of a hash keyspace are routed by their positions", async () => {
 });
 
 test("a string stands for its UTF-8 bytes as a key", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open({ watch: true });
+  const { cache } = await coldBench({ watch: true });
   expect([cache.peek("apple")?.nodeId, cache.peek("éclair")?.nodeId]).toEqual(["n1", "n2"]);
   const routed = await cache.withOwner("éclair", ({ position }) => Promise.resolve(ok(position)));
   expect(routed).toMatchObject({ nodeId: "n2", value: utf8ToBytes("éclair") });
@@ -103,8 +101,7 @@ test("periodic refreshes find what no request has met, and not all at once", asy
 });
 
 test("a cache that was given one server goes on at the others", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   await world.clock.advance(10);
   world.network.handlers.delete("d:1");
   expect(await world.ask(cache)).toMatchObject({ value: "n1" });
@@ -177,8 +174,11 @@ test("a map that could not be saved is said so, and saved later", async () => {
 });
 
 test("closing ends operations, and leaves no timer", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true, refreshEveryMs: 5_000, store: new MemoryStore() });
+  const { cache, world } = await warmBench({
+    watch: true,
+    refreshEveryMs: 5_000,
+    store: new MemoryStore(),
+  });
   world.nodes = () => "hangs";
   const ended = world.begin(cache);
   await world.clock.advance(10);

@@ -216,3 +216,15 @@ export class MemoryStore implements MapStore {
     return Promise.resolve();
   }
 }
+
+/** A bench, and a cache that knows all its ranges. */
+export async function warmBench(options: Partial<RouteCacheOptions> = {}) {
+  const world = new RoutingBench();
+  return { world, cache: await world.warm(options) };
+}
+
+/** A bench, and a cache that has not been asked for a key yet. */
+export async function coldBench(options: Partial<RouteCacheOptions> = {}) {
+  const world = new RoutingBench();
+  return { world, cache: await world.open(options) };
+}

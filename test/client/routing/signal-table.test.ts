@@ -5,6 +5,7 @@ import { type RouteCache, RouteError, type Signal } from "../../../src/library/c
 import { REASON_NAMES } from "../../../src/common/wire/errors.ts";
 import { record, span } from "../support.ts";
 import {
+  coldBench,
   LEASE_MS,
   LEFT,
   MemoryStore,
@@ -131,8 +132,7 @@ describe.each(Object.keys(STATES))("a cache that is %s", (state) => {
 });
 
 test("a cache that is cold while the directory is down sends nothing, and says so", async () => {
-  const world = new RoutingBench();
-  const cache = await world.open();
+  const { cache, world } = await coldBench();
   world.isUp = false;
   const ended = await world.ask(cache, "a", { deadlineMs: DEADLINE_MS });
   expect(ended).toMatchObject({ advice: "retry", outcome: "notApplied" });

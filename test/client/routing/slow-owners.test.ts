@@ -10,6 +10,7 @@ import {
   REFUSED_CONNECTION,
   RoutingBench,
   said,
+  warmBench,
 } from "./routing-bench.ts";
 
 const PATIENT = { deadlineMs: 60_000 };
@@ -28,8 +29,7 @@ function slowFirst(world: RoutingBench, ms: number, nodeId = "n1"): Send<string>
 test.each(["hangs", REFUSED_CONNECTION, said("OVERLOADED"), said("TRANSIENT")] as const)(
   "the first attempt waits for a slow handler, whatever becomes of the repeats (%#)",
   async (repeats) => {
-    const world = new RoutingBench();
-    const cache = await world.warm();
+    const { cache, world } = await warmBench();
     world.nodes = () => repeats;
     const { value } = await world.run(cache.withOwner("a", slowFirst(world, 59_000), PATIENT));
     expect(value).toBe("first");
@@ -38,8 +38,7 @@ test.each(["hangs", REFUSED_CONNECTION, said("OVERLOADED"), said("TRANSIENT")] a
 );
 
 test("a dead connection to a live owner costs a second, and its call is cancelled", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   const [startMs, cancelledMs] = [world.clock.nowMs(), [] as number[]];
   const send = slowFirst(world, Infinity);
   const routed = cache.withOwner("a", (to, control) => {
@@ -63,8 +62,7 @@ test("repeats overlap, and attempts with attemptMs do not", async () => {
 test.each([true, false])(
   "an answer may follow the hand-over's news; watching: %s",
   async (watch) => {
-    const world = new RoutingBench();
-    const cache = await world.warm({ watch });
+    const { cache, world } = await warmBench({ watch });
     world.nodes = () => "hangs";
     world.clock.after(3_990, () => {
       world.commit(MOVED);
@@ -77,8 +75,7 @@ test.each([true, false])(
 );
 
 test("a response that keeps arriving is neither repeated nor left", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.clock.after(2_000, () => world.commit(MOVED));
   let calls = 0;
   const routed = cache.withOwner("a", async ({ nodeId }, control) => {
@@ -90,8 +87,7 @@ test("a response that keeps arriving is neither repeated nor left", async () => 
 });
 
 test("a slow call that followed a redirect stays when the map catches up", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   world.commit(MOVED);
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? redirect(MOVED) : "hangs");
   const routed = await world.run(cache.withOwner("a", slowFirst(world, 8_000, "n2"), PATIENT));
@@ -99,8 +95,7 @@ test("a slow call that followed a redirect stays when the map catches up", async
 });
 
 test("a frozen owner is left within 300 ms of the map's change", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm({ watch: true });
+  const { cache, world } = await warmBench({ watch: true });
   world.nodes = ({ nodeId }) => (nodeId === "n1" ? "hangs" : undefined);
   world.clock.after(5_000, () => world.commit(MOVED));
   const ended = await world.ask(cache);
@@ -126,8 +121,7 @@ test("slow calls to 50 ranges cost a lookup each, less than one a second, and no
 test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
   "an owner that is not at its address is reported after a lease, and every 10 s (%#)",
   async (signal) => {
-    const world = new RoutingBench();
-    const cache = await world.warm({ watch: true });
+    const { cache, world } = await warmBench({ watch: true });
     world.nodes = () => signal;
     const limits = { deadlineMs: LEASE_MS + 25_000 };
     await world.run(Promise.all(["a", "b", "c"].map((key) => world.begin(cache, key, limits))));
@@ -140,8 +134,7 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
 );
 
 test("closing the cache ends the attempts that a cancelled operation has left open", async () => {
-  const world = new RoutingBench();
-  const cache = await world.warm();
+  const { cache, world } = await warmBench();
   const caller = new AbortController();
   let openCount = 0;
   const send: Send<never> = (_, control) => {

@@ -12,7 +12,6 @@ import {
   followerAndLeader,
   freshId,
   grant,
-  grantItem,
   grantOf,
   join,
   list,
@@ -22,6 +21,7 @@ import {
 import { SHARD, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { revision } from "../support.ts";
+import { grantItem } from "../../kit/values.ts";
 
 const LEASE_MS = SETTINGS.leaseDurationMs;
 

@@ -12,11 +12,11 @@ import {
   type EpochStorage,
   epochMemoryConformance,
   type OpenMemory,
-  withDataDir,
 } from "../../conformance/epoch-memory.ts";
 import { CRASHES, CrashingDisk } from "../../storage/crashing-disk.ts";
 import { FaultyFiles } from "../../storage/faulty-files.ts";
 import { epoch } from "../support.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 
 const FILE = "cadastre-epochs";
 const ONE = { keyspace: "k", span: span("", "m"), epoch: epoch(7) };
@@ -49,7 +49,7 @@ const endAtEveryStep: EpochStorage["endAtEveryStep"] = async (batches, check) =>
       onTold();
     }
   };
-  const points = await withDataDir(async (dataDir) => {
+  const points = await withTempDir(async (dataDir) => {
     const disk = new CrashingDisk(dataDir);
     await live(dataDir, disk, () => undefined);
     return disk.points;
@@ -57,7 +57,7 @@ const endAtEveryStep: EpochStorage["endAtEveryStep"] = async (batches, check) =>
   for (const [point, { name, hasPart }] of points.entries()) {
     for (const crash of CRASHES) {
       if (crash === "before" || (crash === "part" && !hasPart)) continue;
-      await withDataDir(async (dataDir) => {
+      await withTempDir(async (dataDir) => {
         const disk = new CrashingDisk(dataDir, { point, crash });
         let told = 0;
         const life = live(dataDir, disk, () => void told++);
@@ -80,68 +80,64 @@ const asOpened = (dataDir: string, mark?: string): Promise<EpochFile> =>
   openEpochFile({ dataDir, mark });
 
 test("a file that is gone, of other data, or older than the mark is refused by name", async () => {
-  await withDataDir(async (dataDir) => {
-    const place = path.join(dataDir, FILE);
-    const memory = await asOpened(dataDir);
-    await memory.remember([ONE]);
-    copyFileSync(place, `${place}.old`);
-    const before = memory.mark;
-    await memory.remember([TWO]);
-    copyFileSync(`${place}.old`, place);
-    await expect(asOpened(dataDir, memory.mark)).rejects.toMatchObject({ code: "regressed" });
-    await expect(asOpened(dataDir, "another/1")).rejects.toMatchObject({ code: "foreign" });
-    await expect(asOpened(dataDir)).rejects.toMatchObject({ code: "foreign" });
-    expect(readFileSync(place)).toEqual(readFileSync(`${place}.old`));
+  const dataDir = testFolder();
+  const place = path.join(dataDir, FILE);
+  const memory = await asOpened(dataDir);
+  await memory.remember([ONE]);
+  copyFileSync(place, `${place}.old`);
+  const before = memory.mark;
+  await memory.remember([TWO]);
+  copyFileSync(`${place}.old`, place);
+  await expect(asOpened(dataDir, memory.mark)).rejects.toMatchObject({ code: "regressed" });
+  await expect(asOpened(dataDir, "another/1")).rejects.toMatchObject({ code: "foreign" });
+  await expect(asOpened(dataDir)).rejects.toMatchObject({ code: "foreign" });
+  expect(readFileSync(place)).toEqual(readFileSync(`${place}.old`));
 
-    const older = await asOpened(dataDir, before);
-    expect([older.dataUuid, older.highWater("k", ONE.span)]).toEqual([memory.dataUuid, 7]);
-    rmSync(place);
-    await expect(asOpened(dataDir, before)).rejects.toMatchObject({ code: "missing" });
-  });
+  const older = await asOpened(dataDir, before);
+  expect([older.dataUuid, older.highWater("k", ONE.span)]).toEqual([memory.dataUuid, 7]);
+  rmSync(place);
+  await expect(asOpened(dataDir, before)).rejects.toMatchObject({ code: "missing" });
 });
 
 test("a first start that kept no mark is begun anew, with another uuid", async () => {
-  await withDataDir(async (dataDir) => {
-    const [first, second] = [await asOpened(dataDir), await asOpened(dataDir)];
-    expect(second.dataUuid).not.toBe(first.dataUuid);
-    expect((await asOpened(dataDir, second.mark)).dataUuid).toBe(second.dataUuid);
-  });
+  const dataDir = testFolder();
+  const [first, second] = [await asOpened(dataDir), await asOpened(dataDir)];
+  expect(second.dataUuid).not.toBe(first.dataUuid);
+  expect((await asOpened(dataDir, second.mark)).dataUuid).toBe(second.dataUuid);
 });
 
 test("a file that is cut short anywhere is damaged, one of a later format unusable", async () => {
-  await withDataDir(async (dataDir) => {
-    const place = path.join(dataDir, FILE);
-    const memory = await asOpened(dataDir);
-    await memory.remember([ONE, TWO]);
-    const whole = readFileSync(place);
-    for (let length = 0; length < whole.length; length++) {
-      writeFileSync(place, whole.subarray(0, length));
-      const opening = asOpened(dataDir, memory.mark);
-      await expect(opening, `${length} bytes`).rejects.toMatchObject({ code: "damaged" });
-    }
-    writeFileSync(place, new RecordWriter(2, 5).finish());
-    await expect(asOpened(dataDir, memory.mark)).rejects.toMatchObject({ code: "unusable" });
-  });
+  const dataDir = testFolder();
+  const place = path.join(dataDir, FILE);
+  const memory = await asOpened(dataDir);
+  await memory.remember([ONE, TWO]);
+  const whole = readFileSync(place);
+  for (let length = 0; length < whole.length; length++) {
+    writeFileSync(place, whole.subarray(0, length));
+    const opening = asOpened(dataDir, memory.mark);
+    await expect(opening, `${length} bytes`).rejects.toMatchObject({ code: "damaged" });
+  }
+  writeFileSync(place, new RecordWriter(2, 5).finish());
+  await expect(asOpened(dataDir, memory.mark)).rejects.toMatchObject({ code: "unusable" });
 });
 
 test("a file of the first format is read, and written the same", async () => {
-  await withDataDir(async (dataDir) => {
-    const place = path.join(dataDir, FILE);
-    const dataUuid = "00112233-4455-6677-8899-aabbccddeeff";
-    const uuid = bytesToHex(utf8ToBytes(dataUuid));
-    const [one, two] = ["016b0001016d07", "016b016d008080808080808008"];
-    writeFileSync(place, `0124${uuid}0202${one}${two}28019879`, "hex");
-    const memory = await asOpened(dataDir, `${dataUuid}/2`);
-    expect(memory.dataUuid).toBe(dataUuid);
-    expect([ONE, TWO].map(({ span: of }) => memory.highWater("k", of))).toEqual([7, 2 ** 52]);
-    expect(readFileSync(place, "hex")).toBe(`0124${uuid}0302${one}${two}741476cd`);
-  });
+  const dataDir = testFolder();
+  const place = path.join(dataDir, FILE);
+  const dataUuid = "00112233-4455-6677-8899-aabbccddeeff";
+  const uuid = bytesToHex(utf8ToBytes(dataUuid));
+  const [one, two] = ["016b0001016d07", "016b016d008080808080808008"];
+  writeFileSync(place, `0124${uuid}0202${one}${two}28019879`, "hex");
+  const memory = await asOpened(dataDir, `${dataUuid}/2`);
+  expect(memory.dataUuid).toBe(dataUuid);
+  expect([ONE, TWO].map(({ span: of }) => memory.highWater("k", of))).toEqual([7, 2 ** 52]);
+  expect(readFileSync(place, "hex")).toBe(`0124${uuid}0302${one}${two}741476cd`);
 });
 
 test.each(["open", "append", "sync", "publish"] as const)(
   "when the disk fails at %s, nothing is remembered any more until the file is opened anew",
   async (call) => {
-    await withDataDir(async (dataDir) => {
+    await withTempDir(async (dataDir) => {
       const disk = new FaultyFiles(new NodeFileStore(dataDir));
       const memory = await openEpochFile({ dataDir, mark: undefined }, disk);
       await memory.remember([ONE]);

@@ -4,7 +4,6 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   cpSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -12,10 +11,9 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import path from "node:path";
 import { Level } from "level";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openNodeData } from "../../../src/library/fence/stores/node-data.ts";
 import { NodeDataError } from "../../../src/library/fence/epochs/node-data-error.ts";
 import type { ProcessStart } from "../../../src/library/fence/process/process-start.ts";
@@ -24,20 +22,16 @@ import {
   type Batch,
   epochMemoryConformance,
   type Remains,
-  withDataDir,
 } from "../../conformance/epoch-memory.ts";
 import { epoch } from "../support.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 
 const STORE_FOLDER = "cadastre-node";
 
 let dataDir = "";
 
 beforeEach(() => {
-  dataDir = mkdtempSync(path.join(tmpdir(), "node-data-"));
-});
-
-afterEach(() => {
-  rmSync(dataDir, { recursive: true, force: true });
+  dataDir = testFolder();
 });
 
 const ONE = { keyspace: "k", span: span("", "m"), epoch: epoch(7) };
@@ -72,7 +66,7 @@ async function endAtEveryStep(
   for (const [told, end] of ends.entries()) {
     const start = ends[told - 1] ?? 0;
     for (const cut of [start, start + 1, Math.floor((start + end) / 2), end - 1, end]) {
-      await withDataDir(async (left) => {
+      await withTempDir(async (left) => {
         cpSync(dataDir, left, { recursive: true });
         truncateSync(newestFile(left), cut);
         const step = `${cut} bytes`;
@@ -277,7 +271,7 @@ test("no flipped bit in a table makes an epoch forgotten unnoticed (law 17)", as
   const table = path.join(STORE_FOLDER, names.find((name) => name.endsWith(".ldb")) ?? "");
   const bytes = readFileSync(path.join(dataDir, table));
   for (let at = 0; at < bytes.length; at += 3) {
-    await withDataDir(async (copy) => {
+    await withTempDir(async (copy) => {
       cpSync(dataDir, copy, { recursive: true });
       writeFileSync(path.join(copy, table), bytes.with(at, (bytes[at] as number) ^ 16));
       const opened = await openNodeData(copy).catch((error: NodeDataError) => error);

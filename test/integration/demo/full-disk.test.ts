@@ -8,10 +8,11 @@ import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import { connect } from "../../../src/index.ts";
 import { Tmpfs } from "../../chaos/host/tmpfs.ts";
-import { ALL, at, freshFolder, open } from "../../level/stores.ts";
+import { ALL, at, open } from "../../level/stores.ts";
 import { there } from "../../there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
+import { testFolder as freshFolder } from "../../kit/folders.ts";
 
 function smallDisk({ skip }: TestContext): Tmpfs {
   try {

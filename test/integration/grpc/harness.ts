@@ -2,7 +2,6 @@
 import * as fc from "fast-check";
 import { afterEach, expect } from "vitest";
 import type { InvariantError } from "../../../src/common/base/assert.ts";
-import type { GroupId, Revision, ServerId, Term } from "../../../src/common/base/brands.ts";
 import { failed, type Result } from "../../../src/common/base/result.ts";
 import {
   type GrpcChannelOptions,
@@ -21,6 +20,8 @@ import { HealthService } from "../../../src/directory/server/features/cluster/he
 import { Drain } from "../../../src/directory/server/features/watch/news.ts";
 import { methodRows, publicServices } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
+import { QUIET, watchRequest } from "../../kit/values.ts";
+import { header } from "../../client/support.ts";
 
 export interface Harness {
   readonly server: GrpcServer;
@@ -65,13 +66,7 @@ export async function startHarness(
 ): Promise<Harness> {
   const logged: string[] = [];
   const fatal: InvariantError[] = [];
-  const ignore = (): void => {};
-  const logger: Logger = {
-    debug: ignore,
-    info: ignore,
-    warn: ignore,
-    error: (event) => logged.push(event),
-  };
+  const logger: Logger = { ...QUIET, error: (event) => logged.push(event) };
   const drain = new AbortController();
   const readiness = { isReady: true };
   const health = new HealthService({
@@ -129,15 +124,13 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-export const HEADER: api.Header = {
+export const HEADER: api.Header = header({
   clusterId: "c1",
-  group: 1 as GroupId,
   generation: 1,
-  revision: 17 as Revision,
-  serverId: 1 as ServerId,
-  leaderServerId: 2 as ServerId,
-  term: 3 as Term,
-};
+  revision: 17,
+  leaderServerId: 2,
+  term: 3,
+});
 
 export const LOOKUP: api.LookupRequest = {
   keyspace: "orders",
@@ -151,16 +144,7 @@ export const COMMIT_IMPORT: api.CommitImportRequest = {
   rowCount: 5,
 };
 
-export const WATCH: api.WatchRequest = {
-  keyspace: undefined,
-  span: { startKey: new Uint8Array(0), endKey: undefined },
-  nodeId: undefined,
-  resumeToken: undefined,
-  failIfCompacted: false,
-  everyRevision: false,
-  withAddresses: false,
-  promptProgress: false,
-};
+export const WATCH: api.WatchRequest = watchRequest({ keyspace: undefined });
 
 /** A progress frame whose token says which frame it is, padded to about this size. */
 export function frameOf(number: number, bytes = 4): api.WatchFrame {

@@ -18,8 +18,14 @@ import type {
 import { realClient } from "../../kit/processes/clients.ts";
 import { delay } from "../../kit/processes/waiting.ts";
 import { askGrant, ignoreFailure } from "../../history/ask-grant.ts";
-import type { GrantOutcome, Operation, Witness } from "../../history/judge.ts";
+import {
+  type GrantOutcome,
+  type Operation,
+  revisionOf,
+  type Witness,
+} from "../../history/judge.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { grantItem } from "../../kit/values.ts";
 
 export const SHARD = 1 as GroupId;
 const KEYSPACE = "history";
@@ -72,7 +78,7 @@ export class Workload {
     const watch = this.#running.shift();
     this.#stop.abort();
     await Promise.all(this.#running);
-    const revision = Math.max(...this.operations.map(revisionOf));
+    const revision = Math.max(...this.operations.map((one) => revisionOf(one) ?? 0));
     while (this.#watched < revision) await delay(20);
     this.#admin.close();
     await watch;
@@ -181,13 +187,7 @@ export class Workload {
     const { name, descriptor } = call;
     const startedAt = performance.now();
     const { rangeId, epoch, descriptorRevision } = descriptor;
-    const item: GrantItem = {
-      rangeId,
-      nodeId,
-      expectedEpoch: epoch,
-      expectedDescriptorRevision: descriptorRevision,
-      incarnation: undefined,
-    };
+    const item = grantItem(descriptor, { nodeId });
     const outcome = await this.#submitGrant(call, item);
     if (outcome === undefined) return;
     this.operations.push({
@@ -246,9 +246,4 @@ type HoldOutcome = Extract<Operation, { kind: "release" | "accept" }>["outcome"]
 
 function keyOf(at: number): Uint8Array {
   return at === 0 ? utf8ToBytes("") : utf8ToBytes(String(at).padStart(3, "0"));
-}
-
-function revisionOf(operation: Operation): number {
-  if (operation.kind === "lookup") return operation.revision;
-  return "revision" in operation.outcome ? operation.outcome.revision : 0;
 }

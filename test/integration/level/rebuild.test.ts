@@ -9,7 +9,8 @@ import type { StorageNode } from "../../../src/index.ts";
 import { type LevelStore, openLevelStore } from "../../../src/library/level/index.ts";
 import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
 import { there } from "../../there.ts";
-import { ALL, freshFolder } from "../../level/stores.ts";
+import { ALL } from "../../level/stores.ts";
+import { testFolder as freshFolder } from "../../kit/folders.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, key) => `k${key}`);
 const PATIENT = { deadlineMs: 600_000 };

@@ -4,6 +4,7 @@ import type { Client } from "../../../src/library/client/client.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import type { RealCluster } from "../../kit/processes/cluster.ts";
 import { delay } from "../../kit/processes/waiting.ts";
+import { registration } from "../../kit/values.ts";
 
 const EVERY_MS = 20;
 const FILLERS = 64;
@@ -99,14 +100,8 @@ export class Writer {
 
   async #register(nodeId: string, labels: Readonly<Record<string, string>> = {}): Promise<void> {
     const client = this.#client as Client;
-    const { header } = await client.ownership.register({
-      nodeId,
-      dataUuid: "0".repeat(32),
-      addresses: ["127.0.0.1:1"],
-      zone: "",
-      labels,
-      capacity: 0,
-    });
+    const request = { ...registration(nodeId), addresses: ["127.0.0.1:1"], labels };
+    const { header } = await client.ownership.register(request);
     this.#revision = Math.max(this.#revision, header.revision);
   }
 }

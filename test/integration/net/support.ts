@@ -4,21 +4,16 @@
  */
 
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
-import type {
-  GroupId,
-  LogIndex,
-  LogTimeMs,
-  MonotonicMs,
-  ReplicaId,
-} from "../../../src/common/base/brands.ts";
+import type { GroupId, LogIndex, MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
 import type { ServerId, Term } from "../../../src/common/base/brands.ts";
 import { createPeerNetwork, type PeerNetwork } from "../../../src/directory/net/peer-network.ts";
 import type { PeerNetworkOptions } from "../../../src/directory/net/peer-network.ts";
 import { type Standing, volatileStanding } from "../../../src/directory/net/connect/standing.ts";
 import { DEFAULT_TUNING } from "../../../src/directory/net/tuning.ts";
-import type { AppendEntries, Envelope, Message } from "../../../src/directory/raft/messages.ts";
+import type { Envelope, Message } from "../../../src/directory/raft/messages.ts";
 import type { Clock, ForwardAnswer, Logger, Timers } from "../../../src/directory/replica/ports.ts";
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { appendOf, logEntry } from "../../kit/values.ts";
 
 export const CLUSTER = "cluster-a";
 
@@ -203,21 +198,10 @@ export function heartbeat(round: number): Envelope {
 
 /** An append of entries with payloads of these sizes, after prevIndex. */
 export function append(prevIndex: number, payloadBytes: readonly number[]): Envelope {
-  const message: AppendEntries = {
-    kind: "appendEntries",
-    term: 3 as Term,
-    prevIndex: prevIndex as LogIndex,
-    prevTerm: 3 as Term,
-    commitIndex: 0 as LogIndex,
-    entries: payloadBytes.map((bytes, i) => ({
-      index: (prevIndex + 1 + i) as LogIndex,
-      term: 3 as Term,
-      kind: "command",
-      timeMs: (1_000 + i) as LogTimeMs,
-      payload: new Uint8Array(bytes).fill(i + 1),
-    })),
-  };
-  return envelope(message);
+  const entries = payloadBytes.map((bytes, i) =>
+    logEntry(prevIndex + 1 + i, 3, 1_000 + i, new Uint8Array(bytes).fill(i + 1)),
+  );
+  return envelope(appendOf(entries, { term: 3, prev: [prevIndex, 3], commit: 0 }));
 }
 
 export interface Proxy {

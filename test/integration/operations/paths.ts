@@ -9,10 +9,11 @@ import type { JoinOptions, RequestContext } from "../../../src/index.ts";
 import { postgresFence } from "../../../src/library/postgres/index.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { listen, OPTIONS, send, withSockets } from "../../api/proxy/fleet.ts";
-import { freshFolder, open } from "../../level/stores.ts";
+import { open } from "../../level/stores.ts";
 import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { newPool } from "../postgres/database.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 export type Work = () => Promise<string>;
 
@@ -119,7 +120,7 @@ const nodeGrpc: Start = async (work) => {
 
 /** Each write is larger than the log, so earlier receipts come from the table. */
 const level: Start = async (work, entry) => {
-  const store = await open(freshFolder(), { logBytes: 1_024 });
+  const store = await open(testFolder(), { logBytes: 1_024 });
   const { node, serve } = await startNode({ mover: store, ...FORGETFUL });
   return serve(
     node.http(async (context) => store.put(context, Buffer.alloc(2_048), { result: await work() })),

@@ -10,7 +10,8 @@ import {
   replicaOf,
   stepOf,
 } from "../../conformance/log-steps.ts";
-import { createStore, openStore, submitAndWait, withTempDir } from "../../storage/level-harness.ts";
+import { createStore, openStore, submitAndWait } from "../../storage/level-harness.ts";
+import { withTempDir } from "../../kit/folders.ts";
 
 const MIB = 2 ** 20;
 const ENTRY_BYTES = 1_000;

@@ -1,6 +1,6 @@
 /** The one way to start a process, to wait for what it says, and to stop it. */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { tmpdir } from "node:os";
 import { type Cleanups, TEST_PROCESSES } from "./cleanups.ts";
 import { comesTrue, WAIT_MS } from "./waiting.ts";
@@ -145,4 +145,21 @@ export function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+/** The first line that a program prints when asked for its version; undefined: it is not here. */
+export function versionLine(file: string, args: readonly string[]): string | undefined {
+  try {
+    return execFileSync(file, args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] })
+      .split("\n")[0]
+      ?.trim();
+  } catch {
+    return undefined;
+  }
+}
+
+/** The commit of this checkout, for reports. */
+export function commit(): string {
+  const git = ["-C", import.meta.dirname, "describe", "--always", "--dirty", "--abbrev=12"];
+  return versionLine("git", git) ?? "unknown";
 }

@@ -3,8 +3,7 @@
  * the entries of the log, as the server itself would be once it has applied them.
  */
 
-import type { GroupId, LogIndex } from "../../../src/common/base/brands.ts";
-import { ROOT_GROUP } from "../../../src/common/base/brands.ts";
+import { type GroupId, type LogIndex, ROOT_GROUP } from "../../../src/common/base/brands.ts";
 import type { GroupMachine } from "../../../src/directory/machine/group.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";

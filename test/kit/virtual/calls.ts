@@ -1,12 +1,11 @@
 /** Calls straight to the services of a virtual cluster's servers, without a client. */
 
-import type { GroupId, Incarnation, Revision, ServerId } from "../../../src/common/base/brands.ts";
+import type { GroupId, Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { partitionBounds } from "../../../src/common/keys/partitions.ts";
 import type {
   CreateKeyspaceRequest,
-  Descriptor,
   GrantAnswer,
   GrantItem,
   GrantRequest,
@@ -14,10 +13,11 @@ import type {
   ListRangesAnswer,
   ListRangesRequest,
   Owner,
-  ProcessStart,
   RangeRecord,
+  RegisterRequest,
   RequestId,
 } from "../../../src/common/wire/api.ts";
+import { firstRequestId, grantItem, registration } from "../values.ts";
 import {
   ROOT,
   SHARD,
@@ -40,9 +40,7 @@ let clients = 0;
 
 /** A request id of a client of its own. */
 export function freshId(more: Partial<RequestId> = {}): RequestId {
-  clients++;
-  const seenRevision = 0 as Revision;
-  return { clientId: `c${clients}`, sequence: 1, seenRevision, acknowledgedBelow: 0, ...more };
+  return { ...firstRequestId(`c${++clients}`), ...more };
 }
 
 /** A running cluster with one keyspace, cut at these keys. */
@@ -101,27 +99,23 @@ export async function followerAndLeader(
   return { follower: first, leader };
 }
 
+/** The cluster of `clusterWith`, beside the servers of `followerAndLeader`. */
+export async function electedCluster(...given: Parameters<typeof clusterWith>) {
+  const cluster = await clusterWith(...given);
+  return { cluster, ...(await followerAndLeader(cluster)) };
+}
+
+export function registerRequest(nodeId: string): RegisterRequest {
+  return { ...registration(nodeId), requestId: freshId(), start: undefined };
+}
+
 export async function register(
   cluster: VirtualCluster,
   at: ServerId,
   nodeId: string,
-  more: {
-    readonly dataUuid?: string;
-    readonly requestId?: RequestId;
-    readonly start?: ProcessStart;
-    readonly addresses?: readonly string[];
-  } = {},
+  more: Partial<RegisterRequest> = {},
 ): Promise<Owner> {
-  const request = {
-    requestId: more.requestId ?? freshId(),
-    nodeId,
-    dataUuid: more.dataUuid ?? "0".repeat(32),
-    addresses: more.addresses ?? [`${nodeId}:1`],
-    zone: "",
-    labels: {},
-    capacity: 0,
-    start: more.start,
-  };
+  const request = { ...registerRequest(nodeId), ...more };
   const answer = await cluster.answer(cluster.at(at).ownership.register(request, WAIT));
   return { nodeId, incarnation: answer.incarnation };
 }
@@ -166,20 +160,6 @@ export async function ranges(cluster: VirtualCluster, at: ServerId): Promise<Ran
     pageToken = page.nextPageToken;
   } while (pageToken !== "");
   return records;
-}
-
-export function grantItem(
-  descriptor: Descriptor,
-  owner: { readonly nodeId: string; readonly incarnation?: Incarnation },
-): GrantItem {
-  const { rangeId, epoch, descriptorRevision } = descriptor;
-  return {
-    rangeId,
-    expectedEpoch: epoch,
-    expectedDescriptorRevision: descriptorRevision,
-    nodeId: owner.nodeId,
-    incarnation: owner.incarnation,
-  };
 }
 
 /** A plain grant of these, under a request id of its own. */

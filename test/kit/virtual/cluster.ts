@@ -41,6 +41,7 @@ import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { ApiServices } from "../../../src/common/wire/api-services.ts";
 import type { Refusal, RequestId } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
+import { EXCLUSIVE_RANGES, QUIET } from "../values.ts";
 import { FINISH_WITHIN_MS, hasSettled } from "./time.ts";
 
 export const ROOT = 0 as GroupId;
@@ -48,10 +49,7 @@ export const SHARD = 1 as GroupId;
 export const WAIT = { timeoutMs: 10_000 };
 /** The terms of a range keyspace without data. */
 export const SHORT_LEASES = {
-  kind: "range",
-  hashFunction: undefined,
-  leaseMode: "exclusive",
-  dataKind: "none",
+  ...EXCLUSIVE_RANGES,
   leaseDurationMs: 3_000,
   renewIntervalMs: 1_000,
 } as const;
@@ -100,10 +98,8 @@ export interface ForwardSeen {
   readonly group: GroupId;
 }
 
-const QUIET: Logger = {
-  debug: () => {},
-  info: () => {},
-  warn: () => {},
+const FAILS_ON_ERRORS: Logger = {
+  ...QUIET,
   error: (event, fields) => {
     throw new Error(`logged as an error: ${event} ${JSON.stringify(fields)}`);
   },
@@ -411,7 +407,7 @@ export class VirtualCluster {
       clock,
       timers: clock,
       logger: {
-        ...QUIET,
+        ...FAILS_ON_ERRORS,
         warn: (event) => void this.warnings.push({ server: id, event }),
         ...(onError && { error: (event) => onError(id, event) }),
       },

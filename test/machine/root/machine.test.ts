@@ -13,6 +13,7 @@ import type { RootCommand, RootRequest } from "../../../src/directory/machine/ro
 import type { ProcessStart } from "../../../src/directory/machine/root/types.ts";
 import { KEYSPACES_MAX } from "../../../src/directory/machine/root/keyspaces.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
+import { firstRequestId } from "../../kit/values.ts";
 import { CLUSTER, RootHarness, type RootStep } from "./harness.ts";
 import { randomCommand } from "./random-commands.ts";
 
@@ -142,12 +143,7 @@ test("a registration that is repeated with its request id is not a second incarn
     labels: [],
     capacity: 0,
   };
-  const requestId = {
-    clientId: "a-process",
-    sequence: 1,
-    seenRevision: 0 as Revision,
-    acknowledgedBelow: 0,
-  };
+  const requestId = firstRequestId("a-process");
   const first = root.apply(command, requestId);
   root.noop();
   const repeat = root.apply(command, requestId);

@@ -11,7 +11,7 @@ import type {
   Revision,
   Term,
 } from "../../../src/common/base/brands.ts";
-import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { Stamp } from "../../../src/directory/machine/common/stamp.ts";
 import type { EntryMeta } from "../../../src/directory/machine/group.ts";
 import type {
@@ -37,6 +37,7 @@ import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.t
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { checkCopiesDelta } from "../../../src/directory/machine/shard/moves/invariants.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { grantItem as grantItemOf } from "../../kit/values.ts";
 
 /** Of a plain release. */
 export const NOT_ASKED = 0 as Revision;
@@ -171,13 +172,7 @@ export class ShardHarness {
   }
 
   withdraw(rangeId: string): Step {
-    const { epoch, descriptorRevision } = this.range(rangeId);
-    return this.apply({
-      kind: "withdrawSuccessor",
-      rangeId,
-      expectedEpoch: epoch,
-      expectedDescriptorRevision: descriptorRevision,
-    });
+    return this.apply({ kind: "withdrawSuccessor", ...expectedOf(this.range(rangeId)) });
   }
 
   /** A part of a map, as start keys with the nodes that are to own them. */
@@ -282,14 +277,30 @@ export function expectedOf({ rangeId, epoch, descriptorRevision }: RangeRecord):
 
 /** To this node, with what the range has at present as the expectation. */
 export function grantItem(range: RangeRecord, nodeId: string): GrantItem {
-  const { rangeId, epoch, descriptorRevision } = range;
+  return grantItemOf(range, { nodeId });
+}
+
+export function rangeWith(facts: Partial<RangeRecord>): RangeRecord {
   return {
-    rangeId,
-    nodeId,
-    expectedEpoch: epoch,
-    expectedDescriptorRevision: descriptorRevision,
-    incarnation: undefined,
+    rangeId: "1.1.0",
+    keyspaceId: 1,
+    startKey: EMPTY_BYTES,
+    endKey: undefined,
+    epoch: 0 as Epoch,
+    owner: undefined,
+    successor: undefined,
+    intendedNodeId: undefined,
+    acceptedEpoch: 0 as Epoch,
+    handOverRevision: 0 as Revision,
+    replicas: [],
+    descriptorRevision: 1 as Revision,
+    ...facts,
   };
+}
+
+export function shardWithKeyspace(): { shard: ShardHarness; keyspaceId: number } {
+  const shard = new ShardHarness();
+  return { shard, keyspaceId: shard.keyspace("orders") };
 }
 
 /** A keyspace of one range, granted to node "a" at log time 0. */

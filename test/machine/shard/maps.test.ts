@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { STAGING_MS } from "../../../src/directory/machine/shard/keyspaces/imports.ts";
-import { onlyRange, reasonOf, ShardHarness } from "./harness.ts";
+import { onlyRange, reasonOf, ShardHarness, shardWithKeyspace } from "./harness.ts";
 
 function keysOf(shard: ShardHarness, keyspaceId: number): (string | undefined)[] {
   return shard.ranges(keyspaceId).map(({ startKey }) => bytesToUtf8(startKey));
@@ -17,8 +17,7 @@ const PARTS = [
 const ROWS = 8;
 
 test("a new keyspace has one range from -inf to +inf, and a repeat changes nothing", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   const [range] = shard.ranges(keyspaceId);
   expect(range).toMatchObject({ rangeId: "1.1.0", epoch: 0, endKey: undefined });
   const terms = shard.machine.state.keyspaces.get(keyspaceId)?.terms;
@@ -33,8 +32,7 @@ test("a new keyspace has one range from -inf to +inf, and a repeat changes nothi
 });
 
 test("boundaries are set while nothing was granted, with fresh range ids each time", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   expect(shard.split(keyspaceId, "c", "m").result).toMatchObject({ rangeCount: 3 });
   const earlier = shard.ranges(keyspaceId).map(({ rangeId }) => rangeId);
   shard.split(keyspaceId, "c", "m");
@@ -45,8 +43,7 @@ test("boundaries are set while nothing was granted, with fresh range ids each ti
 });
 
 test("split keys that do not ascend are refused by position, and nothing half-happens", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "k");
   for (const [keys, item] of [
     [["", "b"], 0],
@@ -61,8 +58,7 @@ test("split keys that do not ascend are refused by position, and nothing half-ha
 });
 
 test("once a range was granted the map is not replaced, not even when it is unowned again", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, [["", "b"]]);
   shard.open("a");
   const rangeId = onlyRange(shard, keyspaceId);
@@ -100,8 +96,7 @@ test("an import that stops at any part leaves the old map, one that commits give
 });
 
 test("a repeated part is left alone, a skipped one is refused with the part that is expected", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, PARTS[0]);
   const repeat = shard.stage("i", keyspaceId, 0, PARTS[0]);
   expect(repeat.result).toEqual({ kind: "importStaged", stagedRows: 3, expiresInMs: STAGING_MS });
@@ -115,8 +110,7 @@ test("a repeated part is left alone, a skipped one is refused with the part that
 });
 
 test("rows that do not ascend over the parts, or do not start at -inf, are refused", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   expect(reasonOf(shard.stage("i", keyspaceId, 0, [["b"]]))).toBe("importInvalid");
   expect(reasonOf(shard.stage("i", keyspaceId, 0, []))).toBe("importInvalid");
   expect(shard.stage("i", keyspaceId, 0, [[""], ["b"], ["b"]]).result).toMatchObject({ item: 2 });
@@ -127,8 +121,7 @@ test("rows that do not ascend over the parts, or do not start at -inf, are refus
 });
 
 test("a commit whose count is wrong is refused and can be corrected", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, PARTS[0]);
   for (const count of [0, 2, 4]) {
     expect(shard.commit("i", keyspaceId, count).result).toMatchObject({
@@ -140,8 +133,7 @@ test("a commit whose count is wrong is refused and can be corrected", () => {
 });
 
 test("what is staged expires by log time, and staging a part keeps it", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, PARTS[0]);
   shard.advance(STAGING_MS - 1);
   shard.stage("i", keyspaceId, 1, PARTS[1]);
@@ -156,8 +148,7 @@ test("what is staged expires by log time, and staging a part keeps it", () => {
 });
 
 test("an aborted import is gone, and aborting is repeated without harm", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   const other = shard.keyspace("users");
   shard.stage("i", keyspaceId, 0, PARTS[0]);
   shard.apply({ kind: "abortImport", importId: "i", keyspaceId: other });
@@ -170,8 +161,7 @@ test("an aborted import is gone, and aborting is repeated without harm", () => {
 });
 
 test("intended owners that are here already are granted by the commit itself", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.open("b");
   shard.open("a");
   for (const [part, rows] of PARTS.entries()) shard.stage("i", keyspaceId, part, rows);
@@ -184,8 +174,7 @@ test("intended owners that are here already are granted by the commit itself", (
 });
 
 test("maps that are staged are bounded in number", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   for (let number = 0; number < 8; number++) shard.stage(`i${number}`, keyspaceId, 0, [[""]]);
   expect(shard.stage("i8", keyspaceId, 0, [[""]]).result).toMatchObject({
     reason: "importInvalid",
@@ -195,8 +184,7 @@ test("maps that are staged are bounded in number", () => {
 });
 
 test("a map replaces an imported one as long as nothing was granted, counts included", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, [
     ["", "a"],
     ["m", "a"],

@@ -16,33 +16,23 @@ import type { ShardCommand } from "../../../src/directory/machine/shard/commands
 import { MEMORY_BOUNDS } from "../../../src/directory/machine/common/requests/request-memory.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { firstRequestId } from "../../kit/values.ts";
 import {
   grantItem,
   NOT_ASKED,
   GROUP,
   reasonOf,
-  ShardHarness,
+  shardWithKeyspace,
   shardWithOwner,
   type Step,
 } from "./harness.ts";
 
 function idOf(sequence: number, change: Partial<RequestId> = {}): RequestId {
-  return {
-    clientId: "cli",
-    sequence,
-    seenRevision: 1 as Revision,
-    acknowledgedBelow: 0,
-    ...change,
-  };
+  return { ...firstRequestId("cli"), sequence, seenRevision: 1 as Revision, ...change };
 }
 
 function define(keyspaceId: number, ...keys: string[]): ShardCommand {
   return { kind: "defineRanges", keyspaceId, splitKeys: keys.map(utf8ToBytes) };
-}
-
-function shardWithKeyspace(): { shard: ShardHarness; keyspaceId: number } {
-  const shard = new ShardHarness();
-  return { shard, keyspaceId: shard.keyspace("orders") };
 }
 
 test("a repeat gets the first answer with its revision, and is not run again", () => {

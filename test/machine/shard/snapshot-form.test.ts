@@ -25,6 +25,7 @@ import {
   type Subject,
 } from "../snapshots.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { grantItem } from "../../kit/values.ts";
 import { GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
 import type { RangeSlot } from "../../../src/directory/machine/shard/types.ts";
@@ -42,13 +43,7 @@ function at(...addresses: string[]): { provenSince: Incarnation; addresses: stri
 }
 
 function grantOf(nodeId: string, epoch: number, descriptor: number): GrantItem {
-  return {
-    rangeId: "1.2.0",
-    expectedEpoch: epoch as Epoch,
-    expectedDescriptorRevision: descriptor as Revision,
-    nodeId,
-    incarnation: undefined,
-  };
+  return grantItem({ rangeId: "1.2.0", epoch, descriptorRevision: descriptor }, { nodeId });
 }
 
 const PAIRS = { pair: { sequence: 2, nonce: 300 }, known: [{ sequence: 1, nonce: 5 }] };

@@ -2,13 +2,14 @@
 
 import { expect, test } from "vitest";
 import { defined } from "../../../src/common/base/assert.ts";
-import type { LogIndex, LogTimeMs, Revision, Term } from "../../../src/common/base/brands.ts";
+import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
 import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
 import { ok } from "../../../src/common/base/result.ts";
 import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
-import { grantItem, GROUP, listed, ShardHarness } from "./harness.ts";
+import { firstRequestId } from "../../kit/values.ts";
+import { grantItem, GROUP, listed, shardWithKeyspace } from "./harness.ts";
 import { type RandomEntry, RandomRun } from "./random/random-run.ts";
 
 const SEEDS = 24;
@@ -79,8 +80,7 @@ test("a restored shard gives the answers, events and digests of the one that wen
 }, 120_000);
 
 test("a renewal that ends before its session's later grant ends the same after a restore", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "m");
   shard.open("a");
   const [first, second] = shard.ranges(keyspaceId).map(({ rangeId }) => rangeId);
@@ -105,8 +105,7 @@ test("a renewal that ends before its session's later grant ends the same after a
 });
 
 test("rows staged, published and granted during a cut are not in it", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.open("a");
   shard.stage("i", keyspaceId, 0, [["", "a"], ["b"], ["c"]]);
   const whole = bytesToHex(snapshotOf(shard.machine));
@@ -121,17 +120,11 @@ test("rows staged, published and granted during a cut are not in it", () => {
 });
 
 test("pieces have the same length, however long a record is", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   const keys = Array.from({ length: 60 }, (_, at) =>
     `${String(at).padStart(2, "0")}`.padEnd(4_000),
   );
-  const requestId = {
-    clientId: "k",
-    sequence: 1,
-    seenRevision: 0 as Revision,
-    acknowledgedBelow: 0,
-  };
+  const requestId = firstRequestId("k");
   shard.split(keyspaceId, ...keys);
   shard.open("a");
   const items = shard.ranges(keyspaceId).map((range) => grantItem(range, "a"));

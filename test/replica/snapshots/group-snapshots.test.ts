@@ -10,8 +10,9 @@ import { Turns } from "../../../src/directory/replica/snapshots/turns.ts";
 import { MemorySnapshotStore } from "../../../src/testing/memory/memory-snapshots.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { add, CountingMachine } from "../counting-machine.ts";
-import { GROUP, QUIET } from "../lone-replica.ts";
+import { GROUP } from "../lone-replica.ts";
 import { NOTHING, persistOf } from "../../raft/outputs.ts";
+import { QUIET } from "../../kit/values.ts";
 import { at } from "./snapshot-support.ts";
 
 test("a checkpoint that the core has no use for is removed when the next one is durable", async () => {

@@ -6,7 +6,17 @@ import { entryBytes, type Entry } from "../../../src/directory/raft/types.ts";
 import type { CountingMachine } from "../counting-machine.ts";
 import { Gate } from "../gate.ts";
 import { collectGarbage } from "../../collect-garbage.ts";
-import { addBytes, entry, GROUP, LoneReplica, OTHER, PEER, watchOutcome } from "../lone-replica.ts";
+import {
+  addBytes,
+  entry,
+  GROUP,
+  loneLeader,
+  LoneReplica,
+  OTHER,
+  PEER,
+  watchOutcome,
+} from "../lone-replica.ts";
+import { appendOf } from "../../kit/values.ts";
 import { at, machineAt, publish, replicaId } from "./snapshot-support.ts";
 
 /** Entries first..last of a term, each adding its index. */
@@ -61,14 +71,7 @@ test("a checkpoint is followed by a shorter log, and only then the older file go
   const { lastFileBytes = 0 } = lone.replica.snapshots.checkpointStats;
   const count = Math.max(4, Math.ceil(lastFileBytes / BYTES));
   const last = 4 + count;
-  await lone.receive(PEER, {
-    kind: "appendEntries",
-    term: 1 as Term,
-    prevIndex: 4 as LogIndex,
-    prevTerm: 1 as Term,
-    commitIndex: last as LogIndex,
-    entries: entries(5, last),
-  });
+  await lone.receive(PEER, appendOf(entries(5, last), { term: 1, prev: [4, 1], commit: last }));
   // The entries become durable, and with them they are applied; the step of the checkpoint waits.
   expect(lone.store.completeNext()).toBe(true);
   await lone.clock.settle();
@@ -139,14 +142,7 @@ test("a replica answers nothing before it holds the state that it starts from", 
 
 test("a crash before the step of a checkpoint is durable leaves what was before it", async () => {
   const before = new LoneReplica({ checkpointBytesMin: 6 * BYTES });
-  await before.receive(PEER, {
-    kind: "appendEntries",
-    term: 1 as Term,
-    prevIndex: 0 as LogIndex,
-    prevTerm: 0 as Term,
-    commitIndex: 6 as LogIndex,
-    entries: entries(1, 6),
-  });
+  await before.receive(PEER, appendOf(entries(1, 6), { term: 1, prev: [0, 0], commit: 6 }));
   before.store.completeNext();
   await before.clock.settle();
   expect(before.snapshotStore.published(GROUP)).toEqual([6]);
@@ -245,8 +241,7 @@ test("what waited to be applied when a snapshot is installed is in it (NuRaft #4
 });
 
 test("proposals that an installed snapshot covers end as unknown, later ones wait on", async () => {
-  const lone = new LoneReplica();
-  await lone.lead();
+  const lone = await loneLeader();
   const { term } = lone;
   const proposals = [1, 2, 3].map((amount) =>
     watchOutcome(lone.replica.proposeEncoded(addBytes(amount), lone.deadline(5_000))),
@@ -356,14 +351,7 @@ test("entries from the next leader make a fetch from the former needless", async
   const gate = new Gate(lone.snapshotStore, "receiveAppend");
   await offer(lone, 40);
   await lone.clock.advance(5);
-  await lone.receive(OTHER, {
-    kind: "appendEntries",
-    term: 2 as Term,
-    prevIndex: 3 as LogIndex,
-    prevTerm: 1 as Term,
-    commitIndex: 45 as LogIndex,
-    entries: entries(4, 45),
-  });
+  await lone.receive(OTHER, appendOf(entries(4, 45), { term: 2, prev: [3, 1], commit: 45 }));
   await lone.flush();
   await lone.ticks(1);
   gate.open();

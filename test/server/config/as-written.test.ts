@@ -1,8 +1,7 @@
 // Configuration as people and templates write it: encodings, spellings, variables and `~`.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import os from "node:os";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   CONFIG_BYTES_MAX,
   readConfigFile,
@@ -12,6 +11,7 @@ import {
   loadConfig,
   loadLimits,
 } from "../../../src/directory/server/config/load.ts";
+import { testFolder } from "../../kit/folders.ts";
 
 const LISTEN = 'listen: {grpc: "127.0.0.1:1", peer: "127.0.0.1:2", http: "127.0.0.1:3"}\n';
 const SERVER = "server: {id: 1, dataDir: /data}\n";
@@ -23,8 +23,7 @@ function load(text: string, sources: Partial<ConfigSources> = {}) {
 }
 
 function read(bytes: Buffer): ReturnType<typeof readConfigFile> {
-  const folder = mkdtempSync(path.join(os.tmpdir(), "cadastre-config-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   writeFileSync(path.join(folder, "c.yaml"), bytes);
   return readConfigFile(path.join(folder, "c.yaml"));
 }

@@ -11,8 +11,8 @@ import { METHODS } from "../../../src/common/wire/methods.ts";
 import { listRequest, tiles } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { watchRequest } from "../watch/watch-table.ts";
 import { there } from "../../there.ts";
+import { watchRequest } from "../../kit/values.ts";
 
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 const PART_ROWS = 2_000;

@@ -16,7 +16,7 @@ import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { Owner } from "../../../src/common/wire/api.ts";
 import {
   clusterWith,
-  followerAndLeader,
+  electedCluster,
   grant,
   join,
   others,
@@ -25,6 +25,7 @@ import {
 } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { firstRequestId, grantItem } from "../../kit/values.ts";
 
 const INTERVAL_MS = 50;
 
@@ -61,8 +62,7 @@ async function renewAll(
 }
 
 test("a command through a follower is forwarded exactly once, to the leader", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const rootLeader = await cluster.leader(ROOT);
   cluster.forwards.length = 0;
   const owner = await register(cluster, follower, "n1");
@@ -78,8 +78,7 @@ test("a command through a follower is forwarded exactly once, to the leader", as
 });
 
 test("renewals of many sessions through all servers share one entry per interval", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owners: Owner[] = [];
   for (let at = 0; at < 10; at++) owners.push(await join(cluster, leader, `n${at}`));
   const asOf = revisionAt(cluster, leader, SHARD);
@@ -128,8 +127,7 @@ test("renewals that waited out an election reach the next leader as one entry pe
 });
 
 test("a forwarded command that finds no leader goes back, and is never forwarded again", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   const asOf = revisionAt(cluster, leader, SHARD);
   const [third] = others(cluster, leader, follower) as [ServerId];
@@ -161,8 +159,7 @@ test("a forwarded command that finds no leader goes back, and is never forwarded
 });
 
 test("a server that can't reach the leader is served through one that does", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const [third] = others(cluster, leader, follower) as [ServerId];
   const owner = await join(cluster, leader, "n1");
   cluster.network.cut(leader, follower);
@@ -296,8 +293,7 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   const keys = Array.from({ length: 400 }, (_, at) =>
     String(at).padStart(4, "0").padEnd(3_000, "x"),
   );
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const { keyspaces, ownership } = cluster.at(leader);
   for (let part = 0; part < 8; part++) {
     const rows = keys.slice(part * 50, part * 50 + 50).map((key, at) => ({
@@ -333,19 +329,8 @@ test("changes that outgrow an answer are cut short: the owner refreshes its view
   }
   const items = [
     ...(cluster.core(leader).groups.shards.get(SHARD)?.state.rangesById.values() ?? []),
-  ].map(({ record }) => ({
-    rangeId: record.rangeId,
-    expectedEpoch: record.epoch,
-    expectedDescriptorRevision: record.descriptorRevision,
-    nodeId: "n1",
-    incarnation: undefined,
-  }));
-  const requestId = {
-    clientId: "g",
-    sequence: 1,
-    seenRevision: 0 as Revision,
-    acknowledgedBelow: 0,
-  };
+  ].map(({ record }) => grantItem(record, { nodeId: "n1" }));
+  const requestId = firstRequestId("g");
   const manner = { onlyUnowned: false, handOver: false, nowWhy: undefined, reOnboard: false };
   const heavy = { requestId, group: SHARD, items, ...manner };
   expect(await cluster.result(ownership.grant(heavy, WAIT))).toMatchObject({

@@ -8,7 +8,7 @@ import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { KeyspaceTerms } from "../../../src/directory/machine/shard/types.ts";
 import type { ImportRow, RequestId } from "../../../src/common/wire/api.ts";
-import { grant, join } from "../../kit/virtual/calls.ts";
+import { grant, join, list } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 
 function requestId(sequence: number): RequestId {
@@ -254,20 +254,5 @@ async function replaceLeader(cluster: VirtualCluster, leader: ServerId): Promise
 }
 
 async function rangeCount(cluster: VirtualCluster): Promise<number> {
-  const { services } = cluster.core(await cluster.leader(SHARD));
-  const answer = await cluster.answer(
-    services.directory.listRanges(
-      {
-        keyspace: "demo",
-        span: { startKey: utf8ToBytes(""), endKey: undefined },
-        nodeId: undefined,
-        unownedOnly: false,
-        pageSize: 0,
-        pageToken: "",
-        read: { kind: "linearizable" },
-      },
-      WAIT,
-    ),
-  );
-  return answer.ranges.length;
+  return (await list(cluster, await cluster.leader(SHARD))).ranges.length;
 }

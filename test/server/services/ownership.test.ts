@@ -19,20 +19,21 @@ import type {
 } from "../../../src/common/wire/api.ts";
 import {
   clusterWith,
-  followerAndLeader,
+  electedCluster,
   freshId,
   grant,
-  grantItem,
   grantOf,
   join,
   others,
   ranges,
   register,
+  registerRequest,
   revisionAt,
   SETTINGS,
 } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { grantItem } from "../../kit/values.ts";
 
 function renewRequest(
   owner: Owner,
@@ -68,23 +69,13 @@ async function grantRequest(
 }
 
 test("a storage node registers again with its data directory, another is refused", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const dashed = "0123abcd-0123-0123-0123-0123456789AB";
   const first = await register(cluster, follower, "n1", { dataUuid: dashed });
   const plain = dashed.replaceAll("-", "").toLowerCase();
   const second = await register(cluster, leader, "n1", { dataUuid: plain });
   expect(second.incarnation).toBeGreaterThan(first.incarnation);
-  const request = {
-    requestId: freshId(),
-    nodeId: "n1",
-    dataUuid: "f".repeat(32),
-    addresses: ["x:1"],
-    zone: "",
-    labels: {},
-    capacity: 0,
-    start: undefined,
-  };
+  const request = { ...registerRequest("n1"), dataUuid: "f".repeat(32), addresses: ["x:1"] };
   const taken = await cluster.result(cluster.at(follower).ownership.register(request, WAIT));
   expect(taken).toMatchObject({ ok: false, error: { reason: "NODE_ID_TAKEN", field: "node_id" } });
 });
@@ -98,8 +89,7 @@ test("a registration that is repeated through another server makes one incarnati
 });
 
 test("a session needs the present registration, and waits for an earlier one's leases", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const { ownership } = cluster.at(follower);
   const openAs = (owner: Owner): ReturnType<typeof ownership.openSession> =>
     ownership.openSession({ owner, group: SHARD }, WAIT);
@@ -129,8 +119,7 @@ test("a session needs the present registration, and waits for an earlier one's l
 });
 
 test("a registration that proves the end of the one before gets its ranges at once (law 13)", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const { ownership } = cluster.at(follower);
   const start = {
     bootId: "b".repeat(32),
@@ -168,8 +157,7 @@ test("a registration says what it proves, and which one was before it (law 13)",
 });
 
 test("accept and release judge each range on its own", async () => {
-  const cluster = await clusterWith(["b", "c"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b", "c"]);
   const n1 = await join(cluster, leader, "n1");
   const n2 = await join(cluster, leader, "n2");
   await grant(cluster, leader, [0], n1);
@@ -198,8 +186,7 @@ test("accept and release judge each range on its own", async () => {
 });
 
 test("a renewal states its revision, the durations, and every change since the view (law 8)", async () => {
-  const cluster = await clusterWith(["b", "c"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b", "c"]);
   const n1 = await join(cluster, leader, "n1");
   const asOf = revisionAt(cluster, leader, SHARD);
   const granted = await grant(cluster, leader, [0, 1], n1);
@@ -226,8 +213,7 @@ test("a renewal states its revision, the durations, and every change since the v
 });
 
 test("renewals extend what was in the view, but not what they except", async () => {
-  const cluster = await clusterWith(["b", "c"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b", "c"]);
   const owner = await join(cluster, leader, "n1");
   const { header } = await grant(cluster, leader, [0, 1, 2], owner);
   const span = { startKey: utf8ToBytes("b"), endKey: utf8ToBytes("c") };
@@ -243,8 +229,7 @@ test("renewals extend what was in the view, but not what they except", async () 
 });
 
 test("what a renewal excepts again and again is one span for the group", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   const renewed = vi.spyOn(RenewalBatcher.prototype, "renew");
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
@@ -257,8 +242,7 @@ test("what a renewal excepts again and again is one span for the group", async (
 });
 
 test("a renewal that does not fit is refused by name, and by field where one is wrong", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const { ownership } = cluster.at(follower);
   const owner = await join(cluster, leader, "n1");
   const now = revisionAt(cluster, leader, SHARD);
@@ -296,8 +280,7 @@ test("a renewal that does not fit is refused by name, and by field where one is 
 });
 
 test("two processes of one incarnation are told so through every server, and run out (law 13)", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [0], owner);
   const asOf = revisionAt(cluster, leader, SHARD);
@@ -331,8 +314,7 @@ test("two processes of one incarnation are told so through every server, and run
 });
 
 test("a range is handed over by the entry that releases it, or not at all (law 12)", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const [n1, n2] = [await join(cluster, leader, "n1"), await join(cluster, leader, "n2")];
   await grant(cluster, leader, [0], n1);
   const { ownership } = cluster.at(follower);
@@ -363,8 +345,7 @@ test("a range is handed over by the entry that releases it, or not at all (law 1
 });
 
 test("a grant is all or nothing, and names the item whose expectation fails", async () => {
-  const cluster = await clusterWith(["b", "c"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b", "c"]);
   const owner = await join(cluster, leader, "n1");
   const { ownership } = cluster.at(follower);
   const good = (await grantRequest(cluster, leader, owner)).items;
@@ -406,8 +387,7 @@ test("a grant is all or nothing, and names the item whose expectation fails", as
 });
 
 test("a successor is recorded, granted by the entry that ends the lease, or withdrawn", async () => {
-  const cluster = await clusterWith(["b"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b"]);
   const n1 = await join(cluster, leader, "n1");
   const n2 = await join(cluster, leader, "n2");
   await grant(cluster, leader, [0, 1], n1);
@@ -438,8 +418,7 @@ test("a successor is recorded, granted by the entry that ends the lease, or with
 });
 
 test("an immediate grant takes a range from its owner, who is told by its next renewal (law 12)", async () => {
-  const cluster = await clusterWith([]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster([]);
   const n1 = await join(cluster, leader, "n1");
   const n2 = await join(cluster, leader, "n2");
   const held = await grant(cluster, leader, [0], n1);
@@ -505,8 +484,7 @@ test("a leader that dies right after the append: the same request id has one eff
 });
 
 test("the same request id with another body, or from the future, or forgotten, is refused", async () => {
-  const cluster = await clusterWith(["b"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["b"]);
   const owner = await join(cluster, leader, "n1");
   const { ownership } = cluster.at(follower);
   const request = await grantRequest(cluster, leader, owner);
@@ -532,8 +510,7 @@ test("the same request id with another body, or from the future, or forgotten, i
 });
 
 test("a grant through a server that has yet to hear of the keyspace is answered all the same", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   cluster.stall(follower, SHARD);
   const { keyspaces } = cluster.at(leader);
   const settings = { leaseMode: "exclusive", dataKind: "none", hashFunction: undefined } as const;

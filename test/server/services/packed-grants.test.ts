@@ -3,22 +3,14 @@
  */
 
 import { expect, test } from "vitest";
-import {
-  clusterWith,
-  followerAndLeader,
-  grantItem,
-  grantOf,
-  join,
-  others,
-  ranges,
-} from "../../kit/virtual/calls.ts";
+import { electedCluster, grantOf, join, others, ranges } from "../../kit/virtual/calls.ts";
 import { SHARD, type VirtualClusterOptions, WAIT } from "../../kit/virtual/cluster.ts";
 import type { GrantRequest } from "../../../src/common/wire/api.ts";
+import { grantItem } from "../../kit/values.ts";
 
 async function setUp(count: number, options: VirtualClusterOptions = {}) {
   const keys = Array.from({ length: count - 1 }, (_, at) => String(10_000 + at));
-  const cluster = await clusterWith(keys, options);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(keys, options);
   const owner = await join(cluster, leader, "n1");
   const descriptors = (await ranges(cluster, leader)).map(({ descriptor }) => descriptor);
   const requests = descriptors.map((one) => grantOf([grantItem(one, owner)]));

@@ -20,21 +20,14 @@ import { ERROR_TEXTS } from "../../../src/directory/server/features/services.ts"
 import type { Descriptor, Refusal } from "../../../src/common/wire/api.ts";
 import { type Reason, REASONS } from "../../../src/common/wire/errors.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
+import { rangeWith } from "../../machine/shard/harness.ts";
 
-const RANGE: RangeRecord = {
+const RANGE: RangeRecord = rangeWith({
   rangeId: "1.4.0",
-  keyspaceId: 1,
-  startKey: new Uint8Array(0),
-  endKey: undefined,
   epoch: 17 as Epoch,
   owner: { nodeId: "n1", incarnation: 5 as never },
-  successor: undefined,
-  intendedNodeId: undefined,
-  handOverRevision: 0 as Revision,
-  acceptedEpoch: 0 as Epoch,
-  replicas: [],
   descriptorRevision: 17 as Revision,
-};
+});
 
 const DESCRIPTOR: Descriptor = {
   rangeId: RANGE.rangeId,

@@ -8,7 +8,7 @@ import type {
   MonotonicMs,
   Revision,
 } from "../../../src/common/base/brands.ts";
-import type { HoldChange, RangeRecord } from "../../../src/directory/machine/shard/types.ts";
+import type { HoldChange } from "../../../src/directory/machine/shard/types.ts";
 import type {
   Renewal,
   RenewalAnswer,
@@ -28,6 +28,7 @@ import {
 } from "../../../src/directory/server/features/leases/renewal-batcher.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
+import { rangeWith } from "../../machine/shard/harness.ts";
 
 const INTERVAL_MS = 100;
 const GROUP = 1 as GroupId;
@@ -256,20 +257,7 @@ test("what certainly had no effect is sent again, first, when a leader is known"
 
 test("changes that weigh too much are cut short: that answer extends nothing (law 8)", async () => {
   const world = new BatcherBench();
-  const range: RangeRecord = {
-    rangeId: "1.1.0",
-    keyspaceId: 1,
-    startKey: new Uint8Array(200 * 1024),
-    endKey: undefined,
-    epoch: 1 as Epoch,
-    owner: undefined,
-    successor: undefined,
-    intendedNodeId: undefined,
-    handOverRevision: 0 as Revision,
-    acceptedEpoch: 0 as Epoch,
-    replicas: [],
-    descriptorRevision: 1 as Revision,
-  };
+  const range = rangeWith({ startKey: new Uint8Array(200 * 1024), epoch: 1 as Epoch });
   world.changes = [1, 2].map((at) => ({ revision: at as Revision, kind: "expired", range }));
   const one = { timeoutMs: 1_000, isForwarded: true };
   const both = world.batcher.renew([renewal("a"), renewal("b")], one);

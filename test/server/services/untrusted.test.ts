@@ -6,12 +6,12 @@ import {
   addKeyspace,
   clusterWith,
   followerAndLeader,
-  grantItem,
   grantOf,
   join,
   list,
 } from "../../kit/virtual/calls.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
+import { grantItem } from "../../kit/values.ts";
 
 /** A range of the keyspace, accepted by n1 and released; then granted to n2. */
 async function moved(cluster: VirtualCluster, keyspace: string): Promise<{ readonly n2: Owner }> {

@@ -4,11 +4,12 @@ import { expect, test } from "vitest";
 import type { Epoch, ServerId } from "../../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { backupOf, imageIn, restore, untilServed } from "../../backup/support.ts";
-import { grantItem, LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
+import { LINEARIZABLE, listRequest } from "../../kit/virtual/calls.ts";
 import { requestId, ROOT, SHARD, VirtualCluster, WAIT } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { grantItem, watchRequest } from "../../kit/values.ts";
 
 const EMPTY = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };
@@ -95,20 +96,7 @@ test("a relayed change keeps its caller, and a relayed watch tells of it and is 
     cluster.ids.reduce((sum, id) => sum + cluster.core(id).watches(), 0);
   const before = watches();
   const frames = directory
-    .watch(
-      {
-        keyspace: "users",
-        span: WHOLE_SPAN,
-        nodeId: undefined,
-        resumeToken: undefined,
-        everyRevision: false,
-        failIfCompacted: false,
-        withAddresses: false,
-        promptProgress: false,
-        severalShards: true,
-      },
-      {},
-    )
+    .watch(watchRequest({ keyspace: "users", severalShards: true }), {})
     [Symbol.asyncIterator]();
   expect(await cluster.result(frames.next())).toMatchObject({
     value: { value: { kind: "snapshot", header: { serverId: EMPTY } } },
@@ -117,16 +105,7 @@ test("a relayed change keeps its caller, and a relayed watch tells of it and is 
   const { header, route } = await cluster.answer(
     directory.lookup({ ...at, read: LINEARIZABLE }, WAIT),
   );
-  const { descriptorRevision, epoch, rangeId } = route.descriptor;
-  const items = [
-    {
-      rangeId,
-      nodeId: "a",
-      incarnation: undefined,
-      expectedEpoch: epoch,
-      expectedDescriptorRevision: descriptorRevision,
-    },
-  ];
+  const items = [grantItem(route.descriptor, { nodeId: "a" })];
   const identity = { role: "operator", name: "ada", keyspaces: undefined } as const;
   const request = {
     group: header.group,
@@ -138,7 +117,7 @@ test("a relayed change keeps its caller, and a relayed watch tells of it and is 
     nowWhy: undefined,
   };
   await cluster.answer(ownership.grant(request, { ...WAIT, caller: { identity, remote: "c:1" } }));
-  expect(JSON.stringify(await cluster.result(frames.next()))).toContain(rangeId);
+  expect(JSON.stringify(await cluster.result(frames.next()))).toContain(route.descriptor.rangeId);
   const { events } = await cluster.answer(directory.getHistory(at, WAIT));
   expect(events.map(({ actor }) => actor).join()).toContain("ada");
   expect(watches()).toBe(before + 1);

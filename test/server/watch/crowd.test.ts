@@ -17,7 +17,7 @@ import { Beats } from "../../../src/directory/server/groups/beats.ts";
 import { ReadSlices } from "../../../src/directory/server/groups/read-slices.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import type { Header, RangeRecord } from "../../../src/common/wire/api.ts";
-import { watchRequest } from "./watch-table.ts";
+import { watchRequest } from "../../kit/values.ts";
 
 const WATCHERS = 300;
 const CHANGES = 400;

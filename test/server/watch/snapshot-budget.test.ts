@@ -5,7 +5,8 @@ import { shardFeeds } from "../../../src/directory/server/features/watch/shard-f
 import { watchService } from "../../../src/directory/server/features/watch/stream.ts";
 import { clusterWith } from "../../kit/virtual/calls.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
-import { pull, watchRequest } from "./watch-table.ts";
+import { watchRequest } from "../../kit/values.ts";
+import { pull } from "./watch-table.ts";
 
 test("watches that stall in their snapshots keep a bounded number of records (law 22)", async () => {
   const cluster = await clusterWith(["m"]);

@@ -12,6 +12,7 @@ import { collectGarbage } from "../../collect-garbage.ts";
 import {
   addKeyspace,
   clusterWith,
+  electedCluster,
   followerAndLeader,
   grant,
   join,
@@ -110,8 +111,7 @@ test("tokens that are cut, altered, or of something else are refused by field", 
 });
 
 test("a token of the future waits a bounded time, then TRANSIENT names the revision", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const token = await tokenOf(cluster, follower);
   const has = revisionAt(cluster, follower, SHARD);
   const positions = [{ group: SHARD, revision: (has + 1_000) as Revision }];
@@ -138,8 +138,7 @@ test("a token of the future waits a bounded time, then TRANSIENT names the revis
 
 test("below the changes kept: a marked snapshot, or COMPACTED with the oldest position", async () => {
   const history = { changesMax: 3, revisionsMax: 3 };
-  const cluster = await clusterWith(LETTERS, { history });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { history });
   const token = await tokenOf(cluster, follower);
   const owner = await join(cluster, leader, "n1");
   for (let at = 0; at < 6; at++) await grant(cluster, leader, [at], owner);
@@ -178,8 +177,7 @@ test("a quiet watch gets a new token before its last one is too old, however soo
 });
 
 test("a quiet watch is told of its progress, and resumes from the mark", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS);
   const quiet = new WatchTable(cluster, { span: LAST_SPAN });
   quiet.attach(follower);
   await quiet.take();
@@ -200,8 +198,7 @@ test("a quiet watch is told of its progress, and resumes from the mark", async (
 });
 
 test("a watch that catches up and finds nothing is told so, and where it is", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS);
   const quiet = new WatchTable(cluster, { span: LAST_SPAN });
   quiet.attach(follower);
   await quiet.take();
@@ -217,8 +214,7 @@ test("a watch that catches up and finds nothing is told so, and where it is", as
 
 test("quiet watchers whose server dies resume from their marks and need no list", async () => {
   const history = { changesMax: 4, revisionsMax: 4 };
-  const cluster = await clusterWith(LETTERS, { history });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { history });
   const watchers = Array.from({ length: 50 }, () => new WatchTable(cluster, { span: LAST_SPAN }));
   for (const watcher of watchers) watcher.attach(follower);
   for (const watcher of watchers) await watcher.take();
@@ -241,8 +237,7 @@ test("quiet watchers whose server dies resume from their marks and need no list"
 
 test("many watchers of one server get the same, beside one that never pulls", async () => {
   const history = { changesMax: 8, revisionsMax: 8 };
-  const cluster = await clusterWith(LETTERS, { history });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { history });
   const watchers = Array.from({ length: 50 }, () => new WatchTable(cluster));
   for (const watcher of watchers) watcher.attach(follower);
   for (const watcher of watchers) await watcher.take();
@@ -262,8 +257,7 @@ test("many watchers of one server get the same, beside one that never pulls", as
 });
 
 test("a frame is made once for all that are to get the same, and for nobody else", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS);
   const span = { startKey: utf8ToBytes("b"), endKey: undefined };
   const streams = [{}, {}, { span }].map((filter) => open(cluster, follower, filter));
   for (const stream of streams) await pull(cluster, stream);
@@ -279,8 +273,7 @@ test.each([
   { what: "a lone watch's frame is not kept", watches: 1, quietFrames: 0 },
   { what: "a shared frame is dropped when the watches are quiet", watches: 2, quietFrames: 2 },
 ])("$what", async ({ quietFrames, watches }) => {
-  const cluster = await clusterWith(LETTERS);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS);
   const owner = await join(cluster, leader, "n1");
   // A watch that has ended does not count.
   await tokenOf(cluster, follower);
@@ -302,8 +295,7 @@ test.each([
 });
 
 test("an operator sees who watches, and how far behind", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS);
   const [quick, slow] = [{ nodeId: "n1" }, {}].map((filter) => open(cluster, follower, filter));
   if (quick === undefined || slow === undefined) throw new Error("two streams");
   for (const stream of [quick, slow]) await pull(cluster, stream);
@@ -323,8 +315,7 @@ test("an operator sees who watches, and how far behind", async () => {
 });
 
 test("a server that drains ends its streams with TRANSIENT, quiet ones at once", async () => {
-  const cluster = await clusterWith();
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster();
   const streams = [open(cluster, follower), open(cluster, follower)];
   for (const stream of streams) await pull(cluster, stream);
   const startMs = cluster.clock.nowMs();
@@ -338,8 +329,7 @@ test("a server that drains ends its streams with TRANSIENT, quiet ones at once",
 });
 
 test("a quiet watch takes its present token along when its server drains", async () => {
-  const cluster = await clusterWith();
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster();
   const quiet = new WatchTable(cluster);
   quiet.attach(follower);
   await quiet.take();
@@ -377,8 +367,7 @@ test("a watch at a server that is cut off ends with TRANSIENT, and resumes elsew
 });
 
 test("a watch at a server whose disk hangs ends as well, though it hears its leader", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(LETTERS);
   const watcher = new WatchTable(cluster);
   watcher.attach(follower);
   await watcher.take();
@@ -391,8 +380,7 @@ test("a watch at a server whose disk hangs ends as well, though it hears its lea
 });
 
 test("an election does not end watches", async () => {
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   const watchers = others(cluster, leader).map((id) => {
     const watcher = new WatchTable(cluster);
     watcher.attach(id);
@@ -406,8 +394,7 @@ test("an election does not end watches", async () => {
 });
 
 test("closing a stream leaves no timer and no listener, also while it waits", async () => {
-  const cluster = await clusterWith();
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster();
   let timers = 0;
   // The cluster's own timers come and go, but not so many.
   const atRest = cluster.clock.pendingCount;
@@ -431,8 +418,7 @@ test("closing a stream leaves no timer and no listener, also while it waits", as
 });
 
 test("a large snapshot is cut into frames and stays one revision while changes go on", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const { keyspaces } = cluster.at(leader);
   for (let part = 0; part < 6; part++) {
     const rows = Array.from({ length: 60 }, (_, at) => {
@@ -482,8 +468,7 @@ function marks(records: readonly RangeRecord[]): string[] {
 }
 
 test("a watch of a node begins with its ranges, found without a walk through the maps", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(LETTERS);
   const n1 = await join(cluster, leader, "n1");
   const n2 = await join(cluster, leader, "n2");
   const all = Array.from({ length: LETTERS.length + 1 }, (_, at) => at);
@@ -501,8 +486,7 @@ test("a watch of a node begins with its ranges, found without a walk through the
 });
 
 test("a watch of a node gets what concerns it, before or after the change", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(LETTERS);
   const n1 = await join(cluster, leader, "n1");
   const n2 = await join(cluster, leader, "n2");
   const watcher = new WatchTable(cluster, { nodeId: "n1", keyspace: undefined });

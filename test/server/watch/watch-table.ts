@@ -6,7 +6,6 @@
 import { assert, defined } from "../../../src/common/base/assert.ts";
 import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import type { Result } from "../../../src/common/base/result.ts";
-import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import type {
   RangeRecord,
   Refusal,
@@ -14,22 +13,9 @@ import type {
   WatchRequest,
 } from "../../../src/common/wire/api.ts";
 import type { VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { watchRequest } from "../../kit/values.ts";
 
 type Stream = AsyncIterator<Result<WatchFrame, Refusal>>;
-
-export function watchRequest(more: Partial<WatchRequest> = {}): WatchRequest {
-  return {
-    keyspace: "demo",
-    span: WHOLE_SPAN,
-    nodeId: undefined,
-    resumeToken: undefined,
-    failIfCompacted: false,
-    everyRevision: false,
-    withAddresses: false,
-    promptProgress: false,
-    ...more,
-  };
-}
 
 export function open(
   cluster: VirtualCluster,

@@ -3,6 +3,7 @@
  */
 
 import type { CreateKeyspaceRequest } from "../../../src/common/wire/api.ts";
+import { EXCLUSIVE_RANGES } from "../../kit/values.ts";
 import type { SampleKeys } from "./keyspaces.ts";
 import { type ActorWorld, Party } from "./party.ts";
 
@@ -30,10 +31,7 @@ export function keyspaceNamed(
 ): Omit<CreateKeyspaceRequest, "requestId"> {
   return {
     name,
-    kind: "range",
-    hashFunction: undefined,
-    leaseMode: "exclusive",
-    dataKind: "none",
+    ...EXCLUSIVE_RANGES,
     leaseDurationMs,
     renewIntervalMs: Math.floor(leaseDurationMs / 3),
   };

@@ -11,6 +11,7 @@ import { CoordinationError, localRefusal } from "../../../src/library/client/err
 import type * as api from "../../../src/common/wire/api.ts";
 import { type Answer, VirtualClients } from "../../kit/virtual/clients.ts";
 import { ROOT, SHARD, SHORT_LEASES, VirtualCluster } from "../../kit/virtual/cluster.ts";
+import { registration } from "../../kit/values.ts";
 
 const SETTINGS = { ...SHORT_LEASES, leaseDurationMs: 60_000, renewIntervalMs: 20_000 };
 const UNAVAILABLE = failed(localRefusal("UNCERTAIN", "UNAVAILABLE: the connection was dropped"));
@@ -56,11 +57,6 @@ class LossyCluster {
     const { rangeId, epoch, descriptorRevision } = (await this.range(position)).descriptor;
     return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
   }
-}
-
-function registration(nodeId: string) {
-  const dataUuid = "0".repeat(32);
-  return { nodeId, dataUuid, addresses: [`${nodeId}:1`], zone: "", labels: {}, capacity: 0 };
 }
 
 interface Mutated {

@@ -9,7 +9,7 @@ import type {
   Revision,
   Term,
 } from "../../../src/common/base/brands.ts";
-import { EMPTY_BYTES, utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { encodeToken } from "../../../src/directory/fanout/tokens.ts";
@@ -17,10 +17,8 @@ import type { ShardCommand } from "../../../src/directory/machine/shard/commands
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { Owner, RangeRecord } from "../../../src/directory/machine/shard/types.ts";
 import { configurationOf } from "../../../src/directory/raft/configuration.ts";
-import type { Entry } from "../../../src/directory/raft/types.ts";
+import { type Entry, LOG_START, INITIAL_HARD_STATE } from "../../../src/directory/raft/types.ts";
 import type { DurableStep, LoadedReplica, LogStore } from "../../../src/directory/replica/ports.ts";
-import { LOG_START } from "../../../src/directory/raft/types.ts";
-import { INITIAL_HARD_STATE } from "../../../src/directory/raft/types.ts";
 import type { Header, WatchFrame } from "../../../src/common/wire/api.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
@@ -28,6 +26,8 @@ import { ShardOracle } from "../properties/oracle.ts";
 import type { RangeChangeSeen, RevisionSeen } from "../properties/range-versions.ts";
 import { StoreModel } from "../servers/store-model.ts";
 import { wireRecordOf } from "../properties/wire-records.ts";
+import { logEntry } from "../../kit/values.ts";
+import { rangeWith } from "../../machine/shard/harness.ts";
 import { broken } from "./broken.ts";
 import { ReadsChecker } from "./raft/p14-reads.ts";
 import { checkTiling } from "./p15-tiling.ts";
@@ -41,24 +41,6 @@ import { WatchChecker } from "./p20-watch.ts";
 const A: Owner = { nodeId: "a", incarnation: 1 as Owner["incarnation"] };
 const B: Owner = { nodeId: "b", incarnation: 2 as Owner["incarnation"] };
 
-function range(facts: Partial<RangeRecord>): RangeRecord {
-  return {
-    rangeId: "1.1.0",
-    keyspaceId: 1,
-    startKey: EMPTY_BYTES,
-    endKey: undefined,
-    epoch: 0 as Epoch,
-    owner: undefined,
-    successor: undefined,
-    intendedNodeId: undefined,
-    acceptedEpoch: 0 as Epoch,
-    handOverRevision: 0 as Revision,
-    replicas: [],
-    descriptorRevision: 1 as Revision,
-    ...facts,
-  };
-}
-
 function seen(revision: number, ...changes: Omit<RangeChangeSeen, "keyspaceId">[]): RevisionSeen {
   return {
     revision: revision as Revision,
@@ -66,9 +48,9 @@ function seen(revision: number, ...changes: Omit<RangeChangeSeen, "keyspaceId">[
   };
 }
 
-const unowned = range({});
+const unowned = rangeWith({});
 const ownedBy = (owner: Owner, epoch: number): RangeRecord => {
-  return range({ owner, epoch: epoch as Epoch });
+  return rangeWith({ owner, epoch: epoch as Epoch });
 };
 
 // ---- The oracle, over a short life of one shard
@@ -87,13 +69,7 @@ const KEYSPACE: ShardCommand = {
 
 function entryOf(index: number, command: ShardCommand): Entry {
   const payload = new ShardMachine(SHARD).encodeRequest({ requestId: undefined, command });
-  return {
-    index: index as LogIndex,
-    term: 1 as Term,
-    kind: "command",
-    timeMs: 0 as LogTimeMs,
-    payload,
-  };
+  return logEntry(index, 1, 0, payload);
 }
 
 function oracleWithKeyspace(): ShardOracle {
@@ -178,12 +154,12 @@ test("14: a read that is old, ahead of the log, or not as the map was", () => {
 });
 
 test("15: a map with a gap, and a change of bounds that is none", () => {
-  const left = range({ endKey: utf8ToBytes("m") });
-  const right = range({ rangeId: "1.1.1", startKey: utf8ToBytes("n") });
+  const left = rangeWith({ endKey: utf8ToBytes("m") });
+  const right = rangeWith({ rangeId: "1.1.1", startKey: utf8ToBytes("n") });
   const defined = seen(1, { cause: "rangesDefined", before: undefined, after: left });
   expect(broken(() => checkTiling(defined, () => [left, right]))).toBe(15);
   expect(broken(() => checkTiling(defined, () => [left]))).toBe(15);
-  checkTiling(defined, () => [left, range({ rangeId: "1.1.1", startKey: utf8ToBytes("m") })]);
+  checkTiling(defined, () => [left, rangeWith({ rangeId: "1.1.1", startKey: utf8ToBytes("m") })]);
   const granted = seen(2, { cause: "granted", before: unowned, after: left });
   expect(broken(() => checkTiling(granted, () => []))).toBe(15);
 });

@@ -1,12 +1,6 @@
 // What may be lost, or changed, in a simulated cluster: the operator's own margin.
 import { expect, test } from "vitest";
-import type {
-  GroupId,
-  LogIndex,
-  LogTimeMs,
-  ServerId,
-  Term,
-} from "../../../src/common/base/brands.ts";
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import {
   type Configuration,
   configurationOf,
@@ -14,6 +8,7 @@ import {
 } from "../../../src/directory/raft/configuration.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";
 import { replicaOf } from "../../../src/directory/replica/host.ts";
+import { logEntry } from "../../kit/values.ts";
 import { GroupHistory } from "./group-history.ts";
 import { Margins } from "./margins.ts";
 
@@ -29,13 +24,7 @@ function removal(asOf: number, ...servers: readonly number[]) {
 }
 
 function entryOf(configuration: Configuration): Entry {
-  return {
-    index: 1 as LogIndex,
-    term: 1 as Term,
-    kind: "configuration",
-    timeMs: 0 as LogTimeMs,
-    payload: configurationToBytes(configuration),
-  };
+  return { ...logEntry(1, 1, 0, configurationToBytes(configuration)), kind: "configuration" };
 }
 
 test("a minority may be lost, of each group's configuration", () => {

@@ -33,8 +33,8 @@ import {
   NO_TIMERS,
   openStore,
   submitAndWait,
-  withTempDir,
 } from "../level-harness.ts";
+import { withTempDir } from "../../kit/folders.ts";
 
 const REPLICAS = [replicaOf(0), replicaOf(1)];
 const PEER = 2 as ServerId;

@@ -98,6 +98,11 @@ const entryHex = (group: number, index: number): string =>
 const headHex = bytesToHex(STORE_HEAD_KEY);
 const hardStateHex = (group: number): string => bytesToHex(hardStateKey(groupOf(group)));
 
+async function finishWrite(db: FakeDb): Promise<void> {
+  db.last.succeed();
+  await nextTurn();
+}
+
 test("an idle store starts to write in the same turn, with all that the turn submits", async () => {
   const { db, submit, told } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
@@ -105,8 +110,7 @@ test("an idle store starts to write in the same turn, with all that the turn sub
   await Promise.resolve();
   expect(db.writes.length).toBe(1);
   expect(told).toEqual([]);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(told).toEqual(["a", "b"]);
   expect(db.writes.length).toBe(1);
 });
@@ -120,12 +124,10 @@ test("one write is in flight; what comes meanwhile shares the next", async () =>
   submit("c", { group: groupOf(1), hardState: hardStateOf(2) });
   await nextTurn();
   expect(db.writes.length).toBe(1);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(db.writes.length).toBe(2);
   expect(told).toEqual(["a"]);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(told).toEqual(["a", "b", "c"]);
 });
 
@@ -136,8 +138,7 @@ test("the next write has started when a step is told", async () => {
   store.submit(stepOf({ hardState: hardStateOf(1), onDurable }));
   await nextTurn();
   submit("b", { hardState: hardStateOf(2) });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(started).toEqual([2]);
 });
 
@@ -146,8 +147,7 @@ test("a vote rewrites the hard state and the store head, and nothing else", asyn
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
   await nextTurn();
   submit("b", { hardState: hardStateOf(2, 3) });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(db.last.changes).toEqual([`put ${hardStateHex(0)}`, `put ${headHex}`]);
 });
 
@@ -157,8 +157,7 @@ test("an overwritten suffix is deleted in the batch that overwrites it", async (
   await nextTurn();
   const entries = [entryOf(2, 2)];
   submit("b", { hardState: hardStateOf(2), truncateFrom: indexOf(2), entries });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(db.last.changes).toEqual([
     `delete ${entryHex(0, 3)}`,
     `delete ${entryHex(0, 4)}`,
@@ -174,8 +173,7 @@ test("a checkpoint is one batch, and only behind it is the log's beginning delet
   await nextTurn();
   const hardState = hardStateOf(1, undefined, 3);
   submit("b", { hardState, snapshot: pointOf(positionOf(3, 1)), base: positionOf(2, 1) });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   const pointerHex = bytesToHex(snapshotPointerKey(groupOf(0)));
   expect(db.last.changes).toEqual([
     `put ${pointerHex}`,
@@ -189,8 +187,7 @@ test("a checkpoint is one batch, and only behind it is the log's beginning delet
     value: { base: positionOf(2, 1), snapshotIndex: 3, lastIndex: 4 },
   });
   expect(db.deletions).toEqual([]);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(db.deletions.map(({ keys }) => keys)).toEqual([[entryHex(0, 1), entryHex(0, 2)]]);
 });
 
@@ -201,8 +198,7 @@ test("a log that moves on twice in one batch is deleted up to its last beginning
   submit("b", { snapshot: pointOf(positionOf(2, 1)), base: positionOf(2, 1) });
   submit("c", { snapshot: pointOf(positionOf(4, 1)), base: positionOf(3, 1) });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   db.deletions[0]?.succeed();
   await nextTurn();
   const deleted = db.deletions.flatMap(({ keys = [] }) => keys);
@@ -224,12 +220,10 @@ test("an installed snapshot deletes in its batch what lies above it, and no more
     base: position,
     entries: [entryOf(5, 2)],
   });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   const logged = db.last.changes.filter((change) => change.includes(" 4c"));
   expect(logged).toEqual([`delete ${entryHex(0, 6)}`, `put ${entryHex(0, 5)}`]);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   const remains = [1, 2, 3, 4].map((index) => entryHex(0, index));
   expect(db.deletions.map(({ keys }) => keys)).toEqual([remains]);
 });
@@ -242,8 +236,7 @@ test.each([
   submit("a", { hardState: hardStateOf(1, 1, 1), entries: [entryOf(1, 1), entryOf(2, 1)] });
   submit("b", { snapshot: pointOf(positionOf(1, 1)), base: positionOf(1, 1) });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   submit("c", { hardState: hardStateOf(2, 1, 1) });
   await nextTurn();
   db.deletions[0]?.fail(Object.assign(new Error("IO error"), { code: "LEVEL_IO_ERROR" }));
@@ -263,8 +256,7 @@ test("a changed term or vote is told when the second record has it, too (law 30)
   await nextTurn();
   expect(files.held.length).toBe(0);
   submit("b", { group: groupOf(1), hardState: hardStateOf(4) });
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(files.held.length).toBe(1);
   expect([told, db.writes.length]).toEqual([[], 1]);
   files.held[0]?.succeed();
@@ -277,13 +269,11 @@ test("entries are told without the second record, which follows within a second"
   const { db, files, clock, submit, told } = await setUp();
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   files.held = [];
   submit("b", { entries: [entryOf(2, 1), entryOf(3, 1)] });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(told).toEqual(["a", "b"]);
   await clock.advance(1_000);
   expect(files.held.length).toBe(1);
@@ -298,8 +288,7 @@ test("the second record counts entries of the present term only: others may be t
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1), entryOf(2, 1)] });
   submit("b", { hardState: hardStateOf(2, 3) });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   expect(await acknowledgedIn(files)).toEqual(["2/3/0", "0/-/0", "0/-/0"]);
   submit("c", { truncateFrom: indexOf(2), entries: [entryOf(2, 2)] });
   const closed = store.close();
@@ -317,8 +306,7 @@ test.each([
   if (when === "at once") files.held = [];
   submit("a", { hardState: hardStateOf(1), entries: [entryOf(1, 1)] });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   files.held ??= [];
   await wait(clock);
   files.held[0]?.fail(Object.assign(new Error("no space"), { code: "ENOSPC" }));
@@ -350,8 +338,7 @@ test("a peer's store and the admission are records that the store head counts", 
     value: { writeSequence: 2, sequenceSum: 7 },
   });
   expect(events).toEqual([]);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   const counted = ["remembered", "admitted"].map(
     (event) => events.filter((one) => one === event).length,
   );
@@ -381,8 +368,7 @@ test("after a rejected write nothing is told or written, and the end is told onc
   const { db, files, clock, submit, told, fatal } = await setUp();
   submit("a", { hardState: hardStateOf(1) });
   await nextTurn();
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   submit("b", { hardState: hardStateOf(2) });
   await nextTurn();
   submit("c", { hardState: hardStateOf(3) });
@@ -406,8 +392,7 @@ test("close waits for the writes under way, then closes the database", async () 
   const closed = store.close();
   await nextTurn();
   expect(db.isClosed).toBe(false);
-  db.last.succeed();
-  await nextTurn();
+  await finishWrite(db);
   db.last.succeed();
   await closed;
   expect(told).toEqual(["a", "b"]);

@@ -41,7 +41,7 @@ import {
   positionOf,
   replicaOf,
 } from "../../conformance/log-steps.ts";
-import { EXPECTED, IDENTITY, resealed } from "../level-harness.ts";
+import { EXPECTED, flip, IDENTITY, resealed } from "../level-harness.ts";
 
 type Records = readonly KeyValue[];
 
@@ -441,10 +441,4 @@ function inOrder(records: readonly KeyValue[]): Records {
 
 function kindOf(record: KeyValue): string | undefined {
   return parseKey(record.key)?.kind;
-}
-
-function flip(bytes: Bytes, bit: number): Bytes {
-  const flipped = bytes.slice();
-  flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-  return flipped;
 }

@@ -9,7 +9,8 @@ import { NodeFileStore } from "../../../src/common/disk/node-files.ts";
 import { replicaOf } from "../../conformance/log-steps.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
 import { CoreHost } from "../core-host.ts";
-import { createStore, EXPECTED, NO_TIMERS, withTempDir } from "../level-harness.ts";
+import { createStore, EXPECTED, NO_TIMERS } from "../level-harness.ts";
+import { withTempDir } from "../../kit/folders.ts";
 
 const SERVERS = [1, 2, 3];
 

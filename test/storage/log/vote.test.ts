@@ -7,7 +7,8 @@ import { type OpenedLogStore, openLogStore } from "../../../src/directory/storag
 import { hardStateOf, replicaOf } from "../../conformance/log-steps.ts";
 import { CoreHost } from "../core-host.ts";
 import { CRASHES, type CrashAt, CrashingDisk } from "../crashing-disk.ts";
-import { createStore, EXPECTED, NO_TIMERS, withTempDir } from "../level-harness.ts";
+import { createStore, EXPECTED, NO_TIMERS } from "../level-harness.ts";
+import { testFolder, withTempDir } from "../../kit/folders.ts";
 
 /** Asks for votes, and waits for the answers. */
 class Voter {
@@ -105,15 +106,14 @@ async function crashWhileGranting(at: CrashAt): Promise<void> {
 }
 
 test("a granted vote leaves when the log store and the second record have it, not before", async () => {
-  await withTempDir(async (dir) => {
-    await createStore(dir, [replicaOf(0)]);
-    const disk = new CrashingDisk(dir);
-    const opened = await open(dir, disk);
-    const voter = new Voter(opened);
-    const granted = voter.ask(2, 7).then(() => disk.finished.length);
-    expect(voter.sent).toEqual([]);
-    expect(await granted).toBe(2);
-    expect(disk.finished).toEqual(["write HW", "overwrite acknowledged"]);
-    await opened.store.close();
-  });
+  const dir = testFolder();
+  await createStore(dir, [replicaOf(0)]);
+  const disk = new CrashingDisk(dir);
+  const opened = await open(dir, disk);
+  const voter = new Voter(opened);
+  const granted = voter.ask(2, 7).then(() => disk.finished.length);
+  expect(voter.sent).toEqual([]);
+  expect(await granted).toBe(2);
+  expect(disk.finished).toEqual(["write HW", "overwrite acknowledged"]);
+  await opened.store.close();
 });

@@ -4,11 +4,7 @@ import fc from "fast-check";
 import type { Epoch, GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import type { Span } from "../../../src/common/base/span.ts";
 import type * as api from "../../../src/common/wire/api.ts";
-
-interface Words {
-  readonly header: fc.Arbitrary<api.Header>;
-  readonly name: fc.Arbitrary<string>;
-}
+import type { Words } from "./words.ts";
 
 const whole = <T extends number>(min = 0, max = 2 ** 31) =>
   fc.integer({ min, max }) as unknown as fc.Arbitrary<T>;

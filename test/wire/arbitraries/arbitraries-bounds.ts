@@ -1,8 +1,9 @@
 /** Arbitrary changes of ranges' bounds, made of the words that all services share. */
 
 import fc from "fast-check";
-import type { Epoch, GroupId, Revision } from "../../../src/common/base/brands.ts";
+import type { Epoch, Revision } from "../../../src/common/base/brands.ts";
 import type * as api from "../../../src/common/wire/api.ts";
+import type { Pair, Words } from "./words.ts";
 
 export const anyWish: fc.Arbitrary<api.BoundsWish | undefined> = fc.option(
   fc.record({
@@ -13,25 +14,13 @@ export const anyWish: fc.Arbitrary<api.BoundsWish | undefined> = fc.option(
   { nil: undefined },
 );
 
-/** Arbitraries of what many messages hold. */
-interface Words {
-  readonly requestId: fc.Arbitrary<api.RequestId>;
-  readonly group: fc.Arbitrary<GroupId>;
-  readonly owner: fc.Arbitrary<api.Owner>;
-  readonly header: fc.Arbitrary<api.Header>;
-  readonly range: fc.Arbitrary<api.RangeRecord>;
-  readonly name: fc.Arbitrary<string>;
+interface BoundsWords extends Words {
   readonly epoch: fc.Arbitrary<Epoch>;
   /** Never 0. */
   readonly revision: fc.Arbitrary<Revision>;
 }
 
-interface Pair<Request, Answer> {
-  readonly request: fc.Arbitrary<Request>;
-  readonly answer: fc.Arbitrary<Answer>;
-}
-
-export function boundsPairs({ requestId, group, owner, header, range, ...words }: Words): {
+export function boundsPairs({ requestId, group, owner, header, range, ...words }: BoundsWords): {
   readonly splitRange: Pair<api.SplitRangeRequest, api.BoundsAnswer>;
   readonly mergeRanges: Pair<api.MergeRangesRequest, api.BoundsAnswer>;
   readonly refuseBounds: Pair<api.RefuseBoundsRequest, { readonly header: api.Header }>;

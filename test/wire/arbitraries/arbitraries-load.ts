@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import type { Epoch } from "../../../src/common/base/brands.ts";
-import type { Words } from "./arbitraries-moves.ts";
+import type { Words } from "./words.ts";
 
 const [count, flag] = [fc.maxSafeNat(), fc.boolean()];
 const key = fc.uint8Array({ minLength: 1, maxLength: 8 });

@@ -1,19 +1,8 @@
 /** Arbitrary requests and answers of the Moves service. */
 
 import fc from "fast-check";
-import type { Epoch, GroupId, Incarnation, Revision } from "../../../src/common/base/brands.ts";
-import type { Span } from "../../../src/common/base/span.ts";
-import type * as api from "../../../src/common/wire/api.ts";
-
-export interface Words {
-  readonly requestId: fc.Arbitrary<api.RequestId>;
-  readonly group: fc.Arbitrary<GroupId>;
-  readonly owner: fc.Arbitrary<api.Owner>;
-  readonly header: fc.Arbitrary<api.Header>;
-  readonly range: fc.Arbitrary<api.RangeRecord>;
-  readonly name: fc.Arbitrary<string>;
-  readonly span: fc.Arbitrary<Span>;
-}
+import type { Epoch, Incarnation, Revision } from "../../../src/common/base/brands.ts";
+import type { Words } from "./words.ts";
 
 const positive = <T extends number>(max = Number.MAX_SAFE_INTEGER): fc.Arbitrary<T> =>
   fc.integer({ min: 1, max }) as unknown as fc.Arbitrary<T>;

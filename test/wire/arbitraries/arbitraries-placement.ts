@@ -3,22 +3,12 @@
 import fc from "fast-check";
 import type { Incarnation } from "../../../src/common/base/brands.ts";
 import type * as api from "../../../src/common/wire/api.ts";
-
-interface Words {
-  readonly requestId: fc.Arbitrary<api.RequestId>;
-  readonly header: fc.Arbitrary<api.Header>;
-  readonly name: fc.Arbitrary<string>;
-}
+import type { Pair, Words } from "./words.ts";
 
 const count = fc.maxSafeNat();
 const incarnation = fc.integer({ min: 1 }) as unknown as fc.Arbitrary<Incarnation>;
 const flag = fc.constantFrom(true, undefined);
 const orNone = <T>(some: fc.Arbitrary<T>) => fc.option(some, { nil: undefined });
-
-interface Pair<Request, Answer> {
-  readonly request: fc.Arbitrary<Request>;
-  readonly answer: fc.Arbitrary<Answer>;
-}
 
 export function nodeSamples({ header, name, requestId }: Words): {
   drainNode: Pair<api.DrainNodeRequest, { header: api.Header }>;
@@ -84,7 +74,7 @@ export function nodeSamples({ header, name, requestId }: Words): {
 export function deletionSamples({
   header,
   name,
-}: Omit<Words, "requestId">): Pair<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer> {
+}: Words): Pair<api.DeleteKeyspaceRequest, api.DeleteKeyspaceAnswer> {
   return {
     request: fc.record({
       keyspace: name,

@@ -1,7 +1,7 @@
 /** Arbitrary requests and answers of the RPCs for problems and recent events. */
 
 import fc from "fast-check";
-import type { Words } from "./arbitraries-moves.ts";
+import type { Words } from "./words.ts";
 
 const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
 

@@ -28,6 +28,7 @@ import type { ApiServices, ServerStream, Unary } from "../../../src/common/wire/
 import { LEASE_MS_MAX, LEASE_MS_MIN, RENEW_MS_MIN } from "../../../src/common/wire/limits.ts";
 import { checkSamples, copySamples, operatorSamples } from "./arbitraries-moves.ts";
 import { importPart } from "./arbitraries-imports.ts";
+import type { Pair } from "./words.ts";
 
 export type Samples = {
   readonly [S in keyof ApiServices]: {
@@ -41,11 +42,6 @@ type SamplesOf<Method> =
     : Method extends ServerStream<infer Request, infer Frame>
       ? Pair<Request, Frame>
       : never;
-
-interface Pair<Request, Answer> {
-  readonly request: fc.Arbitrary<Request>;
-  readonly answer: fc.Arbitrary<Answer>;
-}
 
 /** Both ends of the range are where mistakes are. */
 function whole<T extends number>(min = 0, max = Number.MAX_SAFE_INTEGER): fc.Arbitrary<T> {
@@ -339,8 +335,8 @@ export const SAMPLES: Samples = {
   },
   ownership: {
     ...loadSamples(words),
-    ...nodeSamples({ requestId, header, name }),
-    reportEpochs: reportSamples({ header, name }, owner, span),
+    ...nodeSamples(words),
+    reportEpochs: reportSamples(words, owner, span),
     register: {
       request: fc.record({
         requestId,
@@ -445,16 +441,7 @@ export const SAMPLES: Samples = {
       }),
       answer: fc.record({ header, range, replayed: fc.boolean() }),
     },
-    ...boundsPairs({
-      requestId,
-      group,
-      owner,
-      header,
-      range,
-      name,
-      epoch,
-      revision: whole<Revision>(1),
-    }),
+    ...boundsPairs({ ...words, epoch, revision: whole<Revision>(1) }),
     release: {
       request: fc.record({
         owner,
@@ -474,9 +461,9 @@ export const SAMPLES: Samples = {
     },
   },
   keyspaces: {
-    ...balancerSamples({ requestId, header, name }),
+    ...balancerSamples(words),
     ...shardSamples({ header, name }, span),
-    deleteKeyspace: deletionSamples({ header, name }),
+    deleteKeyspace: deletionSamples(words),
     createKeyspace: {
       request: both(keyspaceChoice, fc.record({ requestId, name })),
       answer: fc.record({ header, keyspace: keyspaceRecord, replayed: fc.boolean() }),
@@ -518,7 +505,7 @@ export const SAMPLES: Samples = {
   },
   moves: { ...operatorSamples(words), ...checkSamples(words), ...copySamples(words) },
   cluster: {
-    ...backupSamples({ header, name }),
+    ...backupSamples(words),
     getStatus: {
       request: fc.oneof(fc.constant({}), fc.record({ linearizableGroup: group })),
       answer: fc.record({

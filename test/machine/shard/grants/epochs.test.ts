@@ -3,7 +3,15 @@
 import { expect, test } from "vitest";
 import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
 import type { GrantItem } from "../../../../src/directory/machine/shard/grants/grants.ts";
-import { NOT_ASKED, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "../harness.ts";
+import {
+  grantItem,
+  NOT_ASKED,
+  onlyRange,
+  reasonOf,
+  type ShardHarness,
+  shardWithKeyspace,
+  shardWithOwner,
+} from "../harness.ts";
 
 test("a grant's epoch is the revision of its entry, and a renewal never changes it (law 3)", () => {
   const { shard, rangeId } = shardWithOwner();
@@ -47,15 +55,7 @@ test("successors, acceptances and renewals leave the descriptor revision alone (
 });
 
 function itemOf(shard: ShardHarness, rangeId: string, change: Partial<GrantItem> = {}): GrantItem {
-  const { epoch, descriptorRevision } = shard.range(rangeId);
-  return {
-    rangeId,
-    nodeId: "a",
-    expectedEpoch: epoch,
-    expectedDescriptorRevision: descriptorRevision,
-    incarnation: undefined,
-    ...change,
-  };
+  return { ...grantItem(shard.range(rangeId), "a"), ...change };
 }
 
 test("a grant that expects another epoch or descriptor is refused with the range (law 5)", () => {
@@ -82,8 +82,7 @@ test("a grant that expects another epoch or descriptor is refused with the range
 });
 
 test("a grant of several ranges changes all of them or none, and names the item", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "m");
   shard.open("a");
   const items = shard.ranges(keyspaceId).map(({ rangeId }) => itemOf(shard, rangeId));
@@ -145,8 +144,7 @@ test("only the owner's present epoch is accepted, and once it is, again without 
 });
 
 test("each range of a release is judged on its own", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "g", "p");
   shard.open("a");
   shard.open("b");
@@ -199,8 +197,7 @@ test("a late release or renewal of an earlier epoch touches nobody", () => {
 });
 
 test("what names a range of a replaced map is unknown, whatever its bounds", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   const retired = onlyRange(shard, keyspaceId);
   shard.split(keyspaceId);
   shard.open("a");

@@ -1,14 +1,19 @@
 /** What is due ends first, and who is next gets it then: laws 9, 11 and 12. */
 
 import { expect, test } from "vitest";
-import type { Incarnation, Revision } from "../../../../src/common/base/brands.ts";
-import type {
-  ShardCommand,
-  ShardRequest,
-} from "../../../../src/directory/machine/shard/commands.ts";
+import type { Incarnation } from "../../../../src/common/base/brands.ts";
+import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
 import type { ShardEvent } from "../../../../src/directory/machine/shard/events.ts";
 import { STAGING_MS } from "../../../../src/directory/machine/shard/keyspaces/imports.ts";
-import { excepted, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "../harness.ts";
+import {
+  excepted,
+  onlyRange,
+  reasonOf,
+  ShardHarness,
+  shardWithKeyspace,
+  shardWithOwner,
+} from "../harness.ts";
+import { firstRequestId } from "../../../kit/values.ts";
 
 function causes(events: readonly ShardEvent[]): string[] {
   return events.map(({ cause, keyspaceId, changes }) => `${cause} ${keyspaceId}:${changes.length}`);
@@ -52,12 +57,7 @@ test("a leader's noop ends what is due as well", () => {
 
 test("a repeated request ends what is due, though it does not run again", () => {
   const { shard, rangeId } = shardWithOwner();
-  const requestId: ShardRequest["requestId"] = {
-    clientId: "cli",
-    sequence: 1,
-    seenRevision: 0 as Revision,
-    acknowledgedBelow: 0,
-  };
+  const requestId = firstRequestId("cli");
   const command: ShardCommand = { kind: "grant", items: [], onlyUnowned: false, handOver: false };
   shard.apply(command, requestId);
   shard.timeMs = 3_000;
@@ -119,8 +119,7 @@ test("a session's mass expiry is one event per keyspace, in key order (law 9)", 
 });
 
 test("standings end first, then single ranges, then successors are granted (law 9)", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "g");
   const [low, high] = shard.ranges(keyspaceId).map(({ rangeId }) => rangeId);
   if (low === undefined || high === undefined) throw new Error("there are two ranges");
@@ -226,8 +225,7 @@ test("a standing lasts as long as the latest lease, the session as its last stan
 });
 
 test("a lease that was renewed ends without the one that was granted later", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "m");
   const [low, high] = shard.ranges(keyspaceId).map(({ rangeId }) => rangeId);
   if (low === undefined || high === undefined) throw new Error("there are two ranges");
@@ -245,8 +243,7 @@ test("a lease that was renewed ends without the one that was granted later", () 
 });
 
 test("nothing is due in a shard that holds nothing, and the next thing is the earliest", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   expect(shard.machine.nextDueMs()).toBeUndefined();
   shard.stage("i", keyspaceId, 0, [[""]]);
   expect(shard.machine.nextDueMs()).toBe(STAGING_MS);

@@ -18,7 +18,7 @@ import {
 import type { ExpectedRange, Owner } from "../../../../src/directory/machine/shard/types.ts";
 import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
 import { deadlineMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
-import { ShardHarness } from "../harness.ts";
+import { ShardHarness, shardWithKeyspace } from "../harness.ts";
 import { randomPair } from "../random/random-pairs.ts";
 import { isSame, LeaseModel, type ModelRange, type ModelSession } from "./lease-model.ts";
 
@@ -451,8 +451,7 @@ function sorted<T extends { revision: number; rangeId: string }>(changes: readon
 }
 
 test("the model's spans are those of the machine", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "c", "f");
   const spans = shard.ranges(keyspaceId).map(({ startKey }) => bytesToUtf8(startKey));
   expect(spans).toEqual(["", "c", "f"]);

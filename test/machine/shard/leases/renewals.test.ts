@@ -2,13 +2,19 @@
 
 import { expect, test } from "vitest";
 import type { Incarnation, Revision } from "../../../../src/common/base/brands.ts";
-import { changesOf, excepted, renewalOf, ShardHarness, shardWithOwner } from "../harness.ts";
+import {
+  changesOf,
+  excepted,
+  renewalOf,
+  type ShardHarness,
+  shardWithKeyspace,
+  shardWithOwner,
+} from "../harness.ts";
 import { SENT_AGAIN } from "../../../sent-again.ts";
 
 /** Three ranges "", g, p of a 3 s keyspace; node "a" holds all, "b" has a session. */
 function threeRanges(): { shard: ShardHarness; keyspaceId: number; ids: readonly string[] } {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.split(keyspaceId, "g", "p");
   shard.open("a");
   shard.open("b");
@@ -183,8 +189,7 @@ test("a view older than the changes kept extends nothing and names the floor", (
 });
 
 test("a view from before the session opened is too old, the one just before it is complete", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, [["", "a"], ["m"]]);
   shard.commit("i", keyspaceId, 2);
   const { revision } = shard.open("a");

@@ -8,6 +8,7 @@ import {
   onlyRange,
   reasonOf,
   ShardHarness,
+  shardWithKeyspace,
   shardWithOwner,
 } from "../harness.ts";
 
@@ -198,8 +199,7 @@ test("a range that waits for its node may still be granted to another one", () =
 });
 
 test("an older process that lives and has another waiting is granted nothing by an import", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.open("a");
   shard.open("a", 2);
   shard.stage("i", keyspaceId, 0, [["", "a"]]);

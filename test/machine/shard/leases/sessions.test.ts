@@ -1,7 +1,14 @@
 /** Sessions: who may open one, how long the others wait, and what a dead one cannot do (law 13). */
 
 import { expect, test } from "vitest";
-import { changesOf, onlyRange, reasonOf, ShardHarness, shardWithOwner } from "../harness.ts";
+import {
+  changesOf,
+  onlyRange,
+  reasonOf,
+  ShardHarness,
+  shardWithKeyspace,
+  shardWithOwner,
+} from "../harness.ts";
 
 test("a newer incarnation waits for the older session, which renews undisturbed meanwhile", () => {
   const { shard, rangeId } = shardWithOwner();
@@ -147,8 +154,7 @@ test("intended ranges are granted by the entry that opens their node's session",
 });
 
 test("a range that was meant for a node and went to another is not granted again", () => {
-  const shard = new ShardHarness();
-  const keyspaceId = shard.keyspace("orders");
+  const { shard, keyspaceId } = shardWithKeyspace();
   shard.stage("i", keyspaceId, 0, [["", "a"]]);
   shard.commit("i", keyspaceId, 1);
   shard.open("b");

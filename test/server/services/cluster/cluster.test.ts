@@ -11,7 +11,7 @@ import { type AdminFacts, adminPort } from "../../../../src/directory/server/pro
 import { clusterStatus } from "../../../../src/directory/server/features/cluster/status.ts";
 import {
   clusterWith,
-  followerAndLeader,
+  electedCluster,
   grant,
   join,
   others,
@@ -88,8 +88,7 @@ test("the last of three servers is live for as long as it is alone, and no call 
 });
 
 test("a server that restarts is not ready until it has replayed and confirmed a read", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [0], owner);
   cluster.crash(follower);
@@ -119,8 +118,7 @@ test("a fatal error is neither live nor ready, a draining server is not ready bu
 });
 
 test("the status names every group, its leader as this server sees it, and the replicas", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   await cluster.clock.advance(200);
   const statuses = [];
   for (const id of [leader, follower]) {
@@ -139,8 +137,7 @@ test("the status names every group, its leader as this server sees it, and the r
 });
 
 test("metrics count proposals, watches and renewals by how they ended", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, follower, "n1");
   const asOf = revisionAt(cluster, leader, SHARD);
   const { ownership } = cluster.at(follower);
@@ -156,8 +153,7 @@ test("metrics count proposals, watches and renewals by how they ended", async ()
 });
 
 test("a restarted server asked for a group's current revision catches up first, or refuses", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   cluster.crash(follower);
   await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
   const granted = revisionAt(cluster, leader, SHARD);

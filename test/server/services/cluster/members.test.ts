@@ -7,7 +7,7 @@ import type * as api from "../../../../src/common/wire/api.ts";
 import {
   addKeyspace,
   clusterWith,
-  followerAndLeader,
+  electedCluster,
   join,
   LINEARIZABLE,
   others,
@@ -93,8 +93,7 @@ test("only a server of the cluster learns, and only with its own store (law 30)"
 });
 
 test("a server that does not lead sends the operator to the one that does", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const refused = await refusal(cluster, change(cluster, follower, { remove: [leader], asOf: 0 }));
   expect(refused).toMatchObject({
     reason: "TRANSIENT",
@@ -103,8 +102,7 @@ test("a server that does not lead sends the operator to the one that does", asyn
 });
 
 test("what cannot be, or would stop the group, changes nothing and says why", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const [last] = others(cluster, leader, follower) as [ServerId];
   const cause = async (wish: Wish): Promise<string | undefined> =>
     (await refusal(cluster, change(cluster, leader, wish))).metadata["cause"];

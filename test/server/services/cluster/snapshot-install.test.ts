@@ -9,8 +9,7 @@ import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import type { Replica } from "../../../../src/directory/replica/replica.ts";
 import {
   addKeyspace,
-  clusterWith,
-  followerAndLeader,
+  electedCluster,
   grant,
   join,
   LINEARIZABLE,
@@ -62,8 +61,7 @@ async function installed(cluster: VirtualCluster, id: ServerId, group = SHARD): 
 }
 
 test("a watch over an installed snapshot gets a marked fresh one, and goes on from there", async () => {
-  const cluster = await clusterWith(LETTERS, { storage: SHORT });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { storage: SHORT });
   const watcher = new WatchTable(cluster);
   watcher.attach(follower);
   await watcher.reach(revisionAt(cluster, leader, SHARD));
@@ -84,8 +82,7 @@ test("a watch over an installed snapshot gets a marked fresh one, and goes on fr
 });
 
 test("a quiet watch is woken by an installed snapshot", async () => {
-  const cluster = await clusterWith(LETTERS, { storage: SHORT });
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster(LETTERS, { storage: SHORT });
   const watcher = new WatchTable(cluster);
   watcher.attach(follower);
   await watcher.reach(revisionAt(cluster, follower, SHARD));
@@ -102,8 +99,7 @@ test("a quiet watch is woken by an installed snapshot", async () => {
 });
 
 test("a watch that wants no fresh snapshot ends as COMPACTED, and resumes elsewhere", async () => {
-  const cluster = await clusterWith(LETTERS, { storage: SHORT });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { storage: SHORT });
   const stream = open(cluster, follower, { failIfCompacted: true });
   const { resumeToken } = await pull(cluster, stream);
   expect(resumeToken).toBeDefined();
@@ -118,8 +114,7 @@ test("a watch that wants no fresh snapshot ends as COMPACTED, and resumes elsewh
 });
 
 test("reads after an install are of the new state, and pages from before it are COMPACTED", async () => {
-  const cluster = await clusterWith(LETTERS, { storage: SHORT });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { storage: SHORT });
   const { directory } = cluster.at(follower);
   const span = { startKey: utf8ToBytes(""), endKey: undefined };
   const query = { keyspace: "demo", span, nodeId: undefined, unownedOnly: false, pageSize: 4 };
@@ -149,8 +144,7 @@ test("reads after an install are of the new state, and pages from before it are 
 });
 
 test("a root that was left behind is brought up, too: its keyspaces and nodes are known", async () => {
-  const cluster = await clusterWith([], { storage: SHORT });
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster([], { storage: SHORT });
   const leader = await cluster.leader(ROOT);
   cluster.stall(follower, ROOT);
   const behind = replicaAt(cluster, follower, ROOT);
@@ -170,8 +164,7 @@ test("a root that was left behind is brought up, too: its keyspaces and nodes ar
 });
 
 test("a restarted server begins with its snapshot, and a watch can resume at it", async () => {
-  const cluster = await clusterWith(LETTERS, { storage: SHORT });
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { storage: SHORT });
   for (let at = 0; replicaAt(cluster, follower, SHARD).core.base.index < 20; at++) {
     await join(cluster, leader, `n${at}`);
   }

@@ -7,7 +7,7 @@ import { configurationOf } from "../../../../src/directory/raft/configuration.ts
 import type { ClusterGroups } from "../../../../src/directory/server/groups/cluster-groups.ts";
 import { transferLeader } from "../../../../src/directory/server/features/cluster/transfer-leader.ts";
 import type { Refusal, TransferLeaderAnswer } from "../../../../src/common/wire/api.ts";
-import { clusterWith, followerAndLeader, join, others } from "../../../kit/virtual/calls.ts";
+import { clusterWith, electedCluster, join, others } from "../../../kit/virtual/calls.ts";
 import { ROOT, SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
 
 function transfer(
@@ -47,8 +47,7 @@ test("the leader hands over to the server that is named, and answers when that o
 });
 
 test("without a name it is a server that has the whole log", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const [behind] = others(cluster, leader, follower) as [ServerId];
   cluster.stall(behind, SHARD);
   await join(cluster, leader, "n1");
@@ -57,8 +56,7 @@ test("without a name it is a server that has the whole log", async () => {
 });
 
 test("a server that does not lead sends the caller to the one that does", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const toItself = await refused(cluster, transfer(cluster, follower, follower));
   expect(toItself).toMatchObject({ reason: "TRANSIENT", metadata: { cause: "notLeader" } });
   const found = await refused(cluster, transfer(cluster, follower, undefined));
@@ -98,8 +96,7 @@ test("nothing moves to who leads already, to nobody, or in a group that is not t
 });
 
 test("a target that is silent is not heard; one that dies now costs an election timeout", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   cluster.crash(follower);
   const dying = await refused(cluster, transfer(cluster, leader, follower));
   expect(dying).toMatchObject({ reason: "LEADER_STAYS", metadata: { cause: "timedOut" } });
@@ -114,8 +111,7 @@ test("a target that is silent is not heard; one that dies now costs an election 
 });
 
 test("beside a transfer that runs, another target is refused and names the first", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const [third] = others(cluster, leader, follower);
   cluster.crash(follower);
   const first = transfer(cluster, leader, follower);
@@ -127,8 +123,7 @@ test("beside a transfer that runs, another target is refused and names the first
 });
 
 test("a call whose time is over says that it may still move", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   cluster.crash(follower);
   const request = { group: SHARD, toServerId: follower };
   const call = cluster.at(leader).cluster.transferLeader(request, { timeoutMs: 100 });

@@ -15,7 +15,7 @@ import type { ApiServices } from "../../../../src/common/wire/api-services.ts";
 import {
   addKeyspace,
   clusterWith,
-  followerAndLeader,
+  electedCluster,
   grant,
   join,
   LINEARIZABLE,
@@ -49,8 +49,7 @@ async function found(
 }
 
 test("a grant that was acknowledged is seen at once through every server", async () => {
-  const cluster = await clusterWith(["m"]);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(["m"]);
   const owner = await join(cluster, leader, "n1");
   const granted = await grant(cluster, leader, [1], owner);
   for (const id of cluster.ids) {
@@ -63,8 +62,7 @@ test("a grant that was acknowledged is seen at once through every server", async
 });
 
 test("right after a leader died, reads through the others contain what it acknowledged", async () => {
-  const cluster = await clusterWith();
-  const { follower: slow, leader } = await followerAndLeader(cluster);
+  const { cluster, follower: slow, leader } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   cluster.stall(slow, SHARD);
   const granted = await grant(cluster, leader, [0], owner);
@@ -79,8 +77,7 @@ test("right after a leader died, reads through the others contain what it acknow
 });
 
 test("one follower's slow disk delays neither grants nor what the others read", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   cluster.setSyncMs(follower, 2_000);
   const startMs = cluster.clock.nowMs();
@@ -133,8 +130,7 @@ test("a call of several steps answers within the caller's time, not once per ste
 });
 
 test("what the first step of a call has used up is not given to the second", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   cluster.stall(follower, ROOT);
   cluster.stall(follower, SHARD);
   await addKeyspace(cluster, "late");
@@ -149,8 +145,7 @@ test("what the first step of a call has used up is not given to the second", asy
 });
 
 test("AT_LEAST waits for the revision, and at its deadline says which one it has", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   cluster.stall(follower, SHARD);
   const granted = await grant(cluster, leader, [0], owner);
@@ -179,8 +174,7 @@ test("a revision of another generation is refused by field", async () => {
 });
 
 test("LOCAL answers without a leader, with a staleness that grows while cut off", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const fresh = await found(cluster, follower, "k", LOCAL);
   expect(fresh.staleness?.revisions).toBe(0);
   expect(fresh.staleness?.confirmedMsAgo).toBeLessThan(1_200);
@@ -204,8 +198,7 @@ test("LOCAL answers without a leader, with a staleness that grows while cut off"
 });
 
 test("LOCAL with a bound needs no leader within it, and is never older (law 20)", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const read = { ...LOCAL, maxStalenessMs: 3_000 };
   await found(cluster, follower, "k");
   cluster.cutOff(follower);
@@ -244,8 +237,7 @@ test("a batch is answered in the order of its keys, routes in key order, each on
 });
 
 test("a range whose lease has run out is one route, too", async () => {
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   await grant(cluster, leader, [0], await join(cluster, leader, "n1"));
   await cluster.clock.advance(12_000);
   const request = { keyspace: "demo", keys: ["a", "b"].map(utf8ToBytes), read: LINEARIZABLE };
@@ -257,8 +249,7 @@ test("a range whose lease has run out is one route, too", async () => {
 
 test("a batch whose routes outgrow an answer is refused by field, nothing is cut", async () => {
   const keys = Array.from({ length: 600 }, (_, at) => String(at).padStart(3, "0"));
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   const { keyspaces, directory } = cluster.at(leader);
   for (let part = 0; part < 15; part++) {
     const rows = keys.slice(part * 40, part * 40 + 40).map((key, at) => ({
@@ -285,8 +276,7 @@ test("a batch whose routes outgrow an answer is refused by field, nothing is cut
 });
 
 test("a replica that has not come to a range's making does not deny the range", async () => {
-  const cluster = await clusterWith();
-  const { follower } = await followerAndLeader(cluster);
+  const { cluster, follower } = await electedCluster();
   const request = { rangeId: `1.${revisionAt(cluster, follower, SHARD) + 100}.0`, read: LOCAL };
   const answer = cluster.at(follower).directory.getRange(request, WAIT);
   expect(await cluster.result(answer)).toMatchObject({ error: { reason: "TRANSIENT" } });
@@ -313,8 +303,7 @@ test("a range id that is none is INVALID, an unknown one NOT_FOUND", async () =>
 });
 
 test("a range is told with its owner's addresses and what is left of its lease", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [0], owner);
   const [record] = await ranges(cluster, leader);
@@ -327,8 +316,7 @@ test("a range is told with its owner's addresses and what is left of its lease",
 });
 
 test("addresses are those of the owner's own incarnation, while its next process waits (law 13)", async () => {
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [0], owner);
   await register(cluster, leader, "n1", { addresses: ["elsewhere:1"] });
@@ -338,8 +326,7 @@ test("addresses are those of the owner's own incarnation, while its next process
 });
 
 test("a server whose root lags tells the route: its shard knows the owner's addresses", async () => {
-  const cluster = await clusterWith();
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster();
   cluster.stall(follower, ROOT);
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [0], owner);
@@ -359,8 +346,7 @@ test("a keyspace that does not exist is NOT_FOUND through every server", async (
 });
 
 test("a read of a revision that never comes ends soon after its caller has gone", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const revision = (revisionAt(cluster, leader, SHARD) + 1_000_000) as Revision;
   const request = { keyspace: "demo", key: utf8ToBytes("x"), read: { kind: "atLeast", revision } };
   const caller = new AbortController();
@@ -376,8 +362,7 @@ test("a read of a revision that never comes ends soon after its caller has gone"
 });
 
 test("a read of a revision to come ends when its server stops", async () => {
-  const cluster = await clusterWith();
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster();
   const revision = (revisionAt(cluster, leader, SHARD) + 1_000_000) as Revision;
   const ended = lookup(cluster, follower, "x", { kind: "atLeast", revision }, 60_000);
   await cluster.clock.advance(100);
@@ -386,8 +371,7 @@ test("a read of a revision to come ends when its server stops", async () => {
 });
 
 test("a server that hears the shard and not the root serves a keyspace that is new to it", async () => {
-  const cluster = await clusterWith([]);
-  const { follower, leader } = await followerAndLeader(cluster);
+  const { cluster, follower, leader } = await electedCluster([]);
   const [root = leader] = others(cluster, follower, leader);
   const move = { group: ROOT, toServerId: root };
   const before = await cluster.leader(ROOT);

@@ -11,30 +11,28 @@ import type { ListRangesRequest, RangeRecord } from "../../../../src/common/wire
 import {
   addKeyspace,
   clusterWith,
+  electedCluster,
   followerAndLeader,
   freshId,
   grant,
-  grantItem,
   grantOf,
   join,
   list,
   listRequest,
   ranges,
+  registerRequest,
   SETTINGS,
   tiles,
 } from "../../../kit/virtual/calls.ts";
 import { SHARD, type VirtualCluster, WAIT } from "../../../kit/virtual/cluster.ts";
+import { span } from "../../../client/support.ts";
+import { grantItem } from "../../../kit/values.ts";
 
 /** "a" to "t": with the first range, 21 ranges. */
 const LETTERS = Array.from({ length: 20 }, (_, at) => String.fromCharCode(97 + at));
 
 function starts(records: readonly RangeRecord[]): string[] {
   return records.map(({ descriptor }) => bytesToUtf8(descriptor.span.startKey) ?? "");
-}
-
-function span(startKey: string, endKey: string | undefined): ListRangesRequest["span"] {
-  const end = endKey === undefined ? undefined : utf8ToBytes(endKey);
-  return { startKey: utf8ToBytes(startKey), endKey: end };
 }
 
 function refusedList(
@@ -48,8 +46,7 @@ function refusedList(
 
 test("a filter that few ranges match gives pages without any, and misses none", async () => {
   const keys = Array.from({ length: 10_000 }, (_, at) => String(10_000 + at));
-  const cluster = await clusterWith(keys);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(keys);
   const owner = await join(cluster, leader, "n1");
   const { directory, ownership } = cluster.at(leader);
   const key = utf8ToBytes(keys.at(-1) ?? "");
@@ -66,8 +63,7 @@ test("a filter that few ranges match gives pages without any, and misses none", 
 });
 
 test("all pages are the first page's revision, though ranges are granted and expire between", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(LETTERS);
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [1, 5, 6, 15], owner);
   const copy = await ranges(cluster, leader);
@@ -98,8 +94,7 @@ test("all pages are the first page's revision, though ranges are granted and exp
 });
 
 test("pages of one keyspace are not disturbed by another's changes", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(LETTERS);
   const copy = await ranges(cluster, leader);
   const first = await list(cluster, leader, { pageSize: 10 });
   await addKeyspace(cluster, "other", LETTERS);
@@ -109,8 +104,7 @@ test("pages of one keyspace are not disturbed by another's changes", async () =>
 });
 
 test("new boundaries between two pages do not show in the second", async () => {
-  const cluster = await clusterWith(["f", "p"]);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(["f", "p"]);
   const copy = await ranges(cluster, leader);
   const first = await list(cluster, leader, { pageSize: 1 });
   const define = { requestId: freshId(), keyspace: "demo", splitKeys: LETTERS.map(utf8ToBytes) };
@@ -121,8 +115,7 @@ test("new boundaries between two pages do not show in the second", async () => {
 
 test("COMPACTED names the oldest revision when the history no longer reaches back", async () => {
   const history = { changesMax: 4, revisionsMax: 4 };
-  const cluster = await clusterWith(LETTERS, { history });
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(LETTERS, { history });
   const first = await list(cluster, leader, { pageSize: 5 });
   const owner = await join(cluster, leader, "n1");
   for (let at = 0; at < 8; at++) await grant(cluster, leader, [at], owner);
@@ -144,7 +137,7 @@ test("a page token of another list, or none at all, is refused by field", async 
   const { nextPageToken } = await list(cluster, leader, { pageSize: 3 });
   const otherLists: Partial<ListRangesRequest>[] = [
     { keyspace: "other" },
-    { span: span("a", undefined) },
+    { span: span("a", "") },
     { span: span("", "z") },
     { nodeId: "n1" },
     { unownedOnly: true },
@@ -172,12 +165,12 @@ test("a list of a span holds every range that overlaps it, and no other", async 
   const cluster = await clusterWith(["b", "d", "f"]);
   const id = cluster.ids[1] as ServerId;
   const expected: [ListRangesRequest["span"], string[]][] = [
-    [span("", undefined), ["", "b", "d", "f"]],
+    [span("", ""), ["", "b", "d", "f"]],
     [span("b", "d"), ["b"]],
     [span("a", "c"), ["", "b"]],
     [span("b\0", "d\0"), ["b", "d"]],
     [span("", "b"), [""]],
-    [span("zz", undefined), ["f"]],
+    [span("zz", ""), ["f"]],
     [span("e", "ee"), ["d"]],
   ];
   for (const [asked, found] of expected) {
@@ -194,8 +187,7 @@ test("a list of a span holds every range that overlaps it, and no other", async 
 });
 
 test("filters by owner and by none judge ranges as they stood at the list's revision", async () => {
-  const cluster = await clusterWith(LETTERS);
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster(LETTERS);
   const owner = await join(cluster, leader, "n1");
   await grant(cluster, leader, [1, 2, 18], owner);
   const owned = await list(cluster, leader, { nodeId: "n1", pageSize: 2 });
@@ -210,8 +202,7 @@ test("filters by owner and by none judge ranges as they stood at the list's revi
 });
 
 test("a page ends before its records outgrow an answer", async () => {
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   const { keyspaces } = cluster.at(leader);
   const rowsOf = (part: number): { startKey: Uint8Array; intendedNodeId: undefined }[] =>
     Array.from({ length: 50 }, (_, at) => {
@@ -238,8 +229,7 @@ test("a page ends before its records outgrow an answer", async () => {
 });
 
 test("storage nodes come in pages, with what the shard knows of their sessions", async () => {
-  const cluster = await clusterWith(["m"]);
-  const { leader, follower } = await followerAndLeader(cluster);
+  const { cluster, leader, follower } = await electedCluster(["m"]);
   for (const nodeId of ["c", "a", "d", "b"]) {
     const owner = await join(cluster, leader, nodeId);
     if (nodeId === "b") await grant(cluster, leader, [0, 1], owner);
@@ -264,8 +254,7 @@ test("storage nodes come in pages, with what the shard knows of their sessions",
 });
 
 test("a page of storage nodes with long labels ends before it outgrows an answer", async () => {
-  const cluster = await clusterWith();
-  const { leader } = await followerAndLeader(cluster);
+  const { cluster, leader } = await electedCluster();
   const { ownership, directory } = cluster.at(leader);
   const labels = Object.fromEntries(
     Array.from({ length: 32 }, (_, at) => [`label-${at}`.padEnd(64, "x"), "y".repeat(256)]),
@@ -273,16 +262,7 @@ test("a page of storage nodes with long labels ends before it outgrows an answer
   const count = 150;
   const calls = Array.from({ length: count }, (_, at) => {
     const nodeId = `n${String(at).padStart(3, "0")}`;
-    const request = {
-      requestId: freshId(),
-      nodeId,
-      dataUuid: "0".repeat(32),
-      addresses: [`${nodeId}:1`],
-      zone: "",
-      labels,
-      capacity: 0,
-      start: undefined,
-    };
+    const request = { ...registerRequest(nodeId), labels };
     return ownership.register(request, WAIT);
   });
   for (const call of calls) await cluster.answer(call);

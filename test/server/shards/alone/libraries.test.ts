@@ -13,9 +13,9 @@ import {
 } from "../../../../src/directory/server/process/admin-port.ts";
 import { servingGroups } from "../../../../src/directory/server/process/serving.ts";
 import { MemoryStore } from "../../../../src/testing/index.ts";
-import { grantItem } from "../../../kit/virtual/calls.ts";
 import { requestId, SHARD, SHORT_LEASES, WAIT } from "../../../kit/virtual/cluster.ts";
 import { there } from "../../../there.ts";
+import { grantItem } from "../../../kit/values.ts";
 import { DEAD, FAULTS, Outage } from "./outage.ts";
 
 const NEVER = new AbortController().signal;

@@ -1,15 +1,13 @@
 /** Every verb of the CLI against a dead shard and against a frozen holder (law 41). */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Command } from "commander";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { ServerId } from "../../../../src/common/base/brands.ts";
 import { loadCommands } from "../../../../src/cli/command-loaders.ts";
 import type { CliContext } from "../../../../src/cli/context.ts";
 import type { CliRun } from "../../../cli/run-cli.ts";
 import { startCommand } from "../../../kit/virtual/cli.ts";
+import { testFolder } from "../../../kit/folders.ts";
 import { DEAD, FAULTS, NAMES_DEAD_SHARD, Outage } from "./outage.ts";
 
 interface Expected {
@@ -180,8 +178,7 @@ test("a node's ranges in healthy shards are released, also in half of a keyspace
 });
 
 function cliOf(outage: Outage): (line: string) => Promise<CliRun> {
-  const cwd = mkdtempSync(join(tmpdir(), "cadastre-verbs-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = testFolder();
   return (line) =>
     startCommand(line.split(" "), {
       clock: outage.cluster.clock,

@@ -2,14 +2,11 @@
 import { expect, test } from "vitest";
 import type {
   GroupId,
-  LogIndex,
-  LogTimeMs,
   ReplicaId,
   Revision,
   ServerId,
   Term,
 } from "../../../../src/common/base/brands.ts";
-import { EMPTY_BYTES } from "../../../../src/common/base/bytes.ts";
 import { EventHistory } from "../../../../src/directory/fanout/history.ts";
 import {
   type Configuration,
@@ -25,6 +22,7 @@ import { RAFT_BOUNDS } from "../../../../src/directory/server/groups/groups.ts";
 import { GroupHistory, type Step } from "../../properties/group-history.ts";
 import { DurableLog } from "../../servers/store-model.ts";
 import { broken } from "../broken.ts";
+import { logEntry } from "../../../kit/values.ts";
 import { LeadersChecker } from "./p01-leaders.ts";
 import { checkDurable } from "./p02-durable.ts";
 import { checkLogMatching } from "./p03-log-matching.ts";
@@ -42,16 +40,6 @@ import { excessOf } from "../p29-kept.ts";
 const GROUP = 1 as GroupId;
 const [ONE, TWO, THREE] = [1 as ReplicaId, 2 as ReplicaId, 3 as ReplicaId];
 const BORN = configurationOf([ONE, TWO, THREE]);
-
-function entry(index: number, term: number, timeMs = 0, payload = EMPTY_BYTES): Entry {
-  return {
-    index: index as LogIndex,
-    term: term as Term,
-    kind: "command",
-    timeMs: timeMs as LogTimeMs,
-    payload,
-  };
-}
 
 interface StepFacts {
   readonly server?: number;
@@ -118,7 +106,7 @@ test("1: two leaders of one term, a vote for two, and a term that goes back", ()
 });
 
 test("2: a term, a vote and entries that are sent before they are on disk", () => {
-  const disk = diskWith({ hardState: { term: 2 as Term }, entries: [entry(1, 2)] });
+  const disk = diskWith({ hardState: { term: 2 as Term }, entries: [logEntry(1, 2)] });
   const ack = (matchIndex: number): object => ({
     kind: "appendEntriesReply",
     term: 2,
@@ -133,23 +121,23 @@ test("2: a term, a vote and entries that are sent before they are on disk", () =
 });
 
 test("3: an entry that differs, that nobody made, or that stands before its time", () => {
-  const history = historyOf(entry(1, 1));
+  const history = historyOf(logEntry(1, 1));
   const persisting = (...entries: Entry[]): Step => {
-    return step({ after: leads, log: [entry(1, 1, 5), ...entries], persist: { entries } });
+    return step({ after: leads, log: [logEntry(1, 1, 5), ...entries], persist: { entries } });
   };
-  checkLogMatching(history, persisting(entry(2, 2, 5)));
-  checkLogMatching(history, persisting(entry(2, 2, 5)));
-  const other = entry(2, 2, 5, new Uint8Array([1]));
+  checkLogMatching(history, persisting(logEntry(2, 2, 5)));
+  checkLogMatching(history, persisting(logEntry(2, 2, 5)));
+  const other = logEntry(2, 2, 5, new Uint8Array([1]));
   expect(broken(() => checkLogMatching(history, persisting(other)))).toBe(3);
-  expect(broken(() => checkLogMatching(history, persisting(entry(2, 2, 4))))).toBe(3);
-  expect(broken(() => checkLogMatching(history, persisting(entry(2, 1, 6))))).toBe(3);
+  expect(broken(() => checkLogMatching(history, persisting(logEntry(2, 2, 4))))).toBe(3);
+  expect(broken(() => checkLogMatching(history, persisting(logEntry(2, 1, 6))))).toBe(3);
 });
 
 test("4: a leader without what was committed, and one that cuts its own log", () => {
-  const history = historyOf(entry(1, 1), entry(2, 1));
+  const history = historyOf(logEntry(1, 1), logEntry(2, 1));
   const elected = (...log: Entry[]): Step => step({ after: leads, log });
-  checkLeaderLog(history, elected(entry(1, 1), entry(2, 1)));
-  expect(broken(() => checkLeaderLog(history, elected(entry(1, 1))))).toBe(4);
+  checkLeaderLog(history, elected(logEntry(1, 1), logEntry(2, 1)));
+  expect(broken(() => checkLeaderLog(history, elected(logEntry(1, 1))))).toBe(4);
   const persist = { entries: [], truncateFrom: 2 };
   const before = leads as Partial<RaftStatus>;
   expect(broken(() => checkLeaderLog(history, step({ before, after: leads, persist })))).toBe(4);
@@ -162,7 +150,7 @@ function committedChecker(history: GroupHistory, ...disks: DurableLog[]): Commit
 }
 
 test("5: committed with too few copies, differently at two servers, or cut off a quorum", () => {
-  const log = [entry(1, 2)];
+  const log = [logEntry(1, 2)];
   const commits = (facts: StepFacts): Step => {
     return step({ log, ...facts, after: { commitIndex: 1, ...facts.after } });
   };
@@ -173,7 +161,7 @@ test("5: committed with too few copies, differently at two servers, or cut off a
   const committed = committedChecker(historyOf(), full, copy, diskWith({}));
   committed.onStep(commits({ after: leads }));
   committed.onStep(commits({ server: 2 }));
-  const other = [entry(1, 2, 0, new Uint8Array([1]))];
+  const other = [logEntry(1, 2, 0, new Uint8Array([1]))];
   expect(broken(() => committed.onStep(commits({ server: 2, log: other })))).toBe(5);
   // By one that follows a leader of the past.
   committed.onCut(log, leads.term - 1);
@@ -186,7 +174,7 @@ test("5: committed with too few copies, differently at two servers, or cut off a
 });
 
 test("5: committed with a quorum of one half only of a joint configuration, or of learners", () => {
-  const log = [entry(1, 2)];
+  const log = [logEntry(1, 2)];
   const commits = (configuration: Configuration): Step => {
     return step({ log, before: { configuration }, after: { ...leads, commitIndex: 1 } });
   };
@@ -200,7 +188,7 @@ test("5: committed with a quorum of one half only of a joint configuration, or o
 });
 
 test("6: a match index that counts what is not on the follower's disk", () => {
-  const log = [entry(1, 2)];
+  const log = [logEntry(1, 2)];
   const progress = [{ peer: 2, matchIndex: 1 }];
   const counts = step({ after: { ...leads, progress }, log });
   const hardState = { term: 2 as Term };
@@ -209,7 +197,7 @@ test("6: a match index that counts what is not on the follower's disk", () => {
 });
 
 test("7: a follower that is the first to commit, and a count of an earlier term's entry", () => {
-  const log = [entry(1, 1)];
+  const log = [logEntry(1, 1)];
   const full = diskWith({ entries: log });
   const follower = committedChecker(historyOf(), full, full, full);
   expect(broken(() => follower.onStep(step({ log, after: { commitIndex: 1 } })))).toBe(7);
@@ -232,7 +220,7 @@ test("8: a leader without the votes of both halves, and configurations that leav
   checker.onSend(THREE, vote);
   checker.onStep(elected);
   const placed = (configuration: Configuration): Entry => {
-    return { ...entry(1, 1, 0, configurationToBytes(configuration)), kind: "configuration" };
+    return { ...logEntry(1, 1, 0, configurationToBytes(configuration)), kind: "configuration" };
   };
   const next = { ...BORN, voters: [ONE, TWO], outgoing: BORN.voters, changeCount: 1 };
   expect(checker.onCommitted(placed(next))).toEqual(next);
@@ -252,7 +240,7 @@ test("9: a server that is removed while a group has it, or that comes into one a
 });
 
 test("10: a snapshot of what is not committed, a log with a gap, a state that goes back", () => {
-  const history = historyOf(entry(1, 1), entry(2, 1));
+  const history = historyOf(logEntry(1, 1), logEntry(2, 1));
   const indexes = { baseIndex: 1, snapshotIndex: 2, appliedIndex: 2 };
   const installing = (index: number, term: number, after: object = {}): Step => {
     const before = { appliedIndex: 1 } as Partial<RaftStatus>;
@@ -270,7 +258,7 @@ test("10: a snapshot of what is not committed, a log with a gap, a state that go
 test("19: log time that gains more than rho on true time", () => {
   const logTime = new LogTimeChecker();
   const stamp = (timeMs: number, stampedMs: number): void => {
-    logTime.onCommitted({ entry: entry(1, 1, timeMs), prevTerm: 0, stampedMs });
+    logTime.onCommitted({ entry: logEntry(1, 1, timeMs), prevTerm: 0, stampedMs });
   };
   stamp(0, 0);
   stamp(1_010, 1_000);

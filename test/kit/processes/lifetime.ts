@@ -1,16 +1,20 @@
-/** Progress lines and signal handling, for the benchmark's main process and its workers. */
+/** Progress lines and signal handling, for the main processes and workers of chaos and the benchmark. */
 
 import os from "node:os";
-import type { Cleanups } from "../../kit/processes/cleanups.ts";
+import type { Cleanups } from "./cleanups.ts";
+
+type Say = (line: string) => void;
 
 /** The time is that since this process started. */
-export function say(line: string): void {
-  const seconds = (performance.now() / 1_000).toFixed(1);
-  process.stderr.write(`bench: ${seconds} s: ${line}\n`);
+export function progressLines(program: string): Say {
+  return (line) => {
+    const seconds = (performance.now() / 1_000).toFixed(1);
+    process.stderr.write(`${program}: ${seconds} s: ${line}\n`);
+  };
 }
 
 /** A signal, or the end of the parent, undoes everything first. Returns whether that has begun. */
-export function endOnSignals(cleanups: Cleanups): () => boolean {
+export function endOnSignals(cleanups: Cleanups, say: Say): () => boolean {
   let isStopping = false;
   const end = (signal: "SIGINT" | "SIGTERM" | "SIGHUP"): void => {
     if (!isStopping) say(`stopping (${signal})`);
