@@ -1,4 +1,4 @@
-/** Progress lines and signal handling, for the main processes and workers of chaos and the benchmark. */
+/** Progress lines and signal handling, for the processes of chaos and the benchmark. */
 
 import os from "node:os";
 import type { Cleanups } from "./cleanups.ts";
