@@ -3,7 +3,12 @@
 // for MS right after a renewal, and says what its guard answers before anything else of it has run.
 import { connect, processTimers } from "../../../dist/library/client/grpc/index.js";
 import { startRenewalThread } from "../../../dist/library/fence/grpc/index.js";
-import { freshNonce, openNodeData, OwnerClock, takeSeat } from "../../../dist/library/fence/index.js";
+import {
+  freshNonce,
+  openNodeData,
+  OwnerClock,
+  takeSeat,
+} from "../../../dist/library/fence/index.js";
 
 const [endpoints, nodeId, dataDir, blockMs] = process.argv.slice(2);
 const servers = endpoints.split(",");

@@ -6,11 +6,11 @@ import { expect, test } from "vitest";
 import type { GroupId } from "../../../src/common/base/brands.ts";
 import type { Client } from "../../../src/library/client/client.ts";
 import { median, percentile } from "../../bench/statistics.ts";
+import { grantItem } from "../../kit/virtual/calls.ts";
 import { keyOf, killOwner, makeRanges, type SoakOwner, startOwner } from "../soak/owners.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { delay, until } from "../../kit/processes/waiting.ts";
-import { grantItem } from "../../kit/values.ts";
 
 const SHARD = 1 as GroupId;
 const OWNERS = ["a", "b", "c", "d"];

@@ -27,6 +27,8 @@ import {
   WAIT,
 } from "./cluster.ts";
 
+export { grantItem };
+
 export const LINEARIZABLE = { kind: "linearizable" } as const;
 export const LOCAL = { kind: "local" } as const;
 
