@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { StorageNode } from "../../../src/library/node/storage-node.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { OwnedRange } from "../../../src/index.ts";
+import { there } from "../../there.ts";
 import { Application } from "../application.ts";
 
 /** Node "a" with all ranges, and node "b", which notes each range that it loads too early. */
@@ -134,7 +135,8 @@ test("a range that cannot be prepared for its flush does not keep its turn", asy
   }));
   await app.ask(a);
   await app.until(() => a.ranges().length === 1);
-  const [left, right] = await app.ranges();
+  const ranges = await app.ranges();
+  const [left, right] = [there(ranges[0]), there(ranges[1])];
   const sides = { left: expectedOf(left), right: expectedOf(right) };
   await app.cadastre.client.ownership.mergeRanges({ group: left.group, ...sides, atOnce: true });
   await app.split("t");

@@ -40,7 +40,7 @@ function tableAfter(events: Sent[], timers: VirtualClock, hear: (line: string) =
     const [start = "", end = ""] = text.split("-");
     const span = { startKey: utf8ToBytes(start), endKey: utf8ToBytes(end) };
     const record = { descriptor: { keyspace: "kv", rangeId: start, span, epoch: 5 } } as never;
-    if (!holds.has(text)) holds.set(text, { record, entry: ranges.newEntry(record) } as Hold);
+    if (!holds.has(text)) holds.set(text, { record, entry: ranges.newEntry(record) } as never);
     return holds.get(text) as Hold;
   };
   ranges.shards = [{ keeper: { holds: () => [...holds.values()] } as never }];
