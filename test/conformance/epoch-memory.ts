@@ -56,7 +56,7 @@ const BATCHES: readonly Batch[] = [
   [entry("", "p", 12), entry("p", "", Number.MAX_SAFE_INTEGER)],
 ];
 /** Most of the time goes into waiting for the disk. */
-const CRASHES_TIMEOUT_MS = 60_000;
+const DISK_TIMEOUT_MS = 60_000;
 const PROBES = ["a", "d", "k", "z"];
 
 /** The fence of some keys of both keyspaces. */
@@ -134,34 +134,38 @@ export function epochMemoryConformance(storage: EpochStorage): void {
       });
       expect(ends).toBeGreaterThan(4 * BATCHES.length);
     },
-    CRASHES_TIMEOUT_MS,
+    DISK_TIMEOUT_MS,
   );
 
-  test("every rotten byte of what was remembered is found, and named", async () => {
-    const dataDir = testFolder();
-    await (await storage.open(dataDir)).close();
-    const memory = await storage.open(dataDir);
-    await fill(memory, BATCHES.slice(0, 1));
-    // A write that is cut off at the end may be one that nobody was told of.
-    const toldBytes = statSync(storage.newestFile(dataDir)).size;
-    await fill(memory);
-    await memory.close();
-    const file = storage.newestFile(dataDir);
-    const sound = readFileSync(file);
-    for (let at = 0; at < toldBytes; at++) {
-      writeFileSync(
-        file,
-        sound.map((byte, index) => (index === at ? byte ^ 16 : byte)),
-      );
-      const error = await errorOf(storage.open(dataDir));
-      expect(error, `byte ${at}`).toMatchObject({ name: "NodeDataError", code: "damaged" });
-      expect((error as Error).message).toMatch(/^.*re-onboard.*$/);
-    }
-    writeFileSync(file, sound);
-    const next = await storage.open(dataDir);
-    expect(fencesOf(next)).toEqual(fencesAfter(BATCHES.length));
-    await next.close();
-  });
+  test(
+    "every rotten byte of what was remembered is found, and named",
+    { timeout: DISK_TIMEOUT_MS },
+    async () => {
+      const dataDir = testFolder();
+      await (await storage.open(dataDir)).close();
+      const memory = await storage.open(dataDir);
+      await fill(memory, BATCHES.slice(0, 1));
+      // A write that is cut off at the end may be one that nobody was told of.
+      const toldBytes = statSync(storage.newestFile(dataDir)).size;
+      await fill(memory);
+      await memory.close();
+      const file = storage.newestFile(dataDir);
+      const sound = readFileSync(file);
+      for (let at = 0; at < toldBytes; at++) {
+        writeFileSync(
+          file,
+          sound.map((byte, index) => (index === at ? byte ^ 16 : byte)),
+        );
+        const error = await errorOf(storage.open(dataDir));
+        expect(error, `byte ${at}`).toMatchObject({ name: "NodeDataError", code: "damaged" });
+        expect((error as Error).message).toMatch(/^.*re-onboard.*$/);
+      }
+      writeFileSync(file, sound);
+      const next = await storage.open(dataDir);
+      expect(fencesOf(next)).toEqual(fencesAfter(BATCHES.length));
+      await next.close();
+    },
+  );
 
   test("when the file with the last epochs is lost, the others never pass for the memory", async () => {
     const dataDir = testFolder();

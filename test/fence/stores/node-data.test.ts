@@ -281,7 +281,7 @@ test("no flipped bit in a table makes an epoch forgotten unnoticed (law 17)", as
       expect(known, `byte ${at}`).toEqual([ONE.epoch, TWO.epoch]);
     });
   }
-});
+}, 60_000);
 
 test("a table of many epochs, whose index LevelDB would compress, is verified to its first byte", async () => {
   const data = await openNodeData(dataDir);
