@@ -312,7 +312,12 @@ test("with --log json every line of the output but the servers' own is JSON", as
 
 test("the environment's settings do not reach all servers alike", async () => {
   const folder = freshFolder();
-  const env = { CADASTRE_SERVER_ID: "1", CADASTRE_CONFIG: "/nowhere", STUB_PRINT_ENV: "1" };
+  const env = {
+    CADASTRE_SERVER_ID: "1",
+    CADASTRE_CONFIG: "/nowhere",
+    CADASTRE_ENDPOINTS: "",
+    STUB_PRINT_ENV: "1",
+  };
   const launcher = await startCluster(folder, ["--servers", "1"], { env });
   await launcher.says("env: CADASTRE_ENDPOINTS,CADASTRE_PARENT_IPC\n");
 });
