@@ -3,12 +3,13 @@
  * route caches that were opened through it.
  */
 
+import { localError } from "./client/errors.ts";
 import type { Client } from "./client/client.ts";
 import { untilAvailable, type WaitOptions } from "./client/until-available.ts";
 import { linkAborts } from "./client/wait.ts";
 import type { KeyspaceRecord } from "../common/wire/api.ts";
 import { ensureKeyspace } from "./ensure-keyspace.ts";
-import { localError, toError } from "./errors.ts";
+import { toError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import type { KeyspaceOptions } from "./keyspace-terms.ts";
 import type { JoinOptions } from "./node/join-options.ts";

@@ -6,13 +6,13 @@
 import { commandLine } from "../common/base/text/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../common/base/bytes.ts";
 import { keyToBytes } from "../common/base/key.ts";
-import { CoordinationError } from "./client/errors.ts";
+import { CoordinationError, localError } from "./client/errors.ts";
 import { DELAYS, Retry } from "./client/retry.ts";
 import { partitionBounds } from "../common/keys/partitions.ts";
 import { type HashFunction, isHashed } from "../common/keys/position.ts";
 import type { KeyspaceRecord } from "../common/wire/api.ts";
 import { LEASE_MS_DEFAULT, renewMsMax } from "../common/wire/limits.ts";
-import { checkLimits, localError } from "./errors.ts";
+import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { keyspacesByName } from "./client/shards/keyspace-list.ts";
 import { type KeyspaceOptions, warnOfUnappliedTerms } from "./keyspace-terms.ts";

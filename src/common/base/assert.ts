@@ -20,8 +20,3 @@ export function defined<T>(value: T | undefined, whatMustExist: string): T {
   if (value === undefined) throw new InvariantError(whatMustExist);
   return value;
 }
-
-/** Marks a place that exhaustive switches never reach; the compiler checks that, too. */
-export function unreachable(value: never): never {
-  throw new InvariantError(`unexpected variant: ${JSON.stringify(value)}`);
-}

@@ -17,8 +17,6 @@ export interface Codec<T> {
   read(reader: ByteReader): T;
 }
 
-export type ValueOf<C> = C extends Codec<infer T> ? T : never;
-
 /** Bytes that are not a value of the expected type. Never leaves this module. */
 class DecodeError extends Error {
   override readonly name = "DecodeError";

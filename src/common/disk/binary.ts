@@ -98,7 +98,7 @@ export class RecordWriter {
   }
 }
 
-/** Reads fields; after a read beyond the end or of an unsafe integer, `intact` is false. */
+/** Reads fields; after a read beyond the end or of an unsafe integer, `complete` is false. */
 export class RecordReader {
   readonly #bytes: Bytes;
   readonly #view: DataView;
@@ -112,11 +112,6 @@ export class RecordReader {
 
   get remaining(): number {
     return this.#bytes.length - this.#at;
-  }
-
-  /** Whether every field so far was there, and whole. */
-  get intact(): boolean {
-    return this.#intact;
   }
 
   /** Whether every field was there and nothing is left over. */

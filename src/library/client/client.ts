@@ -13,7 +13,7 @@ import { reasonRow } from "../../common/wire/errors.ts";
 import type { CallOptions } from "./calls/call.ts";
 import { Caller } from "./calls/caller.ts";
 import type { ClientOptions } from "./options/client-options.ts";
-import { CoordinationError, localRefusal, noSuchKeyspace } from "./errors.ts";
+import { CoordinationError, localError, noSuchKeyspace } from "./errors.ts";
 import { type MethodCore, readStatus, stubs } from "./methods.ts";
 import {
   warnOfCallOptions,
@@ -153,16 +153,11 @@ export class Client {
   #makeRequestId(group: GroupId): api.RequestId {
     const seenRevision = this.#seen.revision(group);
     if (seenRevision === undefined) {
-      throw new CoordinationError({
-        refusal: localRefusal(
-          "NOT_FOUND",
-          `no server names group ${group}; use a group that cluster.getStatus lists`,
-          { metadata: { group: String(group) } },
-        ),
-        outcome: "notApplied",
-        attempts: [],
-        requestId: undefined,
-      });
+      throw localError(
+        "NOT_FOUND",
+        `no server names group ${group}; use a group that cluster.getStatus lists`,
+        { metadata: { group: String(group) } },
+      );
     }
     return this.#ids.make(group, seenRevision);
   }

@@ -71,17 +71,22 @@ export function localRefusal(
   };
 }
 
+/** The error of a call that has certainly changed nothing. */
+export function notApplied(refusal: Refusal, attempts: readonly Attempt[] = []): CoordinationError {
+  return new CoordinationError({ refusal, outcome: "notApplied", attempts, requestId: undefined });
+}
+
+/** An error that this process raises itself, before anything was changed. */
+export function localError(...parts: Parameters<typeof localRefusal>): CoordinationError {
+  return notApplied(localRefusal(...parts));
+}
+
 export function noSuchKeyspace(keyspace: string): CoordinationError {
-  return new CoordinationError({
-    refusal: localRefusal(
-      "NOT_FOUND",
-      `there is no keyspace ${keyspace}; create it first, or check the name`,
-      { metadata: { keyspace } },
-    ),
-    outcome: "notApplied",
-    attempts: [],
-    requestId: undefined,
-  });
+  return localError(
+    "NOT_FOUND",
+    `there is no keyspace ${keyspace}; create it first, or check the name`,
+    { metadata: { keyspace } },
+  );
 }
 
 /** For catch clauses around calls: anything but a CoordinationError is a bug and goes on. */

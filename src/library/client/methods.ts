@@ -13,7 +13,7 @@ import { encodeTyped } from "../../common/wire/exact-request.ts";
 import { byMethod, type NamedRow } from "../../common/wire/methods.ts";
 import type { CallRules, Need } from "../../common/wire/rpc.ts";
 import type { CallOptions, CallSpec } from "./calls/call.ts";
-import { CoordinationError } from "./errors.ts";
+import { CoordinationError, notApplied } from "./errors.ts";
 import { warnOfCallOptions } from "./options/option-names.ts";
 import type { Call, Stubs } from "./requests.ts";
 import type { ShardMapCache } from "./shards/map-cache.ts";
@@ -159,14 +159,7 @@ function mistypedField({ row }: NamedRow, input: AnyRequest): CoordinationError 
   const given = Object.entries({ ...input }).filter(([, value]) => value !== undefined);
   const filledLater = { requestId: {}, span: WHOLE_SPAN };
   const encoded = encodeTyped(row, { ...filledLater, ...Object.fromEntries(given) });
-  if (encoded.ok) return undefined;
-  const refusal = encoded.error;
-  return new CoordinationError({
-    refusal,
-    outcome: "notApplied",
-    attempts: [],
-    requestId: undefined,
-  });
+  return encoded.ok ? undefined : notApplied(encoded.error);
 }
 
 function specOf(

@@ -12,10 +12,9 @@ import type {
   ListRangesAnswer,
   RangeRecord,
   ReadOptions,
-  Refusal,
 } from "../../common/wire/api.ts";
 import type { CallOptions } from "./calls/call.ts";
-import { CoordinationError, localRefusal } from "./errors.ts";
+import { CoordinationError, localRefusal, notApplied } from "./errors.ts";
 import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
 
 /** What to scan. */
@@ -71,7 +70,7 @@ async function positionsOf(
 ): Promise<Span> {
   if (keys === undefined) return span ?? WHOLE_SPAN;
   const invalid = (message: string): Error =>
-    errorOf(localRefusal("INVALID", message, { field: "keys" }));
+    notApplied(localRefusal("INVALID", message, { field: "keys" }));
   if (span !== undefined) throw invalid("keys and span cannot be used together; give one of them");
   const { hashFunction } = await findKeyspace(services, keyspace, options);
   if (!isHashed(hashFunction)) return keys;
@@ -94,7 +93,7 @@ async function findKeyspace(
     if (found !== undefined) return found;
     pageToken = page.nextPageToken;
   } while (pageToken !== "");
-  throw errorOf(localRefusal("NOT_FOUND", `there is no keyspace "${name}"; create it first`));
+  throw notApplied(localRefusal("NOT_FOUND", `there is no keyspace "${name}"; create it first`));
 }
 
 class TilingProof {
@@ -135,14 +134,5 @@ class TilingProof {
 /** A bug of a server, or of whatever stands between. */
 function broken(what: string): CoordinationError {
   const message = `the ranges that were listed leave a gap or overlap: ${what}; report this`;
-  return errorOf(localRefusal("INTERNAL", message));
-}
-
-function errorOf(refusal: Refusal): CoordinationError {
-  return new CoordinationError({
-    refusal,
-    outcome: "notApplied",
-    attempts: [],
-    requestId: undefined,
-  });
+  return notApplied(localRefusal("INTERNAL", message));
 }

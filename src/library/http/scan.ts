@@ -8,10 +8,9 @@ import { type Bytes, compareBytes, EMPTY_BYTES, prefixEnd } from "../../common/b
 import { type Key, keyToBytes } from "../../common/base/key.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { compareEndKeys, type Span } from "../../common/base/span.ts";
-import { localRefusal } from "../client/errors.ts";
+import { localError, localRefusal } from "../client/errors.ts";
 import { TOKEN_KEY_BYTES } from "../../common/keys/token.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { localError } from "../errors.ts";
 import { Rejection, type RequestContext } from "../node/request.ts";
 import type { RoutedResponse } from "./received.ts";
 

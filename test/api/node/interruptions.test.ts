@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { localError } from "../../../src/library/errors.ts";
+import { localError } from "../../../src/library/client/errors.ts";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { latch } from "../../kit/virtual/time.ts";

@@ -1,6 +1,6 @@
 // A node of the CLI waits while its servers' SRV name has no records.
 import { expect, test, vi } from "vitest";
-import { localError } from "../../../src/library/errors.ts";
+import { localError } from "../../../src/library/client/errors.ts";
 import type { CliContext } from "../../../src/cli/context.ts";
 import { NodeStart } from "../../../src/cli/verbs/node/node-start.ts";
 import type { VerbWorld } from "../../../src/cli/verb-world.ts";

@@ -11,7 +11,7 @@ import {
 import type { ClusterStatus } from "../../../common/wire/api.ts";
 import type { Need } from "../../../common/wire/rpc.ts";
 import type { CallOptions } from "./call.ts";
-import { CoordinationError, localRefusal } from "../errors.ts";
+import { localError } from "../errors.ts";
 import type { Clock, Timers } from "../ports.ts";
 import { DELAYS, Retry } from "../retry.ts";
 
@@ -57,13 +57,7 @@ export class VersionGate {
       if ((supportedVersion ?? FIRST_VERSION) < needed || clock.nowMs() >= giveUpAtMs) {
         const metadata = { cause: "clusterVersion", feature };
         const message = upgradeNeededText(feature, clusterVersion, needed, versionHolds);
-        const refusal = localRefusal("DENIED", message, { metadata });
-        throw new CoordinationError({
-          refusal,
-          outcome: "notApplied",
-          attempts: [],
-          requestId: undefined,
-        });
+        throw localError("DENIED", message, { metadata });
       }
       await retry.wait();
     }

@@ -9,7 +9,7 @@
 
 import { type Link, LinkedList } from "../../../common/base/collections/linked-list.ts";
 import type { CallOptions } from "./call.ts";
-import { CoordinationError, localRefusal } from "../errors.ts";
+import { CoordinationError, localError } from "../errors.ts";
 import type { Clock, Timers } from "../ports.ts";
 import { onAbort } from "../wait.ts";
 
@@ -106,7 +106,7 @@ export class CallWindow {
     if (lane.waiting.isEmpty && this.#hasRoom(lane)) return this.#start(lane, call, call.options);
     if (this.#waitingCount < WAITING_CALLS_MAX) return this.#wait(lane, call, deadlineMs);
     const why = `${WAITING_CALLS_MAX} calls are waiting in this client; start fewer at once`;
-    return Promise.reject(notSent("OVERLOADED", `${call.method} was not sent, because ${why}`));
+    return Promise.reject(localError("OVERLOADED", `${call.method} was not sent, because ${why}`));
   }
 
   close(): void {
@@ -233,7 +233,7 @@ export class CallWindow {
         reject(error);
       };
       const cancel = (): void =>
-        fail(notSent("TRANSIENT", `${method} was cancelled; nothing was changed`));
+        fail(localError("TRANSIENT", `${method} was cancelled; nothing was changed`));
       const check = (): void => {
         const restMs = leftMs();
         if (restMs < leastMs) fail(waitedTooLong(method, deadlineMs));
@@ -301,20 +301,10 @@ export class CallWindow {
 }
 
 function waitedTooLong(method: string, deadlineMs: number): CoordinationError {
-  return notSent(
+  return localError(
     "TRANSIENT",
     `${method} was not sent within ${Math.round(deadlineMs)} ms, because earlier calls of this ` +
       "client were still waiting for answers; nothing was changed: try again later, or check " +
       "that the servers are running and reachable",
   );
-}
-
-function notSent(reason: "TRANSIENT" | "OVERLOADED", message: string): CoordinationError {
-  const refusal = localRefusal(reason, message);
-  return new CoordinationError({
-    refusal,
-    outcome: "notApplied",
-    attempts: [],
-    requestId: undefined,
-  });
 }

@@ -4,7 +4,7 @@
  */
 
 import dns from "node:dns/promises";
-import { CoordinationError, localRefusal } from "../errors.ts";
+import { localError } from "../errors.ts";
 
 /** With digits alone it is a port of the host "srv". */
 const SRV = /^srv:(?!\d+$)/;
@@ -32,11 +32,5 @@ export async function resolveEndpoints(
   const resolved = (await Promise.all(endpoints.map(resolve))).flat();
   if (resolved.length > 0) return resolved;
   const message = `${endpoints.join(",")} names no server (${cause}); check it, or give host:port`;
-  const refusal = localRefusal("TRANSIENT", message, { metadata: { cause } });
-  throw new CoordinationError({
-    refusal,
-    outcome: "notApplied",
-    attempts: [],
-    requestId: undefined,
-  });
+  throw localError("TRANSIENT", message, { metadata: { cause } });
 }

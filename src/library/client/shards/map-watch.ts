@@ -5,7 +5,7 @@
 
 import type { Header, Refusal, ShardMap } from "../../../common/wire/api.ts";
 import { reasonRow } from "../../../common/wire/errors.ts";
-import { CoordinationError, localRefusal } from "../errors.ts";
+import { localRefusal, notApplied } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { limited, linkAborts, returnable } from "../wait.ts";
 import { nextServer, otherCluster, SILENCE_MS, type WatchContext } from "../watch/watch.ts";
@@ -35,12 +35,7 @@ async function* streams(
     const { reason, message } = refusal;
     if (["never", "refresh"].includes(reasonRow(reason).retry)) {
       const attempts = [{ address, reason, message, elapsedMs: context.clock.nowMs() - startMs }];
-      throw new CoordinationError({
-        refusal,
-        outcome: "notApplied",
-        attempts,
-        requestId: undefined,
-      });
+      throw notApplied(refusal, attempts);
     }
     await retry.wait(refusal.retryAfterMs);
   }

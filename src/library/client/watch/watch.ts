@@ -5,20 +5,18 @@
  * What arrives half is dropped with its stream: the token has not moved past it, so it comes again.
  */
 
+import type { CallDependencies } from "../calls/call.ts";
 import { defined } from "../../../common/base/assert.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import type { Prng } from "../../../common/base/prng.ts";
 import type { Result } from "../../../common/base/result.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import type { Refusal, WatchFrame, WatchRequest } from "../../../common/wire/api.ts";
 import { reasonRow } from "../../../common/wire/errors.ts";
 import { booleanOf } from "../../../common/wire/protobuf/mistyped.ts";
-import { type Attempt, CoordinationError, localRefusal } from "../errors.ts";
-import type { Clock, Timers } from "../ports.ts";
+import { type Attempt, localRefusal, notApplied } from "../errors.ts";
 import { isRedialled } from "../redialing-channel.ts";
 import type { WatchInput } from "../requests.ts";
 import { DELAYS, Retry } from "../retry.ts";
-import type { SeenRevisions } from "../calls/seen-revisions.ts";
 import { isRemoved, type Servers, type WatchPlace } from "../servers.ts";
 import { limited, linkAborts, returnable } from "../wait.ts";
 import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-assembler.ts";
@@ -47,15 +45,7 @@ export interface WatchOptions {
   readonly onPart?: ((part: WatchFrame) => void) | undefined;
 }
 
-export interface WatchContext {
-  readonly servers: Servers;
-  readonly seen: SeenRevisions;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly prng: Prng;
-  /** Aborted when the client is closed. */
-  readonly closed: AbortSignal;
-}
+export type WatchContext = Omit<CallDependencies, "defaultDeadlineMs">;
 
 /** What one watch carries from stream to stream. */
 interface WatchState {
@@ -206,12 +196,7 @@ function decide(ended: Refusal, input: WatchInput, state: WatchState): void {
   }
   const { retry } = reasonRow(ended.reason);
   if (retry !== "never" && retry !== "refresh") return;
-  throw new CoordinationError({
-    refusal: ended,
-    outcome: "notApplied",
-    attempts: state.attempts,
-    requestId: undefined,
-  });
+  throw notApplied(ended, state.attempts);
 }
 
 export function nextServer(servers: Servers, tried: Set<string>, watch: WatchPlace): string {

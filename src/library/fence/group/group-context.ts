@@ -6,7 +6,7 @@
 import type { GroupId, MonotonicMs } from "../../../common/base/brands.ts";
 import type { Prng } from "../../../common/base/prng.ts";
 import type { Client } from "../../client/client.ts";
-import { CoordinationError, localRefusal } from "../../client/errors.ts";
+import { CoordinationError, localError } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Owner } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
@@ -61,7 +61,5 @@ export function refusedHere(
   why: string,
   then = "the leases will expire",
 ): CoordinationError {
-  const refusal = localRefusal(reason, `${why}; ${then}`);
-  const failure = { refusal, outcome: "notApplied", attempts: [], requestId: undefined } as const;
-  return new CoordinationError(failure);
+  return localError(reason, `${why}; ${then}`);
 }
