@@ -7,7 +7,8 @@ import { defined } from "../../common/base/assert.ts";
 import type { Bytes } from "../../common/base/bytes.ts";
 import { compareEndKeys, type Span, spansEqual } from "../../common/base/span.ts";
 import { CoordinationError } from "../../library/client/errors.ts";
-import { linkAborts, sleep } from "../../library/client/wait.ts";
+import { DELAYS, Retry } from "../../library/client/retry.ts";
+import { linkAborts } from "../../library/client/wait.ts";
 import type {
   ArchiveReply,
   Exported,
@@ -26,12 +27,10 @@ const LANES = 4;
 const CALL_MS = 15_000;
 /** Beside two leases, which a failover may take. */
 const PATIENCE_MS = 30_000;
-/** An attempt at a large range may outlast the patience by itself. */
 const SHOWN_BYTES = 64;
 const MANUAL = ", and the keyspace's placement is manual";
+/** An attempt at a large range may outlast the patience by itself. */
 const ATTEMPTS_MIN = 5;
-const RETRY_MS_MIN = 50;
-const RETRY_MS_MAX = 1_000;
 
 type Question =
   | Pick<ExportPage, "kind" | "span" | "readerId" | "cursor">
@@ -44,8 +43,8 @@ export interface Piece {
 }
 
 /** A failure that another attempt may not meet. */
-class Setback extends Error {
-  override readonly name = "Setback";
+class TransientError extends Error {
+  override readonly name = "TransientError";
 }
 
 export class Owners {
@@ -65,7 +64,7 @@ export class Owners {
     this.#mayImport = mayImport;
   }
 
-  /** Calls `work` for each range's share of the span, in key order, and again after a setback. */
+  /** Calls `work` for each range's share of the span, in key order, and again after a failure. */
   async each(span: Span, work: (piece: Piece) => Promise<void>): Promise<void> {
     for (let startKey: Bytes | undefined = span.startKey; startKey !== undefined;) {
       const done: Span = await this.#first({ startKey, endKey: span.endKey }, work);
@@ -88,12 +87,12 @@ export class Owners {
     try {
       return await this.#askOnce(range, question);
     } catch (error) {
-      if (!(error instanceof Setback)) throw error;
+      if (!(error instanceof TransientError)) throw error;
       const now = await this.#lookUp(question.span.startKey);
       if (now.epoch !== range.epoch || !spansEqual(now.span, range.span)) throw error;
       // The first failure is the cause, and may have ended the export at the node.
       return await this.#askOnce(now, question).catch((second: unknown) => {
-        throw second instanceof Setback ? error : second;
+        throw second instanceof TransientError ? error : second;
       });
     }
   }
@@ -117,6 +116,7 @@ export class Owners {
 
   async #first(wanted: Span, work: (piece: Piece) => Promise<void>): Promise<Span> {
     const { clock, keyspace, onRetry, spanText, stopped, timers } = this.#with;
+    const retry = new Retry(DELAYS.directory, { timers }, stopped);
     let giveUpAtMs: number | undefined;
     let span = wanted;
     for (let attempt = 1; ; attempt++) {
@@ -130,7 +130,7 @@ export class Owners {
       } catch (error) {
         checkRunning(stopped);
         const mayPass = error instanceof CoordinationError && error.retry !== "never";
-        if (!(error instanceof Setback) && !mayPass) throw error;
+        if (!(error instanceof TransientError) && !mayPass) throw error;
         const why = `the keys ${spanText(shortened(span))} are not available: ${error.message}`;
         giveUpAtMs ??= clock.nowMs() + PATIENCE_MS + 2 * keyspace.leaseDurationMs;
         if (attempt >= ATTEMPTS_MIN && clock.nowMs() >= giveUpAtMs) {
@@ -138,7 +138,7 @@ export class Owners {
         }
         onRetry(why);
       }
-      await sleep(timers, Math.min(RETRY_MS_MIN * 2 ** attempt, RETRY_MS_MAX), stopped);
+      await retry.wait();
     }
   }
 
@@ -156,7 +156,7 @@ export class Owners {
     const { epoch, group, keyspace, owner, rangeId } = range;
     if (owner === undefined) {
       const isManual = this.#with.keyspace.placement === "manual";
-      throw new Setback(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
+      throw new TransientError(`range ${rangeId} has no owner${isManual ? MANUAL : ""}`);
     }
     const { nodeId } = owner;
     const name = `${group}/${nodeId}`;
@@ -167,7 +167,8 @@ export class Owners {
     const request = { ...question, pass: peer.pass ?? "", keyspace, epoch };
     const reply = await exchange(this.#with, peer, request, CALL_MS).catch((error: unknown) => {
       this.#peers.delete(name);
-      if (!(error instanceof OldPeer)) throw new Setback(`node ${nodeId} at ${messageOf(error)}`);
+      if (!(error instanceof OldPeer))
+        throw new TransientError(`node ${nodeId} at ${messageOf(error)}`);
       const message = `node ${nodeId} runs a release before 0.4.0, and cannot export or import`;
       throw new ArchiveError("unsupported", message, "upgrade the owners of the keyspace");
     });
@@ -182,7 +183,8 @@ export class Owners {
     const { client, clock, stopped: signal } = this.#with;
     const request = { group, nodeId, keyspace, mayImport: this.#mayImport };
     const { address, pass, validMs } = await client.cluster.issueDataPass(request, { signal });
-    if (address === "") throw new Setback(`node ${nodeId} is down, or has joined without a mover`);
+    if (address === "")
+      throw new TransientError(`node ${nodeId} is down, or has joined without a mover`);
     return { nodeId, address, pass, renewAtMs: clock.nowMs() + validMs / 2 };
   }
 

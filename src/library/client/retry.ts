@@ -20,7 +20,7 @@ import { sleep, type Waker } from "./wait.ts";
 export interface Delays {
   readonly firstMs: number;
   readonly maxMs: number;
-  /** Whether the delays are spread by the `prng` of the loop, which then needs one. */
+  /** Whether the delays are spread by the `prng` of the loop, if it has one. */
   readonly hasJitter?: boolean;
 }
 

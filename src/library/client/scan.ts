@@ -14,7 +14,7 @@ import type {
   ReadOptions,
 } from "../../common/wire/api.ts";
 import type { CallOptions } from "./calls/call.ts";
-import { CoordinationError, localRefusal, notApplied } from "./errors.ts";
+import { CoordinationError, localError } from "./errors.ts";
 import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
 
 /** What to scan. */
@@ -69,8 +69,7 @@ async function positionsOf(
   options: CallOptions,
 ): Promise<Span> {
   if (keys === undefined) return span ?? WHOLE_SPAN;
-  const invalid = (message: string): Error =>
-    notApplied(localRefusal("INVALID", message, { field: "keys" }));
+  const invalid = (message: string): Error => localError("INVALID", message, { field: "keys" });
   if (span !== undefined) throw invalid("keys and span cannot be used together; give one of them");
   const { hashFunction } = await findKeyspace(services, keyspace, options);
   if (!isHashed(hashFunction)) return keys;
@@ -93,7 +92,7 @@ async function findKeyspace(
     if (found !== undefined) return found;
     pageToken = page.nextPageToken;
   } while (pageToken !== "");
-  throw notApplied(localRefusal("NOT_FOUND", `there is no keyspace "${name}"; create it first`));
+  throw localError("NOT_FOUND", `there is no keyspace "${name}"; create it first`);
 }
 
 class TilingProof {
@@ -134,5 +133,5 @@ class TilingProof {
 /** A bug of a server, or of whatever stands between. */
 function broken(what: string): CoordinationError {
   const message = `the ranges that were listed leave a gap or overlap: ${what}; report this`;
-  return notApplied(localRefusal("INTERNAL", message));
+  return localError("INTERNAL", message);
 }

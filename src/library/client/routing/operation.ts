@@ -19,7 +19,13 @@ import { noteUncertain } from "./attempts/age.ts";
 import type { Denials } from "./attempts/denials.ts";
 import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
-import { type Doubt, type Doubts, isSameRoute, type Question, WATCH_LAG_MS } from "./doubts.ts";
+import {
+  type Recheck,
+  type Rechecks,
+  isSameRoute,
+  type Question,
+  WATCH_LAG_MS,
+} from "./rechecks.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Target } from "./map/targets.ts";
@@ -47,7 +53,7 @@ const MISROUTES: ReadonlySet<Reason> = new Set([
 export interface Routing {
   readonly known: Knowledge;
   readonly refresher: Refresher;
-  readonly doubts: Doubts;
+  readonly rechecks: Rechecks;
   readonly denials: Denials;
   readonly unreachable: UnreachableOwners;
   readonly upkeep: Upkeep;
@@ -80,7 +86,7 @@ export class Operation<Value> {
   #hint: Descriptor | undefined;
   #hops = 0;
   #last: Refusal | undefined;
-  #doubt: Doubt | undefined;
+  #recheck: Recheck | undefined;
 
   constructor(routing: Routing, task: Task<Value>) {
     const { clock, defaultDeadlineMs } = routing.known.world;
@@ -216,12 +222,12 @@ export class Operation<Value> {
   #askIfSilent(route: CachedRoute, { nodeId, silence }: Target): void {
     if (silence === undefined || nodeId !== route.nodeId) return;
     if (this.#hasNews && !this.#isCached(route)) return;
-    const { doubts } = this.#with;
-    const doubt = doubts.about(route.descriptor);
-    const question = { position: this.#position, route, doubt, silence, floor: 0 as Revision };
-    if (doubts.waitMs(question) >= 1) return;
+    const { rechecks } = this.#with;
+    const recheck = rechecks.about(route.descriptor);
+    const question = { position: this.#position, route, recheck, silence, floor: 0 as Revision };
+    if (rechecks.waitMs(question) >= 1) return;
     const hint = this.#hint;
-    void doubts.ask(question).then((isAnswered) => {
+    void rechecks.ask(question).then((isAnswered) => {
       if (isAnswered && this.#hint === hint) this.#hint = undefined;
     });
   }
@@ -230,7 +236,7 @@ export class Operation<Value> {
     const hint = this.#hint;
     const cached = hint && this.#known.map.find(this.#position);
     if (hint && cached && isNewer(hint, cached.descriptor)) this.#known.map.keepHint(hint);
-    if (this.#doubt !== undefined) this.#with.doubts.lift(this.#doubt);
+    if (this.#recheck !== undefined) this.#with.rechecks.cancel(this.#recheck);
     return { value, nodeId, route, failures: this.#failures };
   }
 
@@ -239,11 +245,11 @@ export class Operation<Value> {
     const { isAnswered, refusal } = signal;
     const { descriptor } = route;
     const position = this.#position;
-    const doubt = this.#with.doubts.about(descriptor);
-    this.#doubt = doubt;
-    doubt.sinceMs = Math.min(doubt.sinceMs, this.#nowMs);
+    const recheck = this.#with.rechecks.about(descriptor);
+    this.#recheck = recheck;
+    recheck.sinceMs = Math.min(recheck.sinceMs, this.#nowMs);
     const { leaseDurationMs } = this.#known.terms;
-    const failingMs = this.#nowMs - doubt.sinceMs;
+    const failingMs = this.#nowMs - recheck.sinceMs;
     const used = { key: position, descriptor, failingMs, leaseDurationMs };
     const step = this.#feasible(nextStep(signal, used));
     if (!isAnswered && refusal.reason === "DENIED" && target !== undefined) {
@@ -261,9 +267,9 @@ export class Operation<Value> {
     if (isAnswered ? step.kind === "sameNode" : silence === undefined) return this.#pause(pauseMs);
     const lagMs = this.#known.isWatched(position) ? WATCH_LAG_MS : 0;
     const firstWaitMs = step.kind === "refresh" ? lagMs : Math.max(lagMs, pauseMs);
-    if (isAnswered) doubt.askAtMs ??= this.#nowMs + firstWaitMs;
+    if (isAnswered) recheck.askAtMs ??= this.#nowMs + firstWaitMs;
     const floor = floorOf(refusal, used);
-    await this.#refresh({ position, route, doubt, silence, floor }, pauseMs);
+    await this.#refresh({ position, route, recheck, silence, floor }, pauseMs);
   }
 
   /** Throws unless the owner turns out to be gone. The request is not sent again meanwhile. */
@@ -293,23 +299,23 @@ export class Operation<Value> {
 
   /** Asks the directory if its time comes within the pause. Without news, the pause is kept. */
   async #refresh(question: Question, pauseMs: number): Promise<void> {
-    const { doubts } = this.#with;
+    const { rechecks } = this.#with;
     const untilMs = this.#nowMs + pauseMs;
     // Another operation's lookup can make the question due sooner, so the time is read anew.
     for (;;) {
       if (this.#hasNews || this.#task.signal.aborted) return;
-      const waitMs = Math.min(doubts.waitMs(question), untilMs - this.#nowMs, this.#restMs);
+      const waitMs = Math.min(rechecks.waitMs(question), untilMs - this.#nowMs, this.#restMs);
       if (waitMs < 1) break;
       await this.#pause(Math.min(waitMs, LOOK_MS));
     }
-    const isDue = doubts.waitMs(question) < 1;
-    const isLeftToWatch = doubts.isLeftToWatch(question);
+    const isDue = rechecks.waitMs(question) < 1;
+    const isLeftToWatch = rechecks.isLeftToWatch(question);
     if (isLeftToWatch) this.#known.map.dropHint(question.route.descriptor);
-    if (isDue) await this.#pause(REFRESH_WAIT_MS, doubts.ask(question));
+    if (isDue) await this.#pause(REFRESH_WAIT_MS, rechecks.ask(question));
     if (isDue || isLeftToWatch) this.#hint = undefined;
     const restMs = Math.min(untilMs - this.#nowMs, this.#restMs);
     // A silent owner's lease may end at any moment, so the next question does not wait for a pause.
-    const mayAskAgain = isDue && question.silence !== undefined && doubts.waitMs(question) >= 1;
+    const mayAskAgain = isDue && question.silence !== undefined && rechecks.waitMs(question) >= 1;
     await (mayAskAgain && restMs >= 1 ? this.#refresh(question, restMs) : this.#pause(restMs));
   }
 

@@ -15,7 +15,7 @@ import {
 import { linkAborts, type LinkedAbort, Waker } from "../wait.ts";
 import { Denials } from "./attempts/denials.ts";
 import { UnreachableOwners } from "./attempts/unreachable.ts";
-import { Doubts } from "./doubts.ts";
+import { Rechecks } from "./rechecks.ts";
 import { emptyMap, Knowledge, type RoutingWorld } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { SavedMap } from "./map/saved-map.ts";
@@ -54,12 +54,21 @@ export class RouteCache {
     known.isChecked = !start.isRestored;
     const refresher = new Refresher(known);
     const upkeep = new Upkeep(known, refresher);
-    const doubts = new Doubts(known, refresher);
+    const rechecks = new Rechecks(known, refresher);
     this.keyspace = options.keyspace;
     this.#known = known;
     const quota = new TurnQuota(known.world.timers);
     const [denials, unreachable] = [new Denials(known), new UnreachableOwners(known)];
-    this.#routing = { known, refresher, upkeep, doubts, denials, unreachable, quota, misroutes: 0 };
+    this.#routing = {
+      known,
+      refresher,
+      upkeep,
+      rechecks,
+      denials,
+      unreachable,
+      quota,
+      misroutes: 0,
+    };
     this.#running = upkeep.run();
   }
 

@@ -30,7 +30,7 @@ const SCANS_MAX = 4;
 const SLOWNESS_MAX = 16;
 
 /** A copy that is fed through a link. */
-export interface Rider {
+export interface LinkedCopy {
   readonly name: CopyRef;
   /** The shard that has its range now. */
   readonly group: GroupId;
@@ -69,8 +69,8 @@ export class Link {
   readonly #with: MoverContext;
   readonly #id: string;
   readonly #waker = new Waker();
-  readonly #riders = new Set<Rider>();
-  readonly #pending = new Set<Rider>();
+  readonly #copies = new Set<LinkedCopy>();
+  readonly #pending = new Set<LinkedCopy>();
   /** By session: what the next heartbeat must say about it. */
   readonly #vouched = new Map<string, boolean>();
   #incarnation = 0;
@@ -102,8 +102,8 @@ export class Link {
       : this.trips.suspicion.why;
   }
 
-  get hasRiders(): boolean {
-    return this.#riders.size > 0;
+  get hasCopies(): boolean {
+    return this.#copies.size > 0;
   }
 
   /** Waiting for the node is known to be in vain. */
@@ -111,28 +111,28 @@ export class Link {
     return this.isGone || this.#isStoreFailing || (this.downMs ?? 0) >= this.#with.copyTimeoutMs;
   }
 
-  add(rider: Rider): void {
-    this.#riders.add(rider);
+  add(copy: LinkedCopy): void {
+    this.#copies.add(copy);
     this.unusedMs = 0;
     if (this.downMs !== undefined) this.#waker.wake();
   }
 
-  remove(rider: Rider): void {
-    this.#riders.delete(rider);
-    this.#pending.delete(rider);
-    this.openings.leave(rider);
-    this.scans.leave(rider);
+  remove(copy: LinkedCopy): void {
+    this.#copies.delete(copy);
+    this.#pending.delete(copy);
+    this.openings.leave(copy);
+    this.scans.leave(copy);
   }
 
-  /** A request waits for the rider. */
-  hurry(rider: Rider): void {
-    this.openings.hurry(rider);
-    this.scans.hurry(rider);
+  /** A request waits for the copy. */
+  hurry(copy: LinkedCopy): void {
+    this.openings.hurry(copy);
+    this.scans.hurry(copy);
   }
 
-  /** The rider has something to send. */
-  offer(rider: Rider): void {
-    this.#pending.add(rider);
+  /** The copy has something to send. */
+  offer(copy: LinkedCopy): void {
+    this.#pending.add(copy);
     if (this.#isSending) return;
     this.#isSending = true;
     // The tail hands out a whole page of the log in one go, which should become one bundle.
@@ -154,7 +154,7 @@ export class Link {
 
   tick(): void {
     if (this.downMs !== undefined) this.downMs += TICK_MS;
-    if (this.#riders.size === 0) this.unusedMs += TICK_MS;
+    if (this.#copies.size === 0) this.unusedMs += TICK_MS;
     this.quietMs += TICK_MS;
     this.#sentMs += TICK_MS;
     if (this.#isSending && this.#sentMs === LATE_BUNDLE_MS) this.#with.delays.onSlowCopy();
@@ -185,7 +185,7 @@ export class Link {
   /** Sends heartbeats until the link is no longer needed, and then calls `onEnd` at once. */
   async run(onEnd: () => void): Promise<void> {
     const { stopped, timers } = this.#with;
-    // The caller adds a rider or an address first.
+    // The caller adds a copy or an address first.
     await Promise.resolve();
     while (!stopped.aborted && this.unusedMs < LINGER_MS) {
       if (!this.isUp) await this.#locate();
@@ -200,19 +200,19 @@ export class Link {
 
   async #locate(): Promise<void> {
     const { client, copyTimeoutMs, stopped: signal } = this.#with;
-    const [rider] = this.#riders;
-    if (rider === undefined) return;
-    const { group, name } = rider;
+    const [first] = this.#copies;
+    if (first === undefined) return;
+    const { group, name } = first;
     const options = {
       signal,
       deadlineMs: this.address === undefined ? undefined : copyTimeoutMs / 4,
     };
     const copy = await client.moves.getCopy({ ...name, group }, options).catch(ignoreRefusal);
     if (copy === undefined) {
-      // The shard may be dead, so its riders go last and another shard is asked next (law 41).
-      for (const one of [...this.#riders].filter((other) => other.group === group)) {
-        this.#riders.delete(one);
-        this.#riders.add(one);
+      // The shard may be dead, so its copies go last and another shard is asked next (law 41).
+      for (const one of [...this.#copies].filter((other) => other.group === group)) {
+        this.#copies.delete(one);
+        this.#copies.add(one);
       }
     } else if (copy.holder !== undefined) {
       this.address = copy.address;
@@ -244,7 +244,7 @@ export class Link {
         if (this.#vouched.get(session) === isCurrent) this.#vouched.delete(session);
       }
       if (incarnation !== this.#incarnation)
-        for (const one of this.#riders) one.onProcess(incarnation);
+        for (const one of this.#copies) one.onProcess(incarnation);
       this.#incarnation = incarnation;
       this.#hasReaders = hasReaders;
       this.#isStoreFailing = isStoreFailing;
@@ -257,7 +257,7 @@ export class Link {
       if (timed !== undefined) return this.#waker.wake();
       this.isOld = true;
       this.#isStoreFailing = false;
-      for (const rider of this.#riders) this.offer(rider);
+      for (const copy of this.#copies) this.offer(copy);
     }
     this.why = this.#isStoreFailing ? "its store fails" : "it does not answer in time";
     [this.isUp, this.isGone, this.downMs] = [true, false, undefined];
@@ -275,10 +275,10 @@ export class Link {
     while (this.#pending.size > 0) {
       const parcels: Parcel[] = [];
       let room = this.#with.limits.bundleBytes;
-      for (const rider of this.#pending) {
+      for (const copy of this.#pending) {
         if (room <= 0 || parcels.length === BUNDLE_RANGES) break;
-        this.#pending.delete(rider);
-        const parcel = rider.take(room);
+        this.#pending.delete(copy);
+        const parcel = copy.take(room);
         if (parcel === undefined) continue;
         parcels.push(parcel);
         room -= bytesOf(parcel.batch.changes);

@@ -123,7 +123,7 @@ export class Links {
       const isBlamed = suspicion.why !== undefined;
       if (isBlamed && isFresh) link.unusedMs = 0;
       // Otherwise the links that only measure would keep each other alive.
-      const needsWitness = isDoubtful && (link.hasRiders || isBlamed || isSlow);
+      const needsWitness = isDoubtful && (link.hasCopies || isBlamed || isSlow);
       const { address, nodeId = "" } = answering.find((one) => one !== link) ?? {};
       link.witness = needsWitness && address !== undefined ? { nodeId, address } : undefined;
     }

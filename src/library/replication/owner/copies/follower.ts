@@ -23,7 +23,7 @@ import type { Claim } from "../claim.ts";
 import type { OwnerContext, Report } from "../context.ts";
 import { Diverged, Feed, type Progress } from "./feed.ts";
 import type { FollowedRange } from "./followed-range.ts";
-import { type Link, type Parcel, type Rider, TICK_MS } from "../link.ts";
+import { type Link, type Parcel, type LinkedCopy, TICK_MS } from "../link.ts";
 import { Outbox } from "./outbox.ts";
 import { Session } from "../session.ts";
 import { isOutgrown, OUTGROWN, Throttle } from "./throttle.ts";
@@ -39,7 +39,7 @@ interface Live {
   readonly end: (error: Error) => void;
 }
 
-export class Follower implements Rider {
+export class Follower implements LinkedCopy {
   readonly name: CopyRef;
   readonly link: Link;
   /** The range's record lists the copy as in sync. */

@@ -20,7 +20,7 @@ import type { CachedRoute } from "./map/packed-route.ts";
 import type { Silence } from "./map/targets.ts";
 import type { Refresher } from "./refresher.ts";
 
-const DOUBTS_KEPT = 4_096;
+const RECHECKS_KEPT = 4_096;
 /** After the end of a lease: time for the next grant, and for many clients to come one by one. */
 const REGRANT_MS = { min: 400, max: 900 };
 const RECHECK_MS_MIN = 250;
@@ -29,8 +29,8 @@ const SILENT_PAUSE_MS_MAX = 10_000;
 /** For a watch to bring what has happened at the directory. */
 export const WATCH_LAG_MS = 1_000;
 
-/** About one descriptor. */
-export interface Doubt {
+/** When to look up one descriptor again, after requests that were sent by it have failed. */
+export interface Recheck {
   /** Of the first failure since the directory was last asked. */
   sinceMs: number;
   /** undefined: nothing has called for the directory yet. */
@@ -41,40 +41,40 @@ export interface Doubt {
 export interface Question {
   readonly position: Bytes;
   readonly route: CachedRoute;
-  readonly doubt: Doubt;
+  readonly recheck: Recheck;
   /** What a storage node has named; 0: nothing. */
   readonly floor: Revision;
-  /** The owner's, if that is why it is asked. */
+  /** Set if the directory is asked because the range's owner does not answer. */
   readonly silence: Silence | undefined;
 }
 
-export class Doubts {
+export class Rechecks {
   readonly #known: Knowledge;
   readonly #refresher: Refresher;
-  readonly #doubts = new Recent<string, Doubt>(DOUBTS_KEPT);
+  readonly #rechecks = new Recent<string, Recheck>(RECHECKS_KEPT);
 
   constructor(known: Knowledge, refresher: Refresher) {
     this.#known = known;
     this.#refresher = refresher;
   }
 
-  about({ descriptorRevision, rangeId }: Descriptor): Doubt {
+  about({ descriptorRevision, rangeId }: Descriptor): Recheck {
     const { world } = this.#known;
     const name = `${rangeId} ${descriptorRevision}`;
-    let doubt = this.#doubts.get(name);
-    if (doubt === undefined) {
+    let recheck = this.#rechecks.get(name);
+    if (recheck === undefined) {
       const retry = new Retry(DELAYS.directory, world);
-      doubt = { sinceMs: world.clock.nowMs(), askAtMs: undefined, retry };
-      this.#doubts.set(name, doubt);
+      recheck = { sinceMs: world.clock.nowMs(), askAtMs: undefined, retry };
+      this.#rechecks.set(name, recheck);
     }
-    return doubt;
+    return recheck;
   }
 
   /** The descriptor has served after all. */
-  lift(doubt: Doubt): void {
-    doubt.sinceMs = Number.POSITIVE_INFINITY;
-    doubt.askAtMs = undefined;
-    doubt.retry.reset();
+  cancel(recheck: Recheck): void {
+    recheck.sinceMs = Number.POSITIVE_INFINITY;
+    recheck.askAtMs = undefined;
+    recheck.retry.reset();
   }
 
   /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
@@ -86,15 +86,15 @@ export class Doubts {
 
   /** Until the question may be asked, in ms. Infinity: never, as long as the watch is heard. */
   waitMs(question: Question): number {
-    const { doubt, silence } = question;
+    const { recheck, silence } = question;
     const earliestMs = this.isLeftToWatch(question) ? this.#overdueMs(silence) : 0;
-    const atMs = Math.max(earliestMs, doubt.askAtMs ?? 0, silence?.askAtMs ?? 0);
+    const atMs = Math.max(earliestMs, recheck.askAtMs ?? 0, silence?.askAtMs ?? 0);
     return atMs - this.#known.world.clock.nowMs();
   }
 
   /** Resolves with whether the directory has answered. */
   async ask(question: Question): Promise<boolean> {
-    const { doubt, floor, position, route, silence } = question;
+    const { recheck, floor, position, route, silence } = question;
     const { clock } = this.#known.world;
     const askedMs = clock.nowMs();
     if (silence !== undefined) this.#putOffNext(question, silence);
@@ -108,14 +108,14 @@ export class Doubts {
       if (isChanged) silence.lostRangeAtMs = clock.nowMs();
     }
     const nowMs = clock.nowMs();
-    if (refusal === undefined) doubt.sinceMs = nowMs;
+    if (refusal === undefined) recheck.sinceMs = nowMs;
     if (silence !== undefined && refusal === undefined && !isChanged) {
       silence.hasOutlivedLease ||= askedMs >= this.#leaseEndMs(silence);
       // The node's timer sets the pace. A backoff for each range would only delay the failover.
-      doubt.askAtMs = askedMs + RECHECK_MS_MIN;
-    } else if (!isChanged && (doubt.askAtMs ?? 0) <= nowMs) {
+      recheck.askAtMs = askedMs + RECHECK_MS_MIN;
+    } else if (!isChanged && (recheck.askAtMs ?? 0) <= nowMs) {
       // Of many who have waited for one answer, the first sets the time of the next.
-      doubt.askAtMs = nowMs + doubt.retry.nextMs();
+      recheck.askAtMs = nowMs + recheck.retry.nextMs();
     }
     return refusal === undefined;
   }
