@@ -14,7 +14,8 @@ import type {
   ReadOptions,
 } from "../../common/wire/api.ts";
 import type { CallOptions } from "./calls/call.ts";
-import { CoordinationError, localError } from "./errors.ts";
+import type { CoordinationError } from "./errors.ts";
+import { localError } from "./errors.ts";
 import type { ClientDirectory, ClientKeyspaces } from "./requests.ts";
 
 /** What to scan. */

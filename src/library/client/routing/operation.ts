@@ -19,13 +19,7 @@ import { noteUncertain } from "./attempts/age.ts";
 import type { Denials } from "./attempts/denials.ts";
 import { Exchange } from "./attempts/exchange.ts";
 import type { UnreachableOwners } from "./attempts/unreachable.ts";
-import {
-  type Recheck,
-  type Rechecks,
-  isSameRoute,
-  type Question,
-  WATCH_LAG_MS,
-} from "./rechecks.ts";
+import { isSameRoute, type Question, type Rechecks, WATCH_LAG_MS } from "./rechecks.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Target } from "./map/targets.ts";
@@ -86,7 +80,7 @@ export class Operation<Value> {
   #hint: Descriptor | undefined;
   #hops = 0;
   #last: Refusal | undefined;
-  #recheck: Recheck | undefined;
+  #recheck: Question["recheck"] | undefined;
 
   constructor(routing: Routing, task: Task<Value>) {
     const { clock, defaultDeadlineMs } = routing.known.world;

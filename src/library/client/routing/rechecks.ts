@@ -30,7 +30,7 @@ const SILENT_PAUSE_MS_MAX = 10_000;
 export const WATCH_LAG_MS = 1_000;
 
 /** When to look up one descriptor again, after requests that were sent by it have failed. */
-export interface Recheck {
+interface Recheck {
   /** Of the first failure since the directory was last asked. */
   sinceMs: number;
   /** undefined: nothing has called for the directory yet. */

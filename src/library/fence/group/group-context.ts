@@ -6,7 +6,8 @@
 import type { GroupId, MonotonicMs } from "../../../common/base/brands.ts";
 import type { Prng } from "../../../common/base/prng.ts";
 import type { Client } from "../../client/client.ts";
-import { CoordinationError, localError } from "../../client/errors.ts";
+import type { CoordinationError } from "../../client/errors.ts";
+import { localError } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Owner } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
