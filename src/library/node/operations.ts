@@ -235,7 +235,8 @@ class History<Ended extends Operation> {
   readonly #bytesMax: number;
   readonly #entries = new Map<string, { readonly operation: Ended; readonly bytes: number }>();
   /** Kept between evictions, because a new iterator would step over every deleted entry again. */
-  readonly #oldest = this.#entries.keys();
+  #oldest = this.#entries.keys();
+  #deletedCount = 0;
   #bytes = 0;
 
   constructor(countMax: number, bytesMax: number) {
@@ -262,6 +263,9 @@ class History<Ended extends Operation> {
     if (entry === undefined) return;
     this.#bytes -= entry.bytes;
     this.#entries.delete(name);
+    if (++this.#deletedCount < this.#entries.size) return;
+    // An iterator that does not advance keeps every table alive that V8 has replaced since.
+    [this.#oldest, this.#deletedCount] = [this.#entries.keys(), 0];
   }
 }
 
