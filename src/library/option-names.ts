@@ -78,6 +78,7 @@ export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", {
   copyTimeoutMs: true,
   reportLoad: true,
   maxRequestsPerSecond: true,
+  flushConcurrency: true,
   maxInFlight: true,
   deduplication: true,
 });

@@ -21,7 +21,7 @@ export async function handRangesOver(
   signal: AbortSignal,
 ): Promise<void> {
   if (signal.aborted) return;
-  const endMs = clock.nowMs() + (timeoutMs ?? LEAVE_MS);
+  let sinceMs = clock.nowMs();
   const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
   try {
     await client.ownership.drainNode(owner, limits);
@@ -34,13 +34,13 @@ export async function handRangesOver(
   }
   // A shard that does not answer hands nothing over, so it is not waited for.
   const request = { nodeId: owner.nodeId, allowPartial: true };
-  // The limit is for other nodes, so it does not cut the queue of this node's flushes short.
-  const hasTime = (): boolean => clock.nowMs() < endMs || users?.isFlushing === true;
   // Two looks in a row: a plan that was made before the drain may still grant this node a range.
   const retry = new Retry(DELAYS.urgent, { timers }, signal);
   let emptyLooks = 0;
   await retry.until(async () => {
-    if (!hasTime()) return "timedOut";
+    // The limit is for other nodes, so it starts again while this node's own flushes are queued.
+    if (users?.isFlushing === true) sinceMs = clock.nowMs();
+    if (clock.nowMs() >= sinceMs + (timeoutMs ?? LEAVE_MS)) return "timedOut";
     const node = await client.ownership.describeNode(request, limits);
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;

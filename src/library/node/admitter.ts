@@ -184,7 +184,7 @@ export class Admitter {
     const { life } = this.#parts;
     for (const entry of ranges) {
       const { rangeId } = entry.range;
-      if (entry.status.closedCount > 0 || life.ranges.isClosing) {
+      if (life.ranges.isClosed(entry)) {
         const message = `range ${rangeId} is being handed over or merged; try it again`;
         return notReady(message, { rangeId, cause: "behind" });
       }

@@ -71,6 +71,11 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
    */
   readonly drainMs?: number | undefined;
   /**
+   * How many ranges your `releasing` listeners can flush at a time, such as the size of a
+   * connection pool. The others keep serving until their turn. Default: no limit.
+   */
+  readonly flushConcurrency?: number | undefined;
+  /**
    * A health check that runs synchronously for each owned range every second, so keep it fast. A
    * range that fails it serves no requests, and goes to a ready node if there is one. In a manual
    * keyspace it runs before each renewal, and the lease of a range that fails it expires.
@@ -106,8 +111,8 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
     throw new TypeError('keyspaces is not a list of names; give one such as ["kv"]');
   }
   checkLimits({ leaveTimeoutMs, maxInFlight, ...deduplication });
-  checkLimits({ maxRequestsPerSecond: options.maxRequestsPerSecond });
-  const { drainMs = 0 } = options;
+  const { drainMs = 0, flushConcurrency, maxRequestsPerSecond } = options;
+  checkLimits({ flushConcurrency, maxRequestsPerSecond });
   if (!(drainMs >= 0)) throw new RangeError(`drainMs is ${drainMs}; give a time in milliseconds`);
   checkMover(options);
 }

@@ -1,15 +1,16 @@
 // Hand-overs go at the application's pace, and stall as few requests as they can (law 40).
 import { expect, test } from "vitest";
+import { SpanQueue } from "../../../src/cli/sidecar/span-queue.ts";
 import { StorageNode } from "../../../src/library/node/storage-node.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
-import type { OwnedRange } from "../../../src/index.ts";
+import type { JoinOptions, OwnedRange } from "../../../src/index.ts";
 import { there } from "../../there.ts";
 import { Application } from "../application.ts";
 
 /** Node "a" with all ranges, and node "b", which notes each range that it loads too early. */
-async function leaving(partitions: number, drainMs?: number) {
+async function leaving(partitions: number, options: Partial<JoinOptions> = {}) {
   const app = await Application.start({ kind: "hash", partitions });
-  const a = await app.add("a", { drainMs });
+  const a = await app.add("a", options);
   await app.until(() => a.ranges().length === partitions);
   const [flushed, early] = [new Set<string>(), [] as string[]];
   const leave = async () => {
@@ -23,24 +24,26 @@ async function leaving(partitions: number, drainMs?: number) {
 }
 
 test.each([undefined, 5_000, 8_000, 15_000])("drainMs %s leaves a flush 15 s", async (drainMs) => {
-  const { a, app, early, flushed, leave } = await leaving(1, drainMs);
+  const { a, app, early, flushed, leave } = await leaving(1, { drainMs });
   a.on("releasing", ({ rangeId }): unknown => app.pass(14_000).then(() => flushed.add(rangeId)));
   await leave();
   expect([early, app.warnings]).toEqual([[], []]);
 });
 
 test.each([
-  { name: "every flush succeeds", hanging: 0 },
-  { name: "one hangs", hanging: 1 },
-])("listeners that queue their flushes get time for each: $name", async ({ hanging }) => {
-  const { a, app, early, flushed, leave } = await leaving(8, 2_000);
+  { name: "every flush succeeds", hanging: 0, failing: 0 },
+  { name: "one hangs", hanging: 1, failing: 0 },
+  { name: "two fail once", hanging: 0, failing: 2 },
+])("listeners that queue their flushes get time for each: $name", async ({ failing, hanging }) => {
+  const { a, app, early, flushed, leave } = await leaving(8, { drainMs: 2_000 });
   let [queue, count] = [Promise.resolve<unknown>(undefined), 0];
   a.on("releasing", ({ rangeId }): unknown => {
     if (count++ < hanging) return new Promise(() => {});
+    if (count <= failing) throw new Error("no database");
     return (queue = queue.then(() => app.pass(1_500)).then(() => flushed.add(rangeId)));
   });
   await leave();
-  expect([early.length, app.warnings.length]).toEqual([hanging, hanging]);
+  expect([early.length, app.warnings.length]).toEqual([hanging, hanging + failing]);
 });
 
 test("with a stated number of flushes at a time, ranges serve until their turn", async () => {
@@ -61,6 +64,67 @@ test("with a stated number of flushes at a time, ranges serve until their turn",
   await left;
   expect([early, most, app.warnings]).toEqual([[], 2, []]);
   expect((await Promise.all(calls)).filter(({ delayMs }) => delayMs > 4_000)).toEqual([]);
+});
+
+test.each([
+  { name: "slow requests", handlerMs: 3_000, flushMs: 3_000, stopMs: 60_000 },
+  { name: "quick flushes", handlerMs: 4_000, flushMs: 10, stopMs: 15_000 },
+])("closed ranges do not pile up behind the flushes: $name", async (given) => {
+  const { a, app, early, flushed, leave } = await leaving(16, { flushConcurrency: 1 });
+  let [queue, isOver, longestMs] = [Promise.resolve<unknown>(undefined), false, 0];
+  a.on("releasing", ({ rangeId }): unknown => {
+    return (queue = queue.then(() => app.pass(given.flushMs)).then(() => flushed.add(rangeId)));
+  });
+  const callers = Array.from({ length: 48 }, async (_, n) => {
+    await app.pass(70 * n);
+    while (!isOver) {
+      const { delayMs } = await app.call(`k${n}`, given.handlerMs);
+      longestMs = Math.max(longestMs, delayMs);
+    }
+  });
+  await app.pass(4_000);
+  const startMs = app.clock.nowMs();
+  await leave();
+  isOver = true;
+  const stopMs = app.clock.nowMs() - startMs;
+  await Promise.all(callers);
+  expect(stopMs).toBeLessThan(given.stopMs);
+  expect(early).toEqual([]);
+  expect(longestMs).toBeLessThan(given.handlerMs + 2 * given.flushMs + 2_000);
+});
+
+test("the last node also serves each range until its turn", async () => {
+  const app = await Application.start({ splitAt: ["g", "m"] });
+  const a = await app.add("a", { flushConcurrency: 1, flushMs: 5_000 });
+  await app.until(() => a.ranges().length === 3);
+  const left = a.leave();
+  await app.until(() => app.log.includes("a releasing"));
+  const calls = ["apple", "kiwi", "pear"].map((key) => app.call(key, 0));
+  await left;
+  await app.add("b");
+  expect((await Promise.all(calls)).filter(({ by }) => by === "a")).toHaveLength(2);
+});
+
+test.each([
+  { name: "one round hangs", hanging: 2, unflushed: 2, limitMs: 35_000 },
+  { name: "all hang", hanging: 16, unflushed: 16, limitMs: 40_000 },
+  { name: "for ever", hanging: 2, hangMs: 1e9, unflushed: 16, limitMs: 40_000 },
+  { name: "all hang on a sick node", hanging: 16, isSick: true, unflushed: 16, limitMs: 10_000 },
+])("ranges stop waiting for turns that lead nowhere: $name", async (given) => {
+  let [count, isHealthy] = [0, true];
+  const { a, app, early, flushed, leave } = await leaving(16, { isHealthy: () => isHealthy });
+  const queue = new SpanQueue(2);
+  const releasing = ({ rangeId, span }: OwnedRange) =>
+    queue.run(span, async () => {
+      if (count++ < given.hanging) await app.pass(given.hangMs ?? 30_000);
+      else flushed.add(rangeId);
+    });
+  StorageNode.add(a, () => ({ flushes: { limitMs: 3_000, atOnce: 2 }, releasing }));
+  isHealthy = !given.isSick;
+  const startMs = app.clock.nowMs();
+  await leave();
+  expect(early).toHaveLength(given.unflushed);
+  expect(app.clock.nowMs() - startMs).toBeLessThan(given.limitMs);
 });
 
 test("flushes that keep failing do not take their time one after another", async () => {

@@ -9,10 +9,18 @@ import { limited } from "../../client/wait.ts";
 
 /** A range whose requests take longer than this gives its turn to the next range. */
 const TURN_MS = 250;
+/** Such ranges stay closed, so only as many are started as can be flushed in this time. */
+const BACKLOG_MS = 5_000;
+/** How long ranges wait behind hung flushes. It lets a sidecar's hooks time out and others try. */
+const HUNG_MS = 30_000;
 
 interface HandOver {
   /** Set once the `releasing` listeners have been called. */
   readonly flush: Promise<boolean> | undefined;
+  /** The flush's place in the order of all calls. */
+  readonly callNumber: number;
+  /** The range fails its health check, so it serves nothing while it waits. */
+  readonly isSick: boolean;
   readonly ending: AbortController;
 }
 
@@ -21,13 +29,19 @@ export class FlushPace {
   atOnce: number | undefined;
   /** How long one flush may take. */
   limitMs: number;
+  callCount = 0;
   readonly #with: { readonly clock: Clock; readonly timers: Timers };
   /** The hand-overs that wait for their turn, each with the function that starts it. */
   readonly #waiting = new Map<HandOver, () => void>();
+  /** The started hand-overs, those of them that have a turn, and those whose flush is overdue. */
+  readonly #started = new Set<HandOver>();
   readonly #turns = new Set<HandOver>();
+  readonly #hung = new Set<HandOver>();
   /** Recent successes, in the order of both their calls and their times. */
   readonly #successes: { readonly number: number; readonly atMs: number }[] = [];
-  #lastNumber = 0;
+  /** How long the slower of the recent flushes took. undefined: none has succeeded yet. */
+  #flushMs: number | undefined;
+  #cancelHungTimer: (() => void) | undefined;
 
   constructor(world: { readonly clock: Clock; readonly timers: Timers }, limitMs: number) {
     this.#with = world;
@@ -45,8 +59,8 @@ export class FlushPace {
     this.#advance();
   }
 
-  isWaiting(handOver: HandOver): boolean {
-    return this.#waiting.has(handOver);
+  isWaiting(handOver: HandOver | undefined): boolean {
+    return handOver !== undefined && this.#waiting.has(handOver);
   }
 
   /** Starts a waiting hand-over now, even out of turn. */
@@ -54,48 +68,75 @@ export class FlushPace {
     const start = this.#waiting.get(handOver);
     if (start === undefined) return;
     this.#waiting.delete(handOver);
+    this.#started.add(handOver);
     this.#turns.add(handOver);
     this.#with.timers.after(TURN_MS, () => {
-      if (handOver.flush === undefined) this.leave(handOver);
+      if (handOver.flush === undefined && this.#turns.delete(handOver)) this.#advance();
     });
     start();
   }
 
   /** Gives up the hand-over's place in the queue, or its turn. */
   leave(handOver: HandOver): void {
-    this.#waiting.delete(handOver);
-    this.#turns.delete(handOver);
+    for (const set of [this.#waiting, this.#started, this.#turns, this.#hung]) set.delete(handOver);
     this.#advance();
   }
 
   /** Waits until the flush has succeeded or its hand-over has ended. False: time ran out. */
   async waitFor(handOver: HandOver, flush: Promise<boolean>): Promise<boolean> {
     const { clock, timers } = this.#with;
-    const [{ limitMs }, number] = [this, ++this.#lastNumber];
-    if (this.atOnce !== undefined) this.#turns.add(handOver);
+    const [{ limitMs }, startMs] = [this, clock.nowMs()];
+    // A hand-over that has skipped the queue occupies the application too.
+    if (this.atOnce !== undefined && !this.#started.has(handOver)) this.#turns.add(handOver);
     for (let restMs = limitMs; restMs > 0;) {
       const ended = await limited(flush, timers, restMs, handOver.ending.signal);
-      if (ended.kind === "answered" && ended.value) this.#noteSuccess(number);
+      if (ended.kind === "answered" && ended.value) this.#noteSuccess(handOver.callNumber, startMs);
       if (ended.kind !== "timedOut") return true;
-      const ahead = this.#successes.findLast((success) => success.number < number);
+      const ahead = this.#successes.findLast(({ number }) => number < handOver.callNumber);
       restMs = (ahead?.atMs ?? -Infinity) + limitMs - clock.nowMs();
     }
     return false;
   }
 
-  #noteSuccess(number: number): void {
+  /** The hand-over is over, but a listener still occupies the application and keeps the turn. */
+  noteHung(handOver: HandOver): void {
+    if (this.#turns.has(handOver) || this.#started.has(handOver)) this.#hung.add(handOver);
+    this.#advance();
+  }
+
+  #noteSuccess(number: number, startMs: number): void {
     // Flushes that all run at once wait for none of the others.
     if (this.atOnce === Infinity) return;
     const atMs = this.#with.clock.nowMs();
+    this.#flushMs = Math.max(atMs - startMs, (this.#flushMs ?? 0) / 2);
+    this.#stopHungTimer();
     while ((this.#successes[0]?.atMs ?? atMs) < atMs - this.limitMs) this.#successes.shift();
     while ((this.#successes.at(-1)?.number ?? 0) > number) this.#successes.pop();
     this.#successes.push({ number, atMs });
   }
 
   #advance(): void {
+    const { atOnce = Infinity } = this;
+    const startedMax = atOnce * Math.max(2, BACKLOG_MS / (this.#flushMs ?? Infinity));
+    const areAllHung = this.#hung.size >= atOnce;
     for (const handOver of this.#waiting.keys()) {
-      if (this.#turns.size >= (this.atOnce ?? Infinity)) return;
+      const hasRoom = this.#turns.size < atOnce && this.#started.size < startedMax;
+      if (!hasRoom && !(areAllHung && handOver.isSick)) break;
       this.start(handOver);
     }
+    if (!this.hasQueue) this.#stopHungTimer();
+    else if (areAllHung) this.#cancelHungTimer ??= this.#with.timers.after(HUNG_MS, this.#startAll);
+  }
+
+  /** No flush succeeds any more, so the ranges use up their times together and not in turn. */
+  readonly #startAll = (): void => {
+    this.#stopHungTimer();
+    for (const handOver of this.#waiting.keys()) this.start(handOver);
+    for (const handOver of this.#hung) this.leave(handOver);
+  };
+
+  #stopHungTimer(): void {
+    this.#cancelHungTimer?.();
+    this.#cancelHungTimer = undefined;
   }
 }

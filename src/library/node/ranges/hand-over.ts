@@ -12,6 +12,9 @@ import type { FlushPace } from "./flush-pace.ts";
 import { isInUse, type RangeInput, type RangeState } from "./lifecycle.ts";
 import type { Participants } from "./participants.ts";
 
+/** So many retries count as new calls, which may go to the back of the application's queue. */
+const REQUEUES_MAX = 3;
+
 export interface HandOverParts extends DrainParts {
   readonly stopped: AbortSignal;
   readonly participants: Participants;
@@ -31,6 +34,7 @@ export class HandOver implements HandOverProgress {
   wasAsked = false;
   /** The `releasing` listeners, once they have been called. It tells whether they succeeded. */
   flush: Promise<boolean> | undefined;
+  callNumber = 0;
   /** Passes an input to the range's state machine. */
   readonly send: (input: RangeInput) => void;
   readonly drain: Drain;
@@ -52,6 +56,10 @@ export class HandOver implements HandOverProgress {
 
   get isDone(): boolean {
     return this.outcome !== "waiting";
+  }
+
+  get isSick(): boolean {
+    return this.#entry.status.sickness !== undefined;
   }
 
   get requestsUntilMs(): number {
@@ -80,6 +88,7 @@ export class HandOver implements HandOverProgress {
     const { pace, warn } = this.#parts;
     const { rangeId } = this.#entry.range;
     this.#entry.requests.cutOff();
+    this.callNumber = ++pace.callCount;
     this.flush = this.#callListeners();
     if (!(await pace.waitFor(this, this.flush))) {
       const what = `range ${rangeId} is handed over although its worker or releasing listener`;
@@ -99,8 +108,8 @@ export class HandOver implements HandOverProgress {
   }
 
   settle(outcome: "ready" | "putOff"): void {
-    // A listener that outlasts its time still occupies the application, so it keeps its turn.
-    if (!this.#isCallingListeners) this.#parts.pace.leave(this);
+    if (this.#isCallingListeners) this.#parts.pace.noteHung(this);
+    else this.#parts.pace.leave(this);
     if (this.isDone) return;
     this.outcome = outcome;
     for (const wake of this.#wakes) wake();
@@ -134,6 +143,7 @@ export class HandOver implements HandOverProgress {
     const retry = new Retry(DELAYS.patient, this.#parts, this.ending.signal);
     const hasFlushed = await retry.until(async () => {
       if (this.isDone) return false;
+      if (retry.failures <= REQUEUES_MAX) this.callNumber = ++pace.callCount;
       this.#isCallingListeners = true;
       const error = await participants.call({ name: "releasing", subject, entry }, done);
       this.#isCallingListeners = false;

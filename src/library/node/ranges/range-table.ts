@@ -37,6 +37,7 @@ const LOSSES_PER_TURN = 2_000;
 export interface RangeTableParts extends Omit<HandOverParts, "pace"> {
   /** How long `releasing` listeners get. */
   readonly releaseMs: number;
+  readonly flushConcurrency?: number | undefined;
   readonly client: { readonly clusterId: string | undefined };
   readonly keyspaces: Pick<KnownKeyspaces, "refresh" | "whenFresh">;
   /** Runs the application's health check. */
@@ -49,7 +50,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   readonly pace: FlushPace;
   /** The ids of the granted ranges that are not ready or have failed, each with the time since. */
   readonly unsettled: Map<string, number> = new Map();
-  /** The node is releasing its last ranges, and starts nothing new. */
+  /** The node is releasing its last ranges, and acquires no new ones. */
   isClosing = false;
   /** Some range has become ready while it was still owned. */
   hasPrepared = false;
@@ -62,6 +63,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     super();
     this.#parts = parts;
     this.pace = new FlushPace(parts, parts.releaseMs);
+    this.pace.atOnce = parts.flushConcurrency;
     this.#handOverParts = { ...parts, pace: this.pace };
   }
 
@@ -136,6 +138,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   callOff(entry: RangeEntry, cause: unknown): void {
     this.#input(entry, { kind: "calledOff", cause });
+  }
+
+  /** Whether new operations are turned away. A range always serves until its turn to flush. */
+  isClosed({ status }: RangeEntry): boolean {
+    return status.closedCount > 0 || (this.isClosing && !this.pace.isWaiting(status.handOver));
   }
 
   /** To be called when the range's readiness, failure or sickness has changed. */
