@@ -127,6 +127,22 @@ test.each([
   expect(app.clock.nowMs() - startMs).toBeLessThan(given.limitMs);
 });
 
+test("a short outage does not use up the time of the waiting ranges", async () => {
+  const { a, app, early, flushed, leave } = await leaving(16);
+  let [endMs, running, most] = [0, 0, 0];
+  const releasing = async ({ rangeId }: OwnedRange) => {
+    endMs ||= app.clock.nowMs() + 4_500;
+    if (app.clock.nowMs() < endMs) throw new Error("no database");
+    most = Math.max(most, ++running);
+    await app.pass(6_000);
+    running--;
+    flushed.add(rangeId);
+  };
+  StorageNode.add(a, () => ({ flushes: { limitMs: 10_000, atOnce: 2 }, releasing }));
+  await leave();
+  expect([most, early.length]).toEqual([2, 2]);
+});
+
 test("flushes that keep failing do not take their time one after another", async () => {
   const { a, app, leave } = await leaving(16);
   const releasing = () => Promise.reject(new Error("no database"));

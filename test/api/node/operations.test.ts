@@ -1,4 +1,4 @@
-// The table of operations levels off, however its ids are reused (law 45).
+// The table of operations levels off, however its ids are reused.
 import { expect, test } from "vitest";
 import { Operations } from "../../../src/library/node/operations.ts";
 import { collectGarbage } from "../../collect-garbage.ts";

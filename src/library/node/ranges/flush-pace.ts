@@ -11,7 +11,7 @@ import { limited } from "../../client/wait.ts";
 const TURN_MS = 250;
 /** Such ranges stay closed, so only as many are started as can be flushed in this time. */
 const BACKLOG_MS = 5_000;
-/** How long ranges wait behind hung flushes. It lets a sidecar's hooks time out and others try. */
+/** How long ranges wait behind hung flushes. A sidecar's hooks time out before that by default. */
 const HUNG_MS = 30_000;
 
 interface HandOver {
@@ -41,6 +41,8 @@ export class FlushPace {
   readonly #successes: { readonly number: number; readonly atMs: number }[] = [];
   /** How long the slower of the recent flushes took. undefined: none has succeeded yet. */
   #flushMs: number | undefined;
+  /** How many flushes in a row have failed for good. */
+  #failedCount = 0;
   #cancelHungTimer: (() => void) | undefined;
 
   constructor(world: { readonly clock: Clock; readonly timers: Timers }, limitMs: number) {
@@ -95,6 +97,9 @@ export class FlushPace {
       const ahead = this.#successes.findLast(({ number }) => number < handOver.callNumber);
       restMs = (ahead?.atMs ?? -Infinity) + limitMs - clock.nowMs();
     }
+    void flush.then((hasFlushed) => {
+      if (!hasFlushed && ++this.#failedCount >= (this.atOnce ?? Infinity)) this.#startAll();
+    });
     return false;
   }
 
@@ -109,6 +114,7 @@ export class FlushPace {
     if (this.atOnce === Infinity) return;
     const atMs = this.#with.clock.nowMs();
     this.#flushMs = Math.max(atMs - startMs, (this.#flushMs ?? 0) / 2);
+    this.#failedCount = 0;
     this.#stopHungTimer();
     while ((this.#successes[0]?.atMs ?? atMs) < atMs - this.limitMs) this.#successes.shift();
     while ((this.#successes.at(-1)?.number ?? 0) > number) this.#successes.pop();
@@ -121,14 +127,14 @@ export class FlushPace {
     const areAllHung = this.#hung.size >= atOnce;
     for (const handOver of this.#waiting.keys()) {
       const hasRoom = this.#turns.size < atOnce && this.#started.size < startedMax;
-      if (!hasRoom && !(areAllHung && handOver.isSick)) break;
-      this.start(handOver);
+      if (hasRoom || (areAllHung && handOver.isSick)) this.start(handOver);
+      else if (!areAllHung) break;
     }
     if (!this.hasQueue) this.#stopHungTimer();
     else if (areAllHung) this.#cancelHungTimer ??= this.#with.timers.after(HUNG_MS, this.#startAll);
   }
 
-  /** No flush succeeds any more, so the ranges use up their times together and not in turn. */
+  /** No flush succeeds in time, so the ranges use up their times together and not in turn. */
   readonly #startAll = (): void => {
     this.#stopHungTimer();
     for (const handOver of this.#waiting.keys()) this.start(handOver);

@@ -147,7 +147,8 @@ export class HandOver implements HandOverProgress {
       this.#isCallingListeners = true;
       const error = await participants.call({ name: "releasing", subject, entry }, done);
       this.#isCallingListeners = false;
-      pace.leave(this);
+      // The turn is kept between attempts, or a short outage would start every range's time.
+      if (this.isDone) pace.leave(this);
       return error === undefined || undefined;
     });
     return hasFlushed === true;
