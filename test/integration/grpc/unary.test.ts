@@ -1,5 +1,6 @@
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
+import { latch } from "../../kit/virtual/time.ts";
 import { InvariantError } from "../../../src/common/base/assert.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import { METHODS, methodRows } from "../../../src/common/wire/methods.ts";
@@ -19,13 +20,6 @@ import {
 const CONTEXT = { timeoutMs: 5_000 };
 const lookupAnswer = sample(SAMPLES.directory.lookup.answer);
 const commitAnswer = sample(SAMPLES.keyspaces.commitImport.answer);
-
-/** A promise that a service waits for, and its resolve. */
-function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = (): void => {};
-  const opened = new Promise<void>((resolve) => (open = resolve));
-  return { opened, open };
-}
 
 function rawClient(address: string): Client {
   return new Client(address, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
@@ -140,7 +134,7 @@ test("a service learns the time that its caller has left: the default without on
 });
 
 test("a caller that gives up aborts the service's signal and gets its answer at once", async () => {
-  const started = gate();
+  const started = latch();
   let isAborted = false;
   const { channel } = await startHarness({
     directory: {
@@ -233,7 +227,7 @@ test("an oversize request is INVALID at our client, and refused by the server to
 });
 
 test("a full server refuses at once with a delay, and keeps slots for owners who keep their ranges", async () => {
-  const release = gate();
+  const release = latch();
   let started = 0;
   const harness = await startHarness(
     {
@@ -293,8 +287,8 @@ test("a service that throws is INTERNAL and a line in the log; a broken invarian
 });
 
 test("closing lets a call under way finish, refuses new connections, and frees the port", async () => {
-  const started = gate();
-  const release = gate();
+  const started = latch();
+  const release = latch();
   const harness = await startHarness({
     keyspaces: {
       commitImport: async () => {
@@ -318,7 +312,7 @@ test("closing lets a call under way finish, refuses new connections, and frees t
 });
 
 test("a call that outlasts the grace is cut, and its caller told that the outcome is unknown", async () => {
-  const started = gate();
+  const started = latch();
   const harness = await startHarness({
     keyspaces: {
       commitImport: () => {
