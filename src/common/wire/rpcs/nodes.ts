@@ -51,6 +51,10 @@ export interface RegisterRequest {
   readonly severalShards?: boolean | undefined;
   /** This process reports its readiness to each shard. Ignored below cluster version 4. */
   readonly reportsReadiness?: boolean | undefined;
+  /** Nodes with the same name run in one process. Ignored below cluster version 5. */
+  readonly member?: string | undefined;
+  /** Rejects the registration while another live node has one of the addresses. */
+  readonly exclusiveAddress?: boolean | undefined;
 }
 
 /** By it the directory tells that the process before this one is dead (law 13). */
@@ -127,6 +131,8 @@ export const register: Rpc<
     keyspaces: servedKeyspaces,
     severalShards: flag,
     reportsReadiness: flag,
+    member: optional(name),
+    exclusiveAddress: flag,
   }),
   answer: message({
     header,

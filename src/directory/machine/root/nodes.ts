@@ -285,6 +285,11 @@ function overrideBytes({ setLabels, removeLabels }: Overrides = NO_OVERRIDES): n
   return registrationBytes({ labels: setLabels, keyspaces: removeLabels });
 }
 
+/** Whether an operator has drained the node, or has changed its labels or its capacity. */
+export function hasOperatorSetting(state: RootState, nodeId: string): boolean {
+  return nodeProfile(state, nodeId).isDrained || overridesOf(state).has(nodeId);
+}
+
 /** Everything of one node that counts toward the registry's limit. */
 export function registryBytesOf(state: RootState, nodeId: string): number {
   return storedBytes(state, nodeId) + overrideBytes(overridesOf(state).get(nodeId));

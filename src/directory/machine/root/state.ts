@@ -81,6 +81,8 @@ export interface RootState {
   readonly nodeProfiles: OrderedMap<string, NodeProfile>;
   /** A set of node ids. Read it through {@link reportsReadiness}. */
   readonly reportingNodes: OrderedMap<string, string>;
+  /** By node id: the name that the nodes of one process share, if it has stated one. */
+  readonly nodeMembers: OrderedMap<string, string>;
   /** What the registrations weigh together (nodes.ts). Derived. */
   registryBytes: number;
   /** Of the last removal of a storage node; 0: there was none. */
@@ -129,6 +131,7 @@ export function emptyRoot(
     addressSequences: stringMap(),
     nodeProfiles: stringMap(),
     reportingNodes: stringMap(),
+    nodeMembers: stringMap(),
     registryBytes: 0,
     nodeRemovedRevision: 0 as Revision,
     servers: numberMap<ServerId, ServerEntry>(),
