@@ -27,12 +27,15 @@ export class Budget {
   readonly #rangeIds = new Set<string>();
   readonly #grantsByNode = new Map<string, number>();
   #handOverCount: number;
+  readonly #balanceMovesMax: number;
   #comparisons = 0;
 
   constructor(cluster: ClusterView, source?: ViewSource) {
     this.#cluster = cluster;
     this.#source = source;
     this.#handOverCount = cluster.movesUnderWay;
+    const scaled = Math.floor((source?.shard.rangesById.size ?? 0) / TUNING.rangesPerBalanceMove);
+    this.#balanceMovesMax = Math.max(TUNING.balanceMovesMax, Math.min(TUNING.scaledMovesMax, scaled));
     this.blocked = source ? blockedKeyspaces(source.shard, source.logTimeMs) : new Set();
     this.slots = new MoveSlots(source?.shard.moves.limited() ?? []);
     this.emptyCopiesLeft = MOVE_LIMITS.empty - (source?.shard.moves.emptyMoves.size ?? 0);
@@ -71,7 +74,7 @@ export class Budget {
   /** Whether balancing by count may start another hand-over, or another chain of them. */
   mayBalance(nodeCount = 0): boolean {
     const scaled = Math.floor(nodeCount / TUNING.nodesPerBalanceMove);
-    return this.#handOverCount < Math.max(TUNING.balanceMovesMax, scaled);
+    return this.#handOverCount < Math.max(this.#balanceMovesMax, scaled);
   }
 
   /** Whether the search may still compare so many nodes and read so many ranges. */
@@ -96,8 +99,7 @@ export class Budget {
       return this.slots.full(causeOf(step), step.ownerId, step.toNodeId) === undefined;
     if (this.blocked.has(keyspace.name)) return false;
     if (step.kind === "handOver") return isOptional(step) || this.mayTakeFrom(step.fromNodeId);
-    const isParked = this.#source?.advisor?.parking.isParked(step.rangeId) === true;
-    return this.grantsLeft > 0 && !isParked;
+    return this.grantsLeft > 0;
   }
 
   #keepsPace(nodeId: string): boolean {

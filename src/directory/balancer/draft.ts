@@ -28,6 +28,15 @@ export interface Round {
   readonly advisor?: LoadAdvisor;
 }
 
+/** A range that is expected to go back to its home. */
+export interface Return {
+  readonly keyspace: KeyspaceView;
+  readonly range: RangeView;
+  /** The node that has it, or is about to. */
+  readonly fromNodeId: string;
+  readonly to: NodeView;
+}
+
 const NO_COPIES = {
   keyspaces: [],
   active: [],
@@ -46,6 +55,8 @@ export class Draft {
   readonly copies: CopiesView;
   readonly owners: Shares;
   readonly copyShares: Shares;
+  /** By range id. `owners` counts these as made. */
+  readonly returns: Map<string, Return> = new Map();
   /** The keyspaces in which a repair waits for a node to take its copy back. */
   readonly delayed: Set<CopiedKeyspace> = new Set();
   /** Whether the steps so far concern keyspaces with local data, the others, or both. */
@@ -76,9 +87,24 @@ export class Draft {
     const data = keyspace.hasLocalData ? "local" : "other";
     this.busy.add(data);
     if (!isOptional(step)) this.#urgent.add(data);
+    this.#cancelReturn(step.rangeId);
     const shares = step.kind === "move" ? this.copyShares : this.owners;
     shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
     return true;
+  }
+
+  #cancelReturn(rangeId: string): void {
+    const expected = this.returns.get(rangeId);
+    if (expected === undefined) return;
+    this.returns.delete(rangeId);
+    this.owners.move(expected.keyspace, expected.to.nodeId, expected.fromNodeId);
+  }
+
+  /** Where a range that must leave its owner goes: home if it may, or to the lightest node. */
+  targetOf(keyspace: KeyspaceView, range: RangeView, nodes: readonly NodeView[]): NodeView | undefined {
+    const homeId = this.returns.get(range.rangeId)?.to.nodeId;
+    const home = homeId === undefined ? undefined : nodes.find(({ nodeId }) => nodeId === homeId);
+    return home ?? this.owners.lightest(keyspace, nodes);
   }
 
   /** Proposes a change of owner that copies no data. */

@@ -4,17 +4,17 @@
  */
 
 import { commandLine, optionText } from "../../common/base/text/command-line.ts";
+import { crashesText, parkedText, suspicionText } from "./blame/explain.ts";
 import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
 import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
+  allowsBalance,
   eligibleNodes,
   isMassLoss,
-  judgeUnowned,
   mayTakeForBalance,
   type Obstacle,
   obstacleOf,
   ruleAgainst,
-  type UnownedVerdict,
 } from "./rules.ts";
 import { Shares } from "./shares.ts";
 import {
@@ -24,6 +24,7 @@ import {
   type RangeView,
   TUNING,
 } from "./types.ts";
+import { judgeUnowned, type UnownedVerdict } from "./unowned.ts";
 
 export interface Explanation {
   readonly reason: string;
@@ -63,6 +64,12 @@ export function explain(
       `${ownerId} has stopped renewing; it keeps the range until its lease ends`,
     );
   }
+  if (range.suspects !== undefined) {
+    return say("suspect", `${suspicionText(range.suspects)}, so it is being tried on ${ownerId}`);
+  }
+  if (owner.blame?.state === "sick") {
+    return say("ownerCrashing", `${ownerId} keeps it until its next crash: ${crashesText(owner.blame)}`);
+  }
   const eligible = eligibleNodes(cluster, keyspace);
   const readiness = explainReadiness(keyspace, range, keyspace.hasLocalData ? [] : eligible);
   if (readiness !== undefined) return readiness;
@@ -96,6 +103,16 @@ function explainUnowned(
     case "awaitOwner": {
       const wait = `${Math.ceil(verdict.waitMs / 1_000)}s`;
       return say("awaitingOwner", `it waits up to ${wait} more for ${verdict.nodeId} to come back`);
+    }
+    case "apart": {
+      const { node, suspects } = verdict;
+      return say("suspect", `${suspicionText(suspects)}, so it is about to be tried on ${node.nodeId}`);
+    }
+    case "withheld": {
+      const { suspects } = verdict;
+      if (suspects.isParked) return say("parked", parkedText(suspects));
+      const wait = `${Math.ceil(suspects.patienceMs / 1_000)}s`;
+      return say("suspect", `${suspicionText(suspects)}, so it waits up to ${wait} for an empty node`);
     }
     case "awaitData":
       return say("awaitingData", awaitDataText(keyspace, verdict));
@@ -185,7 +202,7 @@ function explainBalance(
     ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,
   );
   const gains = eligible.filter((node) => shares.gain(keyspace, owner, node) !== undefined);
-  const steady = gains.filter((node) => !node.isFlapping && takesShare(keyspace, node));
+  const steady = gains.filter((node) => takesShare(keyspace, node));
   const to = shares.lightest(keyspace, steady.length > 0 ? steady : gains);
   const count = shares.count(keyspace, owner.nodeId);
   const where = keyspace.partInShard === undefined ? "" : ` in shard ${keyspace.partInShard}`;
@@ -195,8 +212,8 @@ function explainBalance(
   const waits = (why: string): Explanation =>
     say("balanceWaits", `${over}; balancing waits ${why}`);
   if (isMassLoss(cluster)) return waits(`because ${cluster.lostNodeCount} nodes were just lost`);
-  if (keyspace.unownedCount > 0) return waits("until every range has an owner");
-  if (to.isFlapping) return waits(`because ${to.nodeId} keeps restarting`);
+  if (!allowsBalance(keyspace)) return waits("until every range has an owner");
+  if (to.blame?.state === "sick") return waits(`because ${to.nodeId} keeps crashing`);
   if (keyspace.hasLocalData && !mayTakeForBalance(owner, to)) {
     const why = to.hasSteppedDown === true ? "has just stepped down" : "is cut off from it";
     return waits(`because ${to.nodeId} ${why}`);

@@ -1,13 +1,17 @@
 /**
  * What placement needs to know of the recent past: how long ago a revision was applied, which nodes
- * keep restarting or are away, and how many were just lost. Each server observes this for itself,
- * and none of it is replicated. A server that has just started takes everything for new, so its
- * waits begin again, and it knows of no flapping or lost nodes.
+ * have crashed, are away or were just lost, and where displaced ranges came from. Each server
+ * observes this for itself, and none of it is replicated. A server that has just started takes
+ * everything for new, so its waits begin again, and it blames nobody.
  */
 
 import type { Revision } from "../../common/base/brands.ts";
+import type { ShardEvent } from "../machine/shard/events.ts";
+import { Blame } from "./blame/blame.ts";
 import { Attempts } from "./copies/attempts.ts";
-import { Crashes } from "./crashes.ts";
+import { Homes } from "./homes.ts";
+import { Outages } from "./outages.ts";
+import { type Moment, Processes } from "./processes.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */
@@ -20,12 +24,13 @@ interface Sample {
 
 export class Observations {
   readonly attempts: Attempts = new Attempts();
-  readonly crashes: Crashes = new Crashes();
+  readonly processes: Processes = new Processes();
+  readonly blame: Blame = new Blame(this.processes.runs, (at, nowMs) => this.ageMs(at, nowMs));
+  readonly homes: Homes = new Homes();
+  readonly outages: Outages = new Outages();
   #samples: Sample[] = [];
   #awaySinceMs = new Map<string, number>();
-  /** By node: the revision that opened its present session. */
-  #sessions = new Map<string, Revision>();
-  #openings: { readonly nodeId: string; readonly atMs: number }[] = [];
+  #presentIds: readonly string[] = [];
   readonly #lostAtMs = new Map<string, number>();
 
   noteRevision(revision: Revision, nowMs: number): void {
@@ -46,20 +51,23 @@ export class Observations {
     return nowMs - (this.#samples[low]?.atMs ?? nowMs);
   }
 
-  /** `sessions` are all that are open now, each with the revision that opened it. */
-  noteSessions(sessions: Map<string, Revision>, nowMs: number): void {
-    for (const [nodeId, openedRevision] of sessions) {
-      this.#lostAtMs.delete(nodeId);
-      const isNew = this.#sessions.get(nodeId) !== openedRevision;
-      if (isNew) this.#openings.push({ nodeId, atMs: nowMs });
-    }
-    for (const nodeId of this.#sessions.keys()) {
-      if (!sessions.has(nodeId)) this.#lostAtMs.set(nodeId, nowMs);
-    }
-    this.#sessions = sessions;
-    this.#openings = this.#openings.filter(({ atMs }) => nowMs - atMs < TUNING.flapWindowMs);
+  /** `events` are those since the last call. */
+  observe(moment: Moment, events: readonly ShardEvent[]): void {
+    const { processes } = this;
+    processes.noteEvents(moment, events);
+    this.homes.observe(moment, events, processes);
+    this.blame.observe(moment, processes.advance(moment, events));
+    this.outages.observe(moment, processes.runs);
+    this.notePresent([...moment.shard.sessions.keys()], moment.nowMs);
+  }
+
+  /** `nodeIds` are all that have a session now. */
+  notePresent(nodeIds: readonly string[], nowMs: number): void {
+    const present = new Set(nodeIds);
+    for (const nodeId of this.#presentIds) if (!present.has(nodeId)) this.#lostAtMs.set(nodeId, nowMs);
+    this.#presentIds = nodeIds;
     for (const [nodeId, atMs] of this.#lostAtMs) {
-      if (nowMs - atMs >= TUNING.lossWindowMs) this.#lostAtMs.delete(nodeId);
+      if (present.has(nodeId) || nowMs - atMs >= TUNING.lossWindowMs) this.#lostAtMs.delete(nodeId);
     }
   }
 
@@ -71,13 +79,6 @@ export class Observations {
   awayMs(nodeId: string, nowMs: number): number | undefined {
     const sinceMs = this.#awaySinceMs.get(nodeId);
     return sinceMs === undefined ? undefined : nowMs - sinceMs;
-  }
-
-  flappingNodeIds(): ReadonlySet<string> {
-    const counts = new Map<string, number>();
-    for (const { nodeId } of this.#openings) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
-    const quick = [...counts].flatMap(([id, count]) => (count >= TUNING.flapCount ? [id] : []));
-    return new Set([...quick, ...this.crashes.loopingIds]);
   }
 
   wasJustLost(nodeId: string): boolean {

@@ -6,9 +6,11 @@
 import { Draft, type Round } from "./draft.ts";
 import { balanceCopies } from "./policies/balance-copies.ts";
 import { balanceCounts } from "./policies/balance-counts.ts";
-import { balanceLoad, parkRanges } from "./policies/balance-load.ts";
+import { balanceLoad } from "./policies/balance-load.ts";
 import { balanceOwners } from "./policies/balance-owners.ts";
 import { drain } from "./policies/drain.ts";
+import { expectReturns, goHome } from "./policies/go-home.ts";
+import { isolate } from "./policies/isolate.ts";
 import { repairCopies } from "./policies/repair.ts";
 import { rescue } from "./policies/rescue.ts";
 import { failOverManual, placeUnowned } from "./policies/unowned.ts";
@@ -18,12 +20,14 @@ import type { ClusterView } from "./types.ts";
 export type Policy = (draft: Draft) => number | void;
 
 const POLICIES: readonly Policy[] = [
-  parkRanges,
+  expectReturns,
   placeUnowned,
   failOverManual,
   repairCopies,
   drain,
   rescue,
+  isolate,
+  goHome,
   balanceCounts,
   balanceCopies,
   balanceOwners,

@@ -1,10 +1,9 @@
 /**
- * Which nodes may own a range (law 34), and what is to become of a range without an owner. The
- * planner acts on these verdicts and `explain` reports them, so the two cannot disagree.
+ * Which nodes may own a range (law 34). The planner and `explain` share these rules.
  */
 
 import { SLOW_NODE } from "../../common/base/cluster-version.ts";
-import { fitnessOf, fittest, isBarred } from "./readiness/rules.ts";
+import { fittest } from "./readiness/rules.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -23,8 +22,8 @@ export type Obstacle =
   | "storeFails"
   | "tooOld";
 
-type Rules = Pick<KeyspaceView, "name" | "policy"> &
-  Partial<Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf">>;
+export type Rules = Pick<KeyspaceView, "name" | "policy"> &
+  Partial<Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf" | "gatheringMs">>;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {
@@ -78,27 +77,22 @@ export function eligibleNodes({ nodes }: ClusterView, keyspace: Rules): NodeView
   return [...nodes.values()].filter((node) => obstacleOf(node, keyspace) === undefined);
 }
 
-/** A flapping node is better than none. */
-export function preferSteady(nodes: readonly NodeView[]): readonly NodeView[] {
-  const steady = nodes.filter(({ isFlapping }) => !isFlapping);
-  return steady.length > 0 ? steady : nodes;
-}
-
 /** Ranges that have failed nowhere share one list of targets, so `Shares` ranks it only once. */
 export function bestTargets(
   keyspace: Rules,
   eligible: readonly NodeView[],
 ): (range: RangeView) => readonly NodeView[] {
-  const usual = preferSteady(fittest(keyspace, eligible));
+  const usual = fittest(keyspace, eligible);
   return (range) => {
     if (range.failedOn === undefined && range.untrustedNodeId === undefined) return usual;
     const trusted = eligible.filter(({ nodeId }) => nodeId !== range.untrustedNodeId);
-    return preferSteady(fittest(keyspace, trusted, range));
+    return fittest(keyspace, trusted, range);
   };
 }
 
-export function allowsBalance({ heldBy, policy, unownedCount }: KeyspaceView): boolean {
-  return policy.placement === "auto" && unownedCount === 0 && heldBy === undefined;
+export function allowsBalance(keyspace: KeyspaceView): boolean {
+  const { heldBy, policy, unownedCount, withheldCount = 0 } = keyspace;
+  return policy.placement === "auto" && unownedCount <= withheldCount && heldBy === undefined;
 }
 
 /** The matching ranges among as many as one search may look at. */
@@ -108,98 +102,6 @@ export function* some<T>(all: Iterable<T>, matches?: (one: T) => boolean): Gener
     if (looks++ === TUNING.looksMax) return;
     if (matches?.(range) !== false) yield range;
   }
-}
-
-export type UnownedVerdict =
-  | { readonly kind: "return"; readonly node: NodeView }
-  | { readonly kind: "anywhere" }
-  /** Any of these has an in-sync copy, and can take over. */
-  | { readonly kind: "failover"; readonly nodes: readonly NodeView[] }
-  /** Its last owner may be restarting. */
-  | { readonly kind: "awaitOwner"; readonly nodeId: string; readonly waitMs: number }
-  /** Only this node has its data. `node` is undefined if it is not registered with that data. */
-  | { readonly kind: "awaitData"; readonly nodeId: string; readonly node: NodeView | undefined }
-  | { readonly kind: "dataUnknown" }
-  | { readonly kind: "dataUntrusted"; readonly nodeId: string };
-
-export function judgeUnowned(
-  { nodes }: ClusterView,
-  keyspace: Rules,
-  range: RangeView,
-): UnownedVerdict {
-  const verdict = judgeHolder(nodes, keyspace, range);
-  const elsewhere = avoidSickHolder(nodes, keyspace, range);
-  if (elsewhere !== undefined) return elsewhere;
-  if (!range.isPinned || verdict.kind === "return") return verdict;
-  const { ageMs, inSyncIds } = range;
-  const waitsFor = verdict.kind === "awaitData" ? verdict.node : undefined;
-  const copies = inSyncIds?.map((nodeId) => nodes.get(nodeId)) ?? [waitsFor];
-  const live = copies.flatMap((node) => {
-    const mayServe = node?.health === "up" && node.hasMover === true && node.isLeaving !== true;
-    const isFit = mayServe && serves(node, keyspace) && !isTooOld(node, keyspace);
-    return isFit && !lacksData(range, node.nodeId) ? [node] : [];
-  });
-  // A copy on a draining node is better than none, and only as the owner can it be moved away.
-  const eligible = live.filter((node) => obstacleOf(node, keyspace) === undefined);
-  const slow = live.filter((node) => node !== waitsFor && isMerelySlow(node));
-  const heirs = [eligible, live.filter(isSound)].find(({ length }) => length > 0) ?? slow;
-  // With no healthy copy left, the last owner's failing store may still serve reads.
-  const failing = live.find((node) => node === waitsFor && node.storeError !== undefined);
-  if (heirs.length === 0 || (heirs === slow && failing !== undefined && isMerelySlow(failing)))
-    return failing === undefined ? verdict : { kind: "return", node: failing };
-  const waitMs = keyspace.policy.reassignAfterMs - ageMs;
-  const mayCome = waitsFor !== undefined && ruleAgainst(waitsFor, keyspace) === undefined;
-  if (mayCome && failing === undefined && waitMs > 0)
-    return { kind: "awaitOwner", nodeId: waitsFor.nodeId, waitMs };
-  return { kind: "failover", nodes: fittest(keyspace, heirs, range) };
-}
-
-/**
- * A range neither returns to a node that fails it, nor waits for it, if a fitter one can take it.
- */
-function avoidSickHolder(
-  nodes: ClusterView["nodes"],
-  keyspace: Rules,
-  range: RangeView,
-): UnownedVerdict | undefined {
-  const holder = range.holder && nodes.get(range.holder.nodeId);
-  if (holder === undefined) return undefined;
-  if (fitnessOf(keyspace, holder).state !== "sick" && !isBarred(range, holder)) return undefined;
-  const others = [...nodes.values()].filter((node) => {
-    const hasCopy = node.hasMover === true && range.inSyncIds?.includes(node.nodeId) === true;
-    const hasData = (hasCopy || !range.isPinned) && !lacksData(range, node.nodeId);
-    return hasData && obstacleOf(node, keyspace) === undefined;
-  });
-  const best = fittest(keyspace, [holder, ...others], range);
-  if (best.includes(holder)) return undefined;
-  return range.isPinned ? { kind: "failover", nodes: best } : { kind: "anywhere" };
-}
-
-function lacksData({ lostIds, untrustedNodeId }: RangeView, nodeId: string): boolean {
-  return nodeId === untrustedNodeId || lostIds?.includes(nodeId) === true;
-}
-
-function judgeHolder(
-  nodes: ClusterView["nodes"],
-  keyspace: Rules,
-  range: RangeView,
-): UnownedVerdict {
-  const { ageMs, holder, isPinned } = range;
-  if (holder === undefined) return { kind: isPinned ? "dataUnknown" : "anywhere" };
-  const { nodeId } = holder;
-  if (lacksData(range, nodeId)) {
-    return isPinned ? { kind: "dataUntrusted", nodeId } : { kind: "anywhere" };
-  }
-  const named = nodes.get(nodeId);
-  const node = (holder.dataUuid ?? named?.dataUuid) === named?.dataUuid ? named : undefined;
-  if (node !== undefined && obstacleOf(node, keyspace) === undefined)
-    return { kind: "return", node };
-  if (isPinned) return { kind: "awaitData", nodeId, node };
-  // A node that an import has named may not have registered yet.
-  const mayCome =
-    node === undefined ? holder.dataUuid === undefined : ruleAgainst(node, keyspace) === undefined;
-  const waitMs = keyspace.policy.reassignAfterMs - ageMs;
-  return mayCome && waitMs > 0 ? { kind: "awaitOwner", nodeId, waitMs } : { kind: "anywhere" };
 }
 
 /** Two or more, and over a third: more likely a network fault than so many failed machines. */

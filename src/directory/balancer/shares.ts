@@ -6,6 +6,9 @@
  * only if the range costs less at its new node, so each one lowers the sum of those squares and
  * balancing must come to rest. With equal capacities it rests when counts differ by at most one.
  * Equal costs within a keyspace are decided by the counts over all keyspaces.
+ *
+ * The nodes of one process are one member. They have one count over all keyspaces, and those that
+ * serve the same keyspace divide the member's capacity among them.
  */
 
 import { type Cost, isLess, Ranking } from "./ranking.ts";
@@ -16,9 +19,17 @@ interface Ranked {
   readonly ranking: Ranking;
 }
 
+interface Total {
+  count: number;
+  readonly nodeIds: string[];
+}
+
 export class Shares {
   readonly #counts = new Map<string, Map<string, number>>();
-  readonly #totals = new Map<string, number>();
+  /** By node id. The nodes of a member share one. */
+  readonly #totals = new Map<string, Total>();
+  /** By node id: the live nodes of its member that serve the same keyspaces, itself included. */
+  readonly #twins = new Map<string, { count: number }>();
   /** Of nodes that state none: the mean of the others. */
   readonly #defaultCapacity: number;
   /** For the lists that were asked about last. */
@@ -26,6 +37,7 @@ export class Shares {
   #heaviest: Ranked | undefined;
 
   constructor({ keyspaces, nodes }: ClusterView) {
+    this.#joinMembers(nodes);
     for (const keyspace of keyspaces) {
       this.#counts.set(keyspace.name, new Map());
       for (const [nodeId, count] of keyspace.counts) this.add(keyspace, nodeId, count);
@@ -35,15 +47,43 @@ export class Shares {
     this.#defaultCapacity = stated.length === 0 ? 1 : sum / stated.length;
   }
 
+  #joinMembers(nodes: ClusterView["nodes"]): void {
+    const [totals, twins] = [new Map<string, Total>(), new Map<string, { count: number }>()];
+    for (const { health, isDraining, keyspaces, member, nodeId } of nodes.values()) {
+      if (member === undefined || health === "down" || isDraining) continue;
+      const name = `${member} ${keyspaces.join()}`;
+      const total = totals.get(member) ?? { count: 0, nodeIds: [] };
+      const alike = twins.get(name) ?? { count: 0 };
+      total.nodeIds.push(nodeId);
+      alike.count++;
+      totals.set(member, total);
+      twins.set(name, alike);
+      this.#totals.set(nodeId, total);
+      this.#twins.set(nodeId, alike);
+    }
+  }
+
+  /** Each node's share, rounded up, if these nodes had all of the keyspace's ranges. */
+  sharesOf(keyspace: KeyspaceView, nodes: readonly NodeView[]): (node: NodeView) => number {
+    const all = [...keyspace.counts.values()].reduce((a, b) => a + b, keyspace.unownedCount);
+    const weights = nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
+    return (node) => Math.ceil((all * this.#weightOf(node)) / weights - 1e-9);
+  }
+
   count(keyspace: KeyspaceView, nodeId: string): number {
     return this.#counts.get(keyspace.name)?.get(nodeId) ?? 0;
   }
 
   add(keyspace: KeyspaceView, nodeId: string, count: number): void {
     this.#counts.get(keyspace.name)?.set(nodeId, this.count(keyspace, nodeId) + count);
-    this.#totals.set(nodeId, (this.#totals.get(nodeId) ?? 0) + count);
-    this.#lightest?.ranking.update(nodeId);
-    this.#heaviest?.ranking.update(nodeId);
+    let total = this.#totals.get(nodeId);
+    if (total === undefined) this.#totals.set(nodeId, (total = { count: 0, nodeIds: [nodeId] }));
+    total.count += count;
+    if ((this.#lightest ?? this.#heaviest) === undefined) return;
+    for (const id of total.nodeIds) {
+      this.#lightest?.ranking.update(id);
+      this.#heaviest?.ranking.update(id);
+    }
   }
 
   move(keyspace: KeyspaceView, fromNodeId: string | undefined, toNodeId: string): void {
@@ -77,10 +117,19 @@ export class Shares {
   }
 
   /** Of the node's next range (1), or of its last (-1). */
-  #cost(keyspace: KeyspaceView, { capacity, nodeId }: NodeView, step: 1 | -1): Cost {
-    const weight = capacity > 0 ? capacity : this.#defaultCapacity;
-    const total = this.#totals.get(nodeId) ?? 0;
-    return [(2 * this.count(keyspace, nodeId) + step) / weight, (2 * total + step) / weight];
+  #cost(keyspace: KeyspaceView, node: NodeView, step: 1 | -1): Cost {
+    const own = 2 * this.count(keyspace, node.nodeId) + step;
+    const total = 2 * (this.#totals.get(node.nodeId)?.count ?? 0) + step;
+    return [own / this.#weightOf(node), total / this.#capacityOf(node)];
+  }
+
+  #weightOf(node: NodeView): number {
+    if (node.member === undefined) return this.#capacityOf(node);
+    return this.#capacityOf(node) / (this.#twins.get(node.nodeId)?.count ?? 1);
+  }
+
+  #capacityOf({ capacity }: NodeView): number {
+    return capacity > 0 ? capacity : this.#defaultCapacity;
   }
 }
 

@@ -5,6 +5,8 @@
 
 import type { Epoch, Incarnation, Revision } from "../../common/base/brands.ts";
 import type { Label, PlacementPolicy } from "../machine/root/types.ts";
+import type { Isolation } from "./blame/isolation.ts";
+import type { NodeBlame } from "./blame/types.ts";
 import type { Fitness, RangeReadiness } from "./readiness/types.ts";
 
 export interface NodeView {
@@ -21,8 +23,12 @@ export interface NodeView {
   readonly health: "up" | "silent" | "down";
   /** Since its session was opened. */
   readonly upMs: number;
-  /** It has opened several sessions within a short time, or it keeps crashing. */
-  readonly isFlapping: boolean;
+  /** The name that it shares with the other nodes of its process. */
+  readonly member?: string | undefined;
+  /** It keeps crashing, and no range is to blame. Its fitness says so too. */
+  readonly blame?: NodeBlame | undefined;
+  /** Its process has served ranges for a while, and longer than any that crashed before it. */
+  readonly isEstablished?: boolean;
   /** It drains only because its process is shutting down. */
   readonly isLeaving?: boolean;
   /** Its process can send and receive copies. */
@@ -60,6 +66,8 @@ export interface RangeView extends RangeReadiness {
   readonly inSyncIds?: readonly string[] | undefined;
   /** Those of them that have reported that they lack the data. */
   readonly lostIds?: readonly string[] | undefined;
+  /** The nodes from which it was displaced, the first one first. */
+  readonly homeIds?: readonly string[] | undefined;
 }
 
 export interface KeyspaceView {
@@ -81,6 +89,13 @@ export interface KeyspaceView {
   /** By node: its ranges once the hand-overs that are under way have ended. */
   readonly counts: ReadonlyMap<string, number>;
   readonly unownedCount: number;
+  /** Those of them that are parked, or wait for a node on which they are kept apart. */
+  readonly withheldCount?: number;
+  /** How much longer the nodes have to gather after an outage. */
+  readonly gatheringMs?: number;
+  /** The nodes from which ranges are displaced. */
+  readonly homeIds?: readonly string[];
+  displacedFrom?(nodeId: string): Iterable<RangeView>;
   /** Those to look at in this round. */
   readonly unowned: Iterable<RangeView>;
   rangesOf(nodeId: string): Iterable<RangeView>;
@@ -101,12 +116,15 @@ export interface ClusterView {
   readonly askCounts?: ReadonlyMap<string, number>;
   /** Nodes that have lost their sessions recently without being drained, and are not back. */
   readonly lostNodeCount: number;
+  /** Where suspect ranges are kept apart. undefined: there are none. */
+  readonly isolation?: Isolation | undefined;
 }
 
 /**
  * The first three grant an unowned range: one that nobody had, one whose last owner is gone, one to
  * its last owner. The others ask an owner to hand over: it is draining, it does not meet the
- * keyspace's rules, it cannot serve the range, it has more than its share of ranges or of load.
+ * keyspace's rules, it cannot serve the range, it is needed for suspect ranges, it has more than
+ * its share of ranges or of load.
  */
 export type MoveReason =
   | "assign"
@@ -115,6 +133,7 @@ export type MoveReason =
   | "drain"
   | "rules"
   | "unready"
+  | "isolate"
   | "balance"
   | "load";
 
@@ -126,17 +145,15 @@ export const TUNING = {
   settleMs: 3_000,
   /** Balancing gives a node no ownership for so long after it has stepped down. */
   stepDownMs: 60_000,
-  /** So many sessions within the window make a node flapping. */
-  flapCount: 3,
-  flapWindowMs: 120_000,
-  /** So do as many crashes in a row, each after a run that was shorter than this. */
-  crashRunMs: 360_000,
   /** For so long a node that has lost its session counts as lost. */
   lossWindowMs: 60_000,
   /** Balancing starts a hand-over only while fewer are under way. */
   balanceMovesMax: 32,
   /** A large cluster may have more under way, or balancing it would take longer as it grows. */
   nodesPerBalanceMove: 3,
+  /** So may a large shard, up to a number that leaves room for drains. */
+  rangesPerBalanceMove: 32,
+  scaledMovesMax: 192,
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,

@@ -7,57 +7,36 @@
 import { spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
 import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
-import { keyspaceProfile, nodeProfile, type RootState } from "../machine/root/state.ts";
-import type { NodeRecord } from "../machine/root/types.ts";
-import {
-  hasCopiesProtocol,
-  isLost,
-  minInSyncOf,
-  steppedDownAtMs,
-} from "../machine/shard/moves/in-sync.ts";
+import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
+import { isLost, minInSyncOf } from "../machine/shard/moves/in-sync.ts";
 import { movesOwner } from "../machine/shard/moves/records.ts";
-import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
-import {
-  BASE_DURATION_MS,
-  BASE_KEYSPACE_ID,
-  type Keyspace,
-  type Session,
-  type ShardState,
-} from "../machine/shard/state.ts";
+import type { Keyspace, ShardState } from "../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
 import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
-import type { Parking } from "./by-load/parking.ts";
+import { crashesText } from "./blame/explain.ts";
+import { planIsolation } from "./blame/isolation.ts";
+import type { Suspects } from "./blame/types.ts";
 import type { LoadPlan } from "./by-load/types.ts";
+import { nodeView } from "./node-view.ts";
 import type { Observations } from "./observations.ts";
+import type { Moment } from "./processes.ts";
 import type { Readiness } from "./readiness/readiness.ts";
+import { FIT } from "./readiness/rules.ts";
 import type { Fitness } from "./readiness/types.ts";
-import { isSound } from "./rules.ts";
-import {
-  type ClusterView,
-  type KeyspaceView,
-  type NodeView,
-  type RangeView,
-  TUNING,
-} from "./types.ts";
+import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
+import { isWithheld } from "./unowned.ts";
 
 /** Ranges that one plan looks through for unowned ones: a few milliseconds. */
 const SCAN_LOOKS_MAX = 20_000;
 
-export interface ViewSource {
-  readonly root: RootState;
-  readonly shard: ShardState;
+export interface ViewSource extends Moment {
   readonly observations: Observations;
-  /** On the clock of the observations. */
-  readonly nowMs: number;
-  /** The shard's log time now, which is ahead of its last entry's. */
-  readonly logTimeMs: number;
   /** By keyspace id: where the search for unowned ranges goes on. Reading `unowned` moves it. */
   readonly cursors: Map<number, Bytes>;
   /** The same for the searches for copies, by their name and the keyspace id. */
   readonly copyCursors?: Map<string, Bytes>;
   /** What this server knows about the keyspaces that are balanced by load. */
   readonly advisor?: {
-    readonly parking: Parking;
     plan(
       source: ViewSource,
       cluster: ClusterView,
@@ -76,12 +55,11 @@ export function clusterView(
   shown: readonly Keyspace[] = automaticKeyspaces(source.root, source.shard),
 ): ClusterView {
   const { observations, root, shard } = source;
-  const flapping = observations.flappingNodeIds();
   const nodes = new Map<string, NodeView>();
   const worked = new Set<string>();
   let lostNodeCount = 0;
   for (const record of rotated(root.nodes.toValues(), shard.group)) {
-    const node = nodeView(source, record, flapping.has(record.nodeId));
+    const node = nodeView(source, record);
     nodes.set(node.nodeId, node);
     const isWorker = record.addresses.length === 0 && node.health !== "down";
     if (isWorker) for (const name of node.keyspaces) worked.add(name);
@@ -89,14 +67,34 @@ export function clusterView(
     if (isLost && !node.isDraining) lostNodeCount++;
   }
   const tallies = new Map<number, Tally>();
+  const isolatingIds = new Set<string>();
   const keyspaces = shown.map((keyspace) => {
-    const tally = { counts: new Map(), incoming: new Map() };
+    const tally = { counts: new Map(), incoming: new Map(), nodes, isolatingIds };
     tallies.set(keyspace.terms.keyspaceId, tally);
     return Object.assign(keyspaceView(source, keyspace, tally), {
       hasWorkers: worked.has(keyspace.terms.name),
     });
   });
-  return { nodes, keyspaces, lostNodeCount, ...countRanges(source, tallies) };
+  const cluster = { nodes, keyspaces, lostNodeCount, ...countRanges(source, tallies) };
+  const { suspects } = observations.blame.cases;
+  return suspects.length === 0 ? cluster : withSuspects(cluster, suspects, isolatingIds);
+}
+
+/** The choice of hosts depends on the nodes' fitness, and then becomes a part of it. */
+function withSuspects(
+  plain: ClusterView,
+  all: readonly Suspects[],
+  isolatingIds: Set<string>,
+): ClusterView {
+  const isolation = planIsolation(plain, all);
+  for (const nodeId of isolation.nodeIds) isolatingIds.add(nodeId);
+  const cluster = { ...plain, isolation };
+  for (const keyspace of cluster.keyspaces) {
+    const withheld = all.filter((suspects) => isWithheld(cluster, keyspace, suspects));
+    const counts = withheld.map(({ unowned }) => unowned.get(keyspace.name) ?? 0);
+    Object.assign(keyspace, { withheldCount: counts.reduce((a, b) => a + b, 0) });
+  }
+  return cluster;
 }
 
 /**
@@ -115,8 +113,14 @@ export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace
   });
 }
 
-/** The ranges of one keyspace by node: those that it will have, and those on their way to it. */
-type Tally = Readonly<Record<"counts" | "incoming", Map<string, number>>>;
+/** What the picture of one keyspace shares with that of the cluster, which fills it in later. */
+interface Tally {
+  /** By node: the ranges that it will have, and those on their way to it. */
+  readonly counts: Map<string, number>;
+  readonly incoming: Map<string, number>;
+  readonly nodes: ClusterView["nodes"];
+  readonly isolatingIds: ReadonlySet<string>;
+}
 
 /**
  * Fills in the tallies of these keyspaces, and answers how many of their ranges are on the move.
@@ -157,99 +161,16 @@ function add(counts: Map<string, number> | undefined, nodeId: string, count: num
   counts?.set(nodeId, (counts.get(nodeId) ?? 0) + count);
 }
 
-/** The nodes that have had a mover, and cannot keep copies now. */
-export function awayNodeIds(source: ViewSource): string[] {
-  return [...source.shard.moves.movers.keys()].filter((nodeId) => {
-    const record = source.root.nodes.get(nodeId);
-    return record !== undefined && !isSound(nodeView(source, record, false));
-  });
-}
-
-function nodeView(source: ViewSource, record: NodeRecord, isFlapping: boolean): NodeView {
-  const { nodeId, incarnation, dataUuid, capacity, labels } = record;
-  const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
-  // Every round does this for every node, and spreading several objects would take much longer.
-  const down: NodeView = {
-    nodeId,
-    incarnation,
-    dataUuid,
-    capacity,
-    labels,
-    keyspaces,
-    isFlapping,
-    isDraining: isDrained || isLeaving,
-    isDrained,
-    awayMs: source.observations.awayMs(nodeId, source.nowMs),
-    health: "down",
-    upMs: 0,
-  };
-  const session = source.shard.sessions.get(nodeId);
-  // A later process may have registered and died before it replaced the one that has the session.
-  const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
-  if (session === undefined || !isOurs) return down;
-  const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
-  const health = isSilent(source, session) ? "silent" : "up";
-  const process = { incarnation: session.incarnation, isLeaving, health, upMs } as const;
-  return Object.assign(down, process, moverView(source, session));
-}
-
-function moverView({ logTimeMs, shard }: ViewSource, session: Session): Partial<NodeView> {
-  const mover = shard.moves.movers.get(session.nodeId);
-  if (mover?.incarnation !== session.incarnation) return { hasMover: false };
-  const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
-  return {
-    hasMover: true,
-    enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
-    storeError: mover.storeError,
-    unreachableIds: mover.unreachable,
-    hasSteppedDown: steppedDownMs < TUNING.stepDownMs,
-  };
-}
-
-/**
- * A session outlasts short leases, and every grant prolongs it. So an open session is no sign of
- * life: a dead node would be granted its own lapsed ranges again and again.
- */
-function isSilent({ logTimeMs, shard }: ViewSource, session: Session): boolean {
-  if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
-  // A renewal drops the changes that the node has seen. A range that it released without a
-  // successor counts too, because that is what a node does just before it exits.
-  const hasUnseenLoss = session.changes.some(
-    (one) =>
-      one.kind === "expired" || (one.kind === "released" && one.range.successor === undefined),
-  );
-  if (hasUnseenLoss) return true;
-  let intervalMs = Infinity;
-  for (const [keyspaceId, slots] of session.held.entries()) {
-    const terms = slots.size > 0 ? shard.keyspaces.get(keyspaceId)?.terms : undefined;
-    intervalMs = Math.min(intervalMs, terms?.renewIntervalMs ?? Infinity);
-  }
-  if (intervalMs === Infinity) intervalMs = BASE_DURATION_MS / 3;
-  const base = session.standings.get(BASE_KEYSPACE_ID);
-  // Without it the last renewal is over ten seconds old, which is fine for long leases alone.
-  if (base === undefined) return 2 * intervalMs <= BASE_DURATION_MS || !isExtended(session);
-  const renewedAtMs = base.deadlineMs - BASE_DURATION_MS;
-  // A shard split raises the floor of every session.
-  const splitAt = (shard.handedOn.at(-1) ?? shard.origin)?.revision;
-  const hasMissedChanges =
-    session.changesFloor !== splitAt &&
-    base.extensions.every(({ asOf }) => asOf < session.changesFloor);
-  return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
-}
-
-function isExtended({ standings }: Session): boolean {
-  return standings.toValues().some(({ extensions }) => extensions.length > 0);
-}
-
 function keyspaceView(
   source: ViewSource,
   keyspace: Keyspace,
-  { counts, incoming }: Tally,
+  tally: Tally,
 ): KeyspaceView {
   const { keyspaceId, name, dataKind } = keyspace.terms;
   const { adviseOnly, balanceBy } = balancingOf(source.root, keyspaceId);
   const own = adviseOnly ? "adviseOnly" : undefined;
   const heldBy = pausedUntilMs(source.root) === undefined ? own : "pause";
+  const { homes, outages } = source.observations;
   return {
     name,
     partInShard: spansEqual(keyspace.ranges.span, WHOLE_SPAN) ? undefined : source.shard.group,
@@ -258,10 +179,13 @@ function keyspaceView(
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
     minInSync: minInSyncOf(source.shard, keyspaceId),
-    counts,
+    counts: tally.counts,
     unownedCount: keyspace.unownedCount,
+    gatheringMs: outages.gatheringMs(keyspaceId, source.nowMs),
+    homeIds: [...(homes.in(keyspaceId)?.keys() ?? [])],
+    displacedFrom: (nodeId) => rangesNamed(source, keyspace, homes.in(keyspaceId)?.get(nodeId) ?? []),
     unowned: unownedRanges(source, keyspace),
-    ...readinessView(source, keyspace, incoming),
+    ...readinessView(source, keyspace, tally),
     *rangesOf(nodeId) {
       const held = source.shard.sessions.get(nodeId)?.held.get(keyspaceId);
       for (const slot of held?.values() ?? []) yield rangeView(source, keyspace, slot);
@@ -269,31 +193,44 @@ function keyspaceView(
   };
 }
 
+/** Only the leader has the nodes' reports, but every server knows of their crashes. */
 function readinessView(
   source: ViewSource,
   keyspace: Keyspace,
-  incoming: Tally["incoming"],
+  { counts, incoming, isolatingIds, nodes }: Tally,
 ): Pick<KeyspaceView, "fitnessOf" | "unreadyOf"> {
-  const { readiness, root, shard } = source;
-  const { keyspaceId } = keyspace.terms;
-  if (!readiness || keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return {};
+  const { readiness, root } = source;
+  const { dataKind, keyspaceId } = keyspace.terms;
+  if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return {};
+  const judge = (nodeId: string): Fitness => {
+    const reported = readiness?.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0) ?? FIT;
+    const blame = nodes.get(nodeId)?.blame;
+    if (blame === undefined || reported.state === "sick") return reported;
+    const room = blame.state === "sick" ? 0 : Math.min(reported.room, 1 - (counts.get(nodeId) ?? 0));
+    return { ...reported, state: blame.state, room, why: crashesText(blame) };
+  };
   const known = new Map<string, Fitness>();
   return {
     fitnessOf(nodeId) {
-      const fitness =
-        known.get(nodeId) ?? readiness.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0);
+      const fitness = known.get(nodeId) ?? judge(nodeId);
       known.set(nodeId, fitness);
+      if (isolatingIds.has(nodeId) && dataKind !== "local")
+        return { ...fitness, state: "isolating", room: 0 };
       const isUnpaced = source.ignoresHolds === true && fitness.state === "ready";
       return isUnpaced ? { ...fitness, room: Infinity } : fitness;
     },
-    *unreadyOf(nodeId) {
-      const condition = readiness.processes.get(nodeId)?.conditions.get(keyspaceId);
-      for (const rangeId of condition?.failing.keys() ?? []) {
-        const slot = shard.rangesById.get(rangeId);
-        if (slot !== undefined) yield rangeView(source, keyspace, slot);
-      }
+    unreadyOf(nodeId) {
+      const condition = readiness?.processes.get(nodeId)?.conditions.get(keyspaceId);
+      return rangesNamed(source, keyspace, condition?.failing.keys() ?? []);
     },
   };
+}
+
+function* rangesNamed(source: ViewSource, keyspace: Keyspace, rangeIds: Iterable<string>): Generator<RangeView> {
+  for (const rangeId of rangeIds) {
+    const slot = source.shard.rangesById.get(rangeId);
+    if (slot !== undefined) yield rangeView(source, keyspace, slot);
+  }
 }
 
 function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<RangeView> {
@@ -336,6 +273,8 @@ export function rangeView(source: ViewSource, keyspace: Keyspace, slot: RangeSlo
       record.replicas.length === 0
         ? undefined
         : record.replicas.flatMap(({ inSync, nodeId }) => (inSync ? [nodeId] : [])),
-    ...source.readiness?.ofRange(record, nowMs),
+    homeIds: observations.homes.of(rangeId),
+    suspects: observations.blame.cases.of(rangeId),
+    ...source.readiness?.ofRange(source, record),
   };
 }

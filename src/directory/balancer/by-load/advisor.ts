@@ -1,7 +1,6 @@
 /**
- * The load planner's memory on one shard: where each keyspace's search goes on, which splits are
- * unfinished, and which ranges were on nodes that died. It learns of changes from the shard's
- * events, and never reads a whole map.
+ * The load planner's memory on one shard: where each keyspace's search goes on, and which splits
+ * are unfinished. It learns of changes from the shard's events, and never reads a whole map.
  */
 
 import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
@@ -13,12 +12,12 @@ import type { LoadWindows } from "../load/windows.ts";
 import type { Step } from "../step.ts";
 import type { ClusterView, KeyspaceView } from "../types.ts";
 import type { ViewSource } from "../view.ts";
-import { PARKING, Parking } from "./parking.ts";
 import { planByLoad } from "./planner.ts";
 import { PictureReader } from "./reader.ts";
 import { LOAD_TUNING, type LoadPlan, type Progress } from "./types.ts";
 
 const SPLIT_WITHIN_MS = 30_000;
+const CHANGES_READ_MAX = 20_000;
 
 interface Turn {
   readonly atMs: number;
@@ -27,11 +26,8 @@ interface Turn {
 }
 
 export class LoadAdvisor {
-  readonly parking: Parking = new Parking();
   readonly #loads: () => LoadWindows;
   readonly #turns = new WeakMap<Keyspace, Turn>();
-  /** The ranges that have lost their owners since the last round. */
-  #losses: { readonly rangeId: string; readonly nodeId: string }[] = [];
   /** A command splits at one key, so the other keys of a split wait here for the owner's answer. */
   #splits: { keyspace: string; keys: readonly Bytes[]; untilMs: number }[] = [];
 
@@ -50,25 +46,10 @@ export class LoadAdvisor {
       return loads.noteReshape(keyspaceId, rangeIds, records[0]?.owner?.nodeId ?? "");
     }
     let looks = 0;
-    for (const { after, before } of changes) {
-      if (looks++ === PARKING.suspectsMax) return;
+    for (const { after } of changes) {
+      if (looks++ === CHANGES_READ_MAX) return;
       if (after?.owner) loads.noteOwner(keyspaceId, after.rangeId, after.owner.nodeId);
-      else if (this.#losses.length === PARKING.suspectsMax) return;
-      else if (before?.owner)
-        this.#losses.push({ rangeId: before.rangeId, nodeId: before.owner.nodeId });
     }
-  }
-
-  /** Finds out which of the latest losses were deaths. */
-  observe({ nowMs }: ViewSource, cluster: ClusterView): void {
-    this.parking.expire(nowMs);
-    this.#splits = this.#splits.filter(({ untilMs }) => nowMs < untilMs);
-    for (const { nodeId, rangeId } of this.#losses) {
-      const node = cluster.nodes.get(nodeId);
-      const isDead = node !== undefined && node.health !== "up" && !node.isDraining;
-      if (isDead) this.parking.noteDeath(rangeId, nodeId, nowMs);
-    }
-    this.#losses = [];
   }
 
   noteSplit(keyspace: string, keys: readonly Bytes[], nowMs: number): void {
@@ -102,6 +83,7 @@ export class LoadAdvisor {
     view: KeyspaceView,
   ): { readonly steps: readonly Step[]; readonly effort: number } {
     const [loads, last] = [this.#loads(), this.#turns.get(keyspace)];
+    this.#splits = this.#splits.filter(({ untilMs }) => source.nowMs < untilMs);
     const reader = new PictureReader(source, loads, keyspace, view);
     reader.cursor = last?.cursor ?? EMPTY_BYTES;
     const { progress, steps } = planByLoad({
@@ -120,7 +102,9 @@ export class LoadAdvisor {
     reader.cursor = last?.cursor ?? EMPTY_BYTES;
     const progress = last && { ...last.progress, searchedIds: new Set<string>() };
     const plan = planByLoad({ ...reader.picture(cluster), progress });
-    const parked = this.parking.parked().flatMap((rangeId) => {
+    const { suspects } = source.observations.blame.cases;
+    const parkedIds = suspects.flatMap(({ isParked, rangeIds }) => (isParked ? rangeIds : []));
+    const parked = parkedIds.flatMap((rangeId) => {
       const record = source.shard.rangesById.get(rangeId)?.record;
       const isParked = record?.keyspaceId === keyspaceId && record.owner === undefined;
       return isParked ? [{ kind: "parked", rangeId } as const] : [];

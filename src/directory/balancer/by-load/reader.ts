@@ -71,10 +71,10 @@ export class PictureReader {
     const { shifts, ...underWay } = this.#underWay();
     const nodes = eligibleNodes(cluster, view)
       .filter((node) => (node.hasMover === true || !view.hasLocalData) && takesShare(view, node))
-      .map(({ capacity, isFlapping, nodeId, upMs }) => {
+      .map(({ capacity, nodeId, upMs }) => {
         const { room } = fitnessOf(view, { nodeId });
         const rangeCount = view.counts.get(nodeId) ?? 0;
-        const isSteady = !isFlapping && upMs >= TUNING.settleMs;
+        const isSteady = upMs >= TUNING.settleMs;
         const isEmpty = rangeCount === 0 && !shifts.has(nodeId);
         const sums = isEmpty ? { mean: ZERO, floor: ZERO } : this.#loads.sumsOf(keyspaceId, nodeId);
         const load = sums && shiftedBy(sums, shifts.get(nodeId) ?? ZERO);
@@ -179,10 +179,11 @@ export class PictureReader {
     const window = this.#loads.windowOf(record);
     const mean = window?.mean ?? this.#loads.accountOf(keyspaceId, nodeId)?.unlisted ?? ZERO;
     const isKnown = this.#loads.isWarm() && (ageMs >= LOAD_WINDOW_MS || window?.isFull(nowMs));
-    const known = readiness?.ofRange(record, nowMs) ?? {};
+    const known = readiness?.ofRange(this.#source, record) ?? {};
     const nextId = successor?.nodeId ?? known.askedForId;
     const untrustedId = untrustedNodeId(shard, record);
-    const lasting = { failure: known.failure, failedOn: known.failedOn };
+    const suspects = observations.blame.cases.of(rangeId);
+    const lasting = { failure: known.failure, failedOn: known.failedOn, suspects };
     const range: LoadedRange = {
       rangeId,
       nodeId: nextId ?? nodeId,

@@ -22,8 +22,8 @@ export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
     "its requests go to its newest keys, so a split only moves the edge; put a bucket number " +
     "before the keys, or use a hash keyspace",
   parked:
-    "three nodes in turn died while they owned it, so it stays without an owner for 10 minutes; " +
-    "find the cause in their logs, or end the wait with `cadastre grant`",
+    "it keeps crashing its owners, so it stays without one until its next trial; " +
+    "`cadastre explain range` has the evidence",
 };
 
 export function stepText(step: Step): string {

@@ -50,7 +50,7 @@ export interface LoadedNode {
   readonly nodeId: string;
   /** 0: not stated. */
   readonly capacity: number;
-  /** It has neither just joined nor been flapping. */
+  /** It has not just joined. */
   readonly isSteady: boolean;
   /** How many ranges it may be given now. Default: any number. */
   readonly room?: number;

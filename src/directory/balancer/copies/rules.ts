@@ -37,7 +37,7 @@ export function preferredTargets(
     (node) => reaches(owner, node),
     // A failure is not held against a node that has restarted since.
     ({ nodeId, upMs }) => nodeId !== aborted?.move.toNodeId || upMs < aborted.agoMs,
-    ({ isFlapping }) => !isFlapping,
+    ({ blame }) => blame === undefined,
     ({ nodeId }) => intendedIds.includes(nodeId),
     ({ nodeId }) => retiredIds.includes(nodeId),
   ];

@@ -63,6 +63,7 @@ export interface CopiesView {
   readonly active: readonly MoveRecord[];
   /** Nodes to which a move was aborted within `balanceRetryMs`. */
   readonly failedTargetIds: ReadonlySet<string>;
+  withCopies?(range: RangeView): CopiedRange;
 }
 
 export const COPY_TUNING = {

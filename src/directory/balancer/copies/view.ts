@@ -45,6 +45,7 @@ export function copiesView(source: ViewSource): LiveCopiesView {
       const moves = active.filter((move) => move.keyspaceId === keyspace.terms.keyspaceId);
       return ranges.keyspaceOf(keyspace, cluster.keyspaces[at] as KeyspaceView, moves);
     }),
+    withCopies: (range) => ranges.of(range),
     rangeOf: (keyspace, slot) => ranges.of(rangeView(source, keyspace, slot)),
   };
 }

@@ -27,8 +27,8 @@ export function balanceCopies(draft: Draft): number {
 function replaceStandIns(draft: Draft, keyspace: CopiedKeyspace): void {
   // A failure pauses the whole node, because the shard remembers only the last few moves.
   const targets = receivers(draft.copies, keyspace.view).filter(
-    ({ isFlapping, nodeId, upMs }) =>
-      !isFlapping && upMs >= TUNING.settleMs && !draft.copies.failedTargetIds.has(nodeId),
+    ({ blame, nodeId, upMs }) =>
+      !blame && upMs >= TUNING.settleMs && !draft.copies.failedTargetIds.has(nodeId),
   );
   for (const range of keyspace.withStandIns) {
     if (draft.budget.slots.full("rules") !== undefined || !draft.budget.spend(targets.length))
@@ -49,7 +49,7 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   if (keyspace.copyCount > 1 && expectsCopies(draft, keyspace)) return;
   const sources = new Set(receivers(draft.copies, view));
   const steady = [...sources].filter(
-    (node) => !node.isFlapping && (keyspace.copyCount > 1 || takesShare(view, node)),
+    (node) => (keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesShare(view, node)),
   );
   // Any move made before a new node may receive might have to be undone.
   if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;

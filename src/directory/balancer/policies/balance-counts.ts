@@ -24,7 +24,7 @@ export function balanceCounts(draft: Draft): void {
  */
 function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
   const eligible = eligibleNodes(draft.cluster, keyspace);
-  const steady = eligible.filter((node) => !node.isFlapping && takesShare(keyspace, node));
+  const steady = eligible.filter((node) => takesShare(keyspace, node));
   const sources = new Map<NodeView, Offers>();
   const deferredBefore = draft.deferredCount;
   for (;;) {
@@ -34,7 +34,7 @@ function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total
     const gain = draft.owners.gain(keyspace, from, to);
     if (gain !== "keyspace" && gain !== goal) return draft.deferredCount === deferredBefore;
     if (to.upMs < TUNING.settleMs || !draft.budget.mayBalance(steady.length)) return false;
-    const offers = sources.get(from) ?? new Offers(keyspace, from);
+    const offers = sources.get(from) ?? new Offers(draft, keyspace, from);
     sources.set(from, offers);
     const hasRoom = draft.budget.intake.hasRoom(keyspace, to);
     const range = hasRoom ? offers.take(to) : undefined;
@@ -52,11 +52,12 @@ class Offers {
   readonly #unsuited = new Set<NodeView>();
   readonly #unread: Iterator<RangeView, undefined>;
 
-  constructor(keyspace: KeyspaceView, { nodeId }: NodeView) {
-    this.#unread = some(
-      keyspace.rangesOf(nodeId),
-      (range) => isAtRest(range) && range.ageMs >= TUNING.residenceMs,
-    );
+  constructor(draft: Draft, keyspace: KeyspaceView, { nodeId }: NodeView) {
+    const isFree = (range: RangeView): boolean =>
+      isAtRest(range) && !draft.returns.has(range.rangeId);
+    const ranges = some(keyspace.rangesOf(nodeId), isFree);
+    const hasGuests = (keyspace.homeIds?.length ?? 0) > 0;
+    this.#unread = hasGuests ? guestsFirst([...ranges]) : some(ranges, hasResided);
   }
 
   /** A range that has been put off, or has failed on the target, comes after all the others. */
@@ -71,4 +72,16 @@ class Offers {
     if (at < 0) this.#unsuited.add(to);
     return at < 0 ? undefined : this.passed.splice(at, 1)[0];
   }
+}
+
+/** A node keeps its own ranges while it has any from a node that is away, even ones that must wait. */
+function* guestsFirst(ranges: readonly RangeView[]): Generator<RangeView, undefined> {
+  const guests = ranges.filter(({ homeIds }) => homeIds !== undefined);
+  yield* guests.filter(hasResided);
+  if (guests.every(hasResided))
+    yield* ranges.filter((range) => range.homeIds === undefined && hasResided(range));
+}
+
+function hasResided({ ageMs }: RangeView): boolean {
+  return ageMs >= TUNING.residenceMs;
 }

@@ -1,5 +1,5 @@
 /**
- * The policies for keyspaces that are balanced by load. The search itself is in ../by-load.
+ * The policy for keyspaces that are balanced by load. The search itself is in ../by-load.
  */
 
 import type { Keyspace } from "../../machine/shard/state.ts";
@@ -10,11 +10,6 @@ import type { ClusterView, KeyspaceView } from "../types.ts";
 import { automaticKeyspaces, type ViewSource } from "../view.ts";
 
 const EVERY_MS = 1_000;
-
-/** Finds the ranges that kill their owners, which the budget then leaves unowned. */
-export function parkRanges({ cluster, round: { advisor, source } }: Draft): void {
-  if (source) advisor?.observe(source, cluster);
-}
 
 /** If one round cannot plan all keyspaces, the next goes on with those that have waited longest. */
 export function balanceLoad(draft: Draft): number {

@@ -50,8 +50,9 @@ function chainFrom(draft: Draft, keyspace: CopiedKeyspace, from: NodeView): read
     for (const range of some(keyspace.ownedBy(node.nodeId))) {
       if (!draft.budget.spend(0)) return [];
       if (range.ageMs < TUNING.residenceMs || !isIdle(draft, range)) continue;
+      if (draft.returns.has(range.rangeId)) continue;
       for (const to of heirsOf(draft.copies, view, range)) {
-        if (chains.has(to) || to.isFlapping || to.upMs < TUNING.settleMs) continue;
+        if (chains.has(to) || to.upMs < TUNING.settleMs) continue;
         if (!mayTakeForBalance(node, to) || !takesShare(view, to) || !suitsBalance(range, to))
           continue;
         const longer = [...chain, { range, to }];

@@ -24,11 +24,11 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
     if (node === undefined || rule === undefined) continue;
     targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
     for (const range of some(keyspace.rangesOf(nodeId), isAtRest)) {
-      const to = draft.owners.lightest(keyspace, targetsOf(range));
+      const to = draft.targetOf(keyspace, range, targetsOf(range));
       if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
       if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
         draft.grant(keyspace, rule === "draining" ? "drain" : "rules", range, to);
-      } else if (!draft.defer(keyspace, node, to)) break;
+      } else if (!draft.returns.has(range.rangeId) && !draft.defer(keyspace, node, to)) break;
     }
   }
 }
@@ -45,7 +45,7 @@ function vacateCopies(draft: Draft, keyspace: CopiedKeyspace): void {
     const isAutomatic = view.policy.placement === "auto";
     for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
       const heirs = fittest(view, heirsOf(draft.copies, view, range), range);
-      const heir = draft.owners.lightest(view, heirs);
+      const heir = draft.targetOf(view, range, heirs);
       if (heir === undefined) {
         moveToBest(draft, keyspace, { cause, range, fromNodeId: nodeId }, targets);
       } else if (isIdle(draft, range) && draft.budget.intake.admitsDrain(view, range, node, heir)) {

@@ -8,7 +8,7 @@ import { receivers, refugesOf } from "../copies/rules.ts";
 import type { CopiedKeyspace } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
 import { isAtRest, takesShare } from "../readiness/rules.ts";
-import { eligibleNodes, preferSteady } from "../rules.ts";
+import { eligibleNodes } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
 
 export function rescue(draft: Draft): void {
@@ -26,7 +26,7 @@ function rescueIn(draft: Draft, keyspace: KeyspaceView): void {
       if (!draft.budget.mayTakeFrom(nodeId)) break;
       if (!isAtRest(range) || draft.budget.hasStep(range.rangeId)) continue;
       if (!draft.budget.spend(targets.length, 0)) return;
-      const rescuers = preferSteady(draft.budget.intake.rescuers(keyspace, range, targets));
+      const rescuers = draft.budget.intake.rescuers(keyspace, range, targets);
       const to = draft.owners.lightest(keyspace, rescuers);
       if (to !== undefined) draft.grant(keyspace, "unready", range, to);
     }

@@ -3,12 +3,13 @@
  */
 
 import type { Draft } from "../draft.ts";
-import { bestTargets, eligibleNodes, judgeUnowned, preferSteady } from "../rules.ts";
+import { bestTargets, eligibleNodes } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import type { KeyspaceView, RangeView } from "../types.ts";
+import { judgeUnowned } from "../unowned.ts";
 
 export function placeUnowned(draft: Draft): void {
-  for (const keyspace of draft.inTurn(({ unownedCount }) => unownedCount > 0))
+  for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0)))
     place(draft, keyspace);
 }
 
@@ -20,9 +21,10 @@ function place(draft: Draft, keyspace: KeyspaceView): void {
     if (free.length >= draft.budget.grantsLeft) break;
     const verdict = judgeUnowned(draft.cluster, keyspace, range);
     if (verdict.kind === "return") draft.grant(keyspace, "return", range, verdict.node);
+    else if (verdict.kind === "apart") draft.grant(keyspace, "failover", range, verdict.node);
     else if (verdict.kind === "anywhere") free.push(range);
     else if (verdict.kind === "failover") {
-      const to = draft.owners.lightest(keyspace, preferSteady(verdict.nodes));
+      const to = draft.owners.lightest(keyspace, verdict.nodes);
       if (to !== undefined) draft.grant(keyspace, "failover", range, to);
     }
   }

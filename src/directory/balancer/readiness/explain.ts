@@ -13,6 +13,7 @@ export function unfitText(keyspace: KeyspaceView, node: NodeView): string | unde
   const texts = {
     sick: `is unready (${why})${trial}`,
     onTrial: "is being tried with one range",
+    isolating: "is kept for ranges that may be crashing their owners",
     slow: "is slow to prepare its ranges",
     recovering: "was failing a moment ago",
     unheard: "has not yet reported to the shard's leader",

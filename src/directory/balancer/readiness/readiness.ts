@@ -15,10 +15,9 @@ import {
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace, Session, ShardState } from "../../machine/shard/state.ts";
 import { type RangeRecord, sameOwner } from "../../machine/shard/types.ts";
+import { Condition } from "../blame/condition.ts";
 import type { Observations } from "../observations.ts";
 import { Asks } from "./asks.ts";
-import { Condition } from "./condition.ts";
-import { FailedRanges } from "./failed-ranges.ts";
 import {
   type Fitness,
   muteAfterMs,
@@ -49,7 +48,6 @@ export class Readiness {
   /** By node id. */
   readonly processes: Map<string, Process> = new Map();
   asks: Asks = new Asks(0);
-  readonly #failed = new FailedRanges();
   readonly #onNews: (hasAnswers: boolean) => void;
   #term: number | undefined;
   #ledSinceMs = 0;
@@ -156,7 +154,6 @@ export class Readiness {
       if (session?.incarnation === incarnation) this.#follow(source, session);
       else this.processes.delete(nodeId);
     }
-    this.#failed.prune(nowMs);
     this.asks.prune(nowMs);
   }
 
@@ -178,7 +175,7 @@ export class Readiness {
         const nextEpoch = shard.rangesById.get(failing.rangeId)?.status.epoch;
         if (nextEpoch === undefined || failing.isSlow) continue;
         const node = { nodeId, wasServing: failing.isAmongReady };
-        this.#failed.note({ ...failing, nextEpoch }, node, nowMs);
+        source.observations.blame.failures.note({ ...failing, nextEpoch }, node, nowMs);
       }
       condition.noteHeld(heldCount(session, keyspaceId), isReporter, nowMs);
       condition.reviewTrial(isReporter ? 0 : terms.leaseDurationMs, nowMs);
@@ -201,7 +198,7 @@ export class Readiness {
       const count = heldCount(session, keyspaceId);
       this.#condition(session, keyspaceId).noteLapse(count, terms.leaseDurationMs, nowMs);
       const node = { nodeId: session.nodeId, wasServing: count > 0 };
-      this.#failed.note({ ...before, sinceMs: nowMs, nextEpoch: before.epoch }, node, nowMs);
+      source.observations.blame.failures.note({ ...before, sinceMs: nowMs, nextEpoch: before.epoch }, node, nowMs);
     }
   }
 
@@ -217,7 +214,8 @@ export class Readiness {
     return { ...fitness, reportAgeMs, state, room: 0 };
   }
 
-  ofRange(record: RangeRecord, nowMs: number): RangeReadiness {
+  ofRange({ nowMs, observations }: Source, record: RangeRecord): RangeReadiness {
+    const { failures } = observations.blame;
     const { epoch, keyspaceId, owner, rangeId, successor } = record;
     const condition = owner && this.processes.get(owner.nodeId)?.conditions.get(keyspaceId);
     const failing = condition?.failing.get(rangeId);
@@ -229,9 +227,9 @@ export class Readiness {
       failure: failing && {
         ...failing,
         forMs: nowMs - failing.sinceMs,
-        earlierCount: this.#failed.earlierCount(failing),
+        earlierCount: failures.earlierCount(failing),
       },
-      failedOn: this.#failed.failedOn(rangeId, nowMs),
+      failedOn: failures.failedOn(rangeId, nowMs),
     };
   }
 

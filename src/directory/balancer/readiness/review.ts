@@ -84,7 +84,7 @@ function isAsAsked({ endKey, epoch, owner }: RangeRecord, ask: Ask): boolean {
 
 /** Why the range should still change owner; undefined: it should not. */
 function presentReason(
-  { nodes }: ClusterView,
+  { isolation, nodes }: ClusterView,
   keyspace: KeyspaceView,
   { failure }: RangeView,
   ask: Ask,
@@ -93,6 +93,7 @@ function presentReason(
   const rule = owner && ruleAgainst(owner, keyspace);
   if (rule !== undefined) return rule === "draining" ? "drain" : "rules";
   if (ask.reason === "unready") return ask.reason;
+  if (isolation?.nodeIds.has(ask.ownerId) === true && !keyspace.hasLocalData) return "isolate";
   return isOptional(ask) && !keyspace.heldBy && failure === undefined ? ask.reason : undefined;
 }
 

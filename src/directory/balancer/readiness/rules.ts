@@ -15,8 +15,8 @@ import {
 type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf">;
 type Node = Pick<NodeView, "nodeId">;
 
-const FIT: Fitness = { state: "ready", room: Infinity, isServing: true, reportAgeMs: 0, why: "" };
-const RANKS = { ready: 0, unheard: 0, recovering: 0, onTrial: 2, slow: 2, sick: 4 } as const;
+export const FIT: Fitness = { state: "ready", room: Infinity, isServing: true, reportAgeMs: 0, why: "" };
+const RANKS = { ready: 0, unheard: 0, recovering: 0, onTrial: 2, slow: 2, isolating: 3, sick: 4 } as const;
 
 export function fitnessOf(keyspace: Keyspace, { nodeId }: Node): Fitness {
   return keyspace.fitnessOf?.(nodeId) ?? FIT;
@@ -43,7 +43,7 @@ export function fittest(
 /** Whether balancing counts on the node taking its share, now or shortly. */
 export function takesShare(keyspace: Keyspace, node: Node): boolean {
   const { state } = fitnessOf(keyspace, node);
-  return state !== "sick" && state !== "slow";
+  return state !== "sick" && state !== "slow" && state !== "isolating";
 }
 
 /** Whether no change of the range's owner is under way. */
@@ -51,9 +51,12 @@ export function isAtRest({ askedForId, isAccepted, successorId }: RangeView): bo
   return isAccepted && successorId === undefined && askedForId === undefined;
 }
 
-/** Whether balancing may give this range to the node. An unready range moves only to be served. */
+/**
+ * Whether balancing may give this range to the node. An unready range moves only to be served, and
+ * a suspect stays where it is being tried.
+ */
 export function suitsBalance(range: RangeReadiness, to: Node): boolean {
-  return range.failure === undefined && !range.putOffMs && !isBarred(range, to);
+  return (range.failure ?? range.suspects) === undefined && !range.putOffMs && !isBarred(range, to);
 }
 
 /** How much longer a failing range stays with its owner, which may yet recover. */

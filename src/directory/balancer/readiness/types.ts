@@ -4,6 +4,7 @@
 
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Owner } from "../../machine/shard/types.ts";
+import type { Suspects } from "../blame/types.ts";
 
 export interface Counts {
   readonly keyspace: string;
@@ -34,11 +35,12 @@ export interface Report {
 /** What the planners know about one node in one keyspace. */
 export interface Fitness {
   /**
-   * "sick": it fails ranges, or waits for its next trial. "onTrial": it has to prove itself with
-   * one range. "slow": requests wait for its preparation. "recovering": it failed a moment ago.
-   * "unheard": this leader expects its first report.
+   * "sick": it fails ranges, keeps crashing, or waits for its next trial. "onTrial": it has to
+   * prove itself with one range. "slow": requests wait for its preparation. "recovering": it failed
+   * a moment ago. "unheard": this leader expects its first report. "isolating": it is kept for
+   * ranges that may crash it.
    */
-  readonly state: "ready" | "sick" | "onTrial" | "slow" | "recovering" | "unheard";
+  readonly state: "ready" | "sick" | "onTrial" | "slow" | "recovering" | "unheard" | "isolating";
   /** How many more ranges may be handed over to it now. */
   readonly room: number;
   /** Some of its ranges are ready. */
@@ -62,6 +64,8 @@ export interface RangeReadiness {
   readonly failure?: Failure | undefined;
   /** The nodes on which it has failed lately, oldest first. True: they served other ranges. */
   readonly failedOn?: ReadonlyMap<string, boolean> | undefined;
+  /** It is among these ranges, one of which may be crashing its owners. */
+  readonly suspects?: Suspects | undefined;
 }
 
 /** The owner cannot serve the range. */

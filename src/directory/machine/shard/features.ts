@@ -8,6 +8,7 @@ import type { ShardResult } from "./answers.ts";
 import type { ShardCommand, ShardFeatures } from "./commands.ts";
 import { COMMON, shardRequestsTable } from "./common-feature.ts";
 import { GRANTS } from "./grants/grants.ts";
+import { INHERITANCE } from "./grants/inheritance.ts";
 import { OWNER_REPORTS } from "./grants/owner-reports.ts";
 import { PACING } from "./grants/pacing.ts";
 import { PACKS } from "./grants/packs.ts";
@@ -38,6 +39,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   leases: LEASES,
   grants: GRANTS,
   pacing: PACING,
+  inheritance: INHERITANCE,
   ownerReports: OWNER_REPORTS,
   packs: PACKS,
   untrusted: UNTRUSTED,

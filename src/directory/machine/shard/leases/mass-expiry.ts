@@ -4,6 +4,7 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
+import { inherits } from "../grants/inheritance.ts";
 import { addRanges } from "../ranges/by-node.ts";
 import { isSuperseded, noteHold } from "../ranges/ranges.ts";
 import { changeAll } from "../ranges/slots.ts";
@@ -31,7 +32,7 @@ export function expireHeld(
       if (session.changesFloor >= scope.revision) break;
     }
   }
-  const isAwaited = isSuperseded(state, session);
+  const isAwaited = isSuperseded(state, session) && inherits(state, session.nodeId, keyspaceId);
   return vacateAll(state, scope, expired, { cause: "expired", nodeId: session.nodeId, isAwaited });
 }
 

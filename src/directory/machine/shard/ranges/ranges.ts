@@ -7,6 +7,7 @@ import { assert, defined } from "../../../../common/base/assert.ts";
 import { type Epoch, type Revision, revisionToEpoch } from "../../../../common/base/brands.ts";
 import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import type { RecordChange, RecordChanges } from "../events.ts";
+import { inherits } from "../grants/inheritance.ts";
 import type { MapDraft } from "../keyspaces/map-draft.ts";
 import { detach, sessionOf, startLease } from "../leases/leases.ts";
 import { grantCopies, mayOwn } from "../moves/copies.ts";
@@ -89,7 +90,7 @@ export function endOwnership(
   const before = slot.record;
   const session = sessionOf(state, slot);
   session.held.get(before.keyspaceId)?.delete(slot);
-  const isAwaited = why === "expired" && isSuperseded(state, session);
+  const isAwaited = why === "expired" && isSuperseded(state, session) && inherits(state, session.nodeId, before.keyspaceId);
   const intendedNodeId = isAwaited ? session.nodeId : undefined;
   if (isAwaited) addRange(state.intended, session.nodeId, slot);
   const after = { ...before, owner: undefined, intendedNodeId, descriptorRevision: scope.revision };

@@ -13,10 +13,12 @@ import { bool, list, struct, text, uint } from "../../../../common/base/codec.ts
 import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../../common/address-change.ts";
 import { refused, type Refused, type ShardResult } from "../answers.ts";
+import { inherits } from "../grants/inheritance.ts";
 import { grantIntended } from "../grants/pacing.ts";
 import { extend, nextLeaseOrder } from "../leases/leases.ts";
 import { vacateAll } from "../leases/mass-expiry.ts";
-import { grantAll, grantToSuccessors, keyspaceOf, liveSession } from "../ranges/ranges.ts";
+import { grantAll, grantToSuccessors, liveSession } from "../ranges/ranges.ts";
+import type { RangeSet } from "../ranges/store/range-set.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import {
   BASE_DURATION_MS,
@@ -215,21 +217,24 @@ function wasGrantedNow(scope: EntryScope, { held }: Session): boolean {
 /**
  * Ends the session of an incarnation that is proven dead, and all its leases, whose time has not
  * run out: nobody serves under them. Answers the ranges that no successor was waiting for, unless
- * they are more than a slice: then they become intended for the node.
+ * they are more than a slice: then they become intended for the node. Where the node is barred from
+ * inheriting, they stay unowned.
  */
 function endRestarted(state: ShardState, scope: EntryScope, dead: Session): RangeSlot[] {
   const { nodeId } = dead;
   const sets = dead.held.toValues();
   const isPaced = sets.reduce((sum, { size }) => sum + size, 0) > (state.sliceSize ?? Infinity);
+  const isKept = ({ rows: { keyspaceId } }: RangeSet): boolean =>
+    state.keyspaces.get(keyspaceId)?.isClosed === false && inherits(state, nodeId, keyspaceId);
   const awaited = sets.flatMap((held) => {
-    const isAwaited = isPaced && state.keyspaces.get(held.rows.keyspaceId)?.isClosed === false;
+    const isAwaited = isPaced && isKept(held);
     return vacateAll(state, scope, held, { cause: "restarted", nodeId, isAwaited });
   });
   state.sessions.delete(nodeId);
   grantToSuccessors(state, scope, awaited);
-  return (isPaced ? [] : sets)
+  return (isPaced ? [] : sets.filter(isKept))
     .flatMap((held) => [...held.values()])
-    .filter((slot) => slot.status.owner === undefined && !keyspaceOf(state, slot).isClosed);
+    .filter((slot) => slot.status.owner === undefined);
 }
 
 /** The terms of every keyspace, in force at this entry. */

@@ -10,13 +10,13 @@ import { copiesView } from "../../../balancer/copies/view.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
+import { awayNodeIds } from "../../../balancer/node-view.ts";
 import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
 import { TUNING } from "../../../balancer/types.ts";
 import {
   automaticKeyspaces,
-  awayNodeIds,
   clusterView,
   type ViewSource,
 } from "../../../balancer/view.ts";
@@ -25,6 +25,7 @@ import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { Executor } from "./executor.ts";
+import { nextBar } from "./inheritance-bar.ts";
 import { logAborts, moveUpkeep } from "./move-upkeep.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
@@ -105,19 +106,14 @@ export class PlacementController {
 
   #observe(source: ViewSource): void {
     const { history, state } = this.shard;
-    const sessions = new Map<string, Revision>();
-    for (const one of state.sessions.values()) sessions.set(one.nodeId, one.openedRevision);
-    this.#observations.noteSessions(sessions, source.nowMs);
     const seenRevision = Math.max(history.floor, this.#observedRevision) as Revision;
     this.#observedRevision = history.revision;
-    for (const { events } of history.after(seenRevision)) {
-      for (const event of events) {
-        this.#readiness.noteEvent(source, event);
-        if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
-        this.#observations.crashes.noteEvent(event, source.nowMs);
-      }
+    const events = [...history.after(seenRevision)].flatMap((entry) => entry.events);
+    for (const event of events) {
+      this.#readiness.noteEvent(source, event);
+      if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
     }
-    this.#observations.crashes.observe(source.root, state, source.nowMs);
+    this.#observations.observe(source, events);
     // Every server does this, so that a change of leader does not restart the repair delay.
     if (source.nowMs - this.#moversSeenAtMs >= UPKEEP_EVERY_MS) {
       this.#moversSeenAtMs = source.nowMs;
@@ -163,16 +159,19 @@ export class PlacementController {
     const sync = nextRegistrySync(root, shard);
     if (sync !== undefined) return [this.executor.submit(sync)];
     const hasMovers = shard.moves.movers.size > 0;
-    if (!hasMovers && automaticKeyspaces(root, shard).length === 0) return [];
+    const automatic = automaticKeyspaces(root, shard);
+    const bars = nextBar(source, automatic).map((command) => this.executor.submit(command));
+    if (!hasMovers && automatic.length === 0) return bars;
     const copies = hasMovers ? copiesView({ ...source, ...this.#copySearches }) : undefined;
     const round = { number: this.#round++, source, copies, advisor: this.#advisor };
-    const { isPaced, steps } = plan(clusterView(source), round, this.#policiesDueAtMs);
+    const { isPaced, steps } = plan(clusterView(source, automatic), round, this.#policiesDueAtMs);
     // A large keyspace is searched for unowned ranges over several ticks.
     const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
     if (isPaced || isSearching) this.#schedule?.dueIn(0);
     // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
     if (!isPaced) this.#cursors = cursors;
-    return [...this.executor.start(source, steps), ...(copies ? this.#keepUp(source, copies) : [])];
+    const started = this.executor.start(source, steps);
+    return [...bars, ...started, ...(copies ? this.#keepUp(source, copies) : [])];
   }
 
   #keepUp(source: ViewSource, copies: CopiesView): readonly Promise<unknown>[] {

@@ -5,7 +5,6 @@
 
 import { assert } from "../../../../common/base/assert.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import { FINDING_TEXTS } from "../../../balancer/by-load/texts.ts";
 import { explain } from "../../../balancer/explain.ts";
 import { verdicts } from "../../../balancer/verdicts.ts";
 import { clusterView, rangeView, type ViewSource } from "../../../balancer/view.ts";
@@ -52,7 +51,6 @@ export function explanationOf(
   source: ViewSource,
   slot: RangeSlot,
 ): Omit<api.ExplainRangeAnswer, "header"> {
-  const { rangeId } = slot.record;
   const keyspace = keyspaceOf(source.shard, slot);
   const { keyspaceId, name } = keyspace.terms;
   const cluster = clusterView(source);
@@ -67,10 +65,10 @@ export function explanationOf(
   const blocked = range.ownerId
     ? undefined
     : restoreBlock(source.shard, keyspace.terms, source.logTimeMs);
-  const isParked = range.ownerId === undefined && source.advisor?.parking.isParked(rangeId);
+  const suspicion = range.suspects && automatic && explain(cluster, automatic, range);
   const explanation =
     (blocked && explainBlock(blocked)) ??
-    (isParked ? { reason: "parked", message: FINDING_TEXTS.parked } : undefined) ??
+    suspicion ??
     (copied && explainCopies(copies, copied, copies.rangeOf(keyspace, slot))) ??
     (placed === undefined ? other : explain(cluster, placed, range));
   return {

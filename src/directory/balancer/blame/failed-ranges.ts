@@ -4,7 +4,7 @@
  */
 
 import type { Epoch } from "../../../common/base/brands.ts";
-import { READINESS_TUNING as TUNING } from "./types.ts";
+import { READINESS_TUNING as TUNING } from "../readiness/types.ts";
 
 /** When there are more, the oldest are forgotten early. */
 const RANGES_MAX = 10_000;

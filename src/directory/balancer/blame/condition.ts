@@ -4,8 +4,8 @@
  * taken away, when it has served a new range for a while.
  */
 
-import { Pace } from "./pace.ts";
-import { type Counts, type Fitness, READINESS_TUNING as TUNING, type Unready } from "./types.ts";
+import { Pace } from "../readiness/pace.ts";
+import { type Counts, type Fitness, READINESS_TUNING as TUNING, type Unready } from "../readiness/types.ts";
 
 export interface Failing extends Unready {
   readonly sinceMs: number;

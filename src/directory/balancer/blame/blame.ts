@@ -1,0 +1,175 @@
+/**
+ * Blame: who is at fault when ranges are not served (laws 39 and 44, decision 0082). All policies
+ * take their verdicts from here, as the fitness of a node and the suspicion on a range.
+ *
+ * A failure that a node reports names its range, and condition.ts and failed-ranges.ts keep those.
+ * A crash names nothing, so it is laid to the smallest cause that explains it: a range if it has
+ * followed that range from member to member (cases.ts), the release if most members crash for no
+ * common reason, and otherwise the node.
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
+import { keyspaceProfile } from "../../machine/root/state.ts";
+import type { RangeRecord } from "../../machine/shard/types.ts";
+import { type Ending, type Moment, type Run, servedMs, sessionOf } from "../processes.ts";
+import { Cases, type Crash, type Present } from "./cases.ts";
+import { FailedRanges } from "./failed-ranges.ts";
+import { type NodeBlame, trialDelayMs, BLAME_TUNING as TUNING } from "./types.ts";
+
+/** The crashes within this time are the evidence against a release. */
+const RELEASE_WINDOW_MS = 180_000;
+/** Processes whose ends are noticed closer together may have lost their power or their network. */
+const TOGETHER_MS = 15_000;
+/** The longest that a node's trial with one range lasts. */
+const TRIAL_MS_MAX = 60_000;
+/** Enough to reach the longest delay. */
+const CRASHES_KEPT = 10;
+
+export class Blame {
+  readonly cases: Cases = new Cases();
+  readonly failures: FailedRanges = new FailedRanges();
+  /** The members that have crashed, while the release is the suspect. Otherwise none. */
+  releaseVictimIds: readonly string[] = [];
+  readonly #runs: ReadonlyMap<string, Run>;
+  readonly #ageMs: (revision: Revision, nowMs: number) => number;
+  /** By node id: its crashes in a row, oldest first. */
+  readonly #records = new Map<string, readonly Crash[]>();
+  /** The crashes that happened while the release was the suspect. */
+  readonly #excused = new WeakSet<Crash>();
+  #recent: Crash[] = [];
+  #cleanStopAtMs = -Infinity;
+
+  constructor(runs: ReadonlyMap<string, Run>, ageMs: (revision: Revision, nowMs: number) => number) {
+    this.#runs = runs;
+    this.#ageMs = ageMs;
+  }
+
+  observe(moment: Moment, endings: readonly Ending[]): void {
+    const { nowMs } = moment;
+    const grantedAtMs = (epoch: Revision): number => nowMs - this.#ageMs(epoch, nowMs);
+    for (const ending of endings) {
+      if (ending.isClean) this.#noteCleanStop(ending, nowMs);
+      else this.#noteCrash(ending, presentAt(moment, ending, grantedAtMs), nowMs);
+    }
+    this.#prune(nowMs);
+    this.failures.prune(nowMs);
+    this.releaseVictimIds = this.#judgeRelease();
+    const isReleaseSuspect = this.releaseVictimIds.length > 0;
+    if (isReleaseSuspect) for (const crash of this.#recent) this.#excused.add(crash);
+    const facts = { grantedAtMs, isReleaseSuspect, cleanStopAtMs: this.#cleanStopAtMs };
+    this.cases.review({ ...moment, ...facts, runs: this.#runs });
+  }
+
+  /** undefined: the node is not blamed, or its present process has outlasted its crashes. */
+  ofNode(nodeId: string, nowMs: number): NodeBlame | undefined {
+    const crashes = this.#ownCrashes(nodeId);
+    const crashCount = crashes.length;
+    if (crashCount < TUNING.crashCount) return undefined;
+    const run = this.#runs.get(nodeId);
+    if (run === undefined || run.isOver) return { state: "sick", crashCount, trialInMs: undefined };
+    const provingMs = provingMsAfter(crashes);
+    if (servedMs(run) >= provingMs) return undefined;
+    // A process that crashed without a range has failed no trial. Outlasting it is proof enough.
+    const failedCount = crashes
+      .slice(TUNING.crashCount)
+      .filter((one) => one.servingSinceMs !== undefined && !this.#excused.has(one)).length;
+    const trialInMs = run.startMs + Math.max(provingMs, trialDelayMs(failedCount, false)) - nowMs;
+    if (trialInMs > 0) return { state: "sick", crashCount, trialInMs };
+    const hasPassed = servedMs(run) >= Math.min(provingMs, TRIAL_MS_MAX);
+    return hasPassed ? undefined : { state: "onTrial", crashCount, trialInMs: undefined };
+  }
+
+  /** Whether the node's process has served for so long that its crash would make it a witness. */
+  isEstablished(nodeId: string): boolean {
+    const run = this.#runs.get(nodeId);
+    if (run === undefined || run.isOver) return false;
+    return servedMs(run) >= provingMsAfter(this.#ownCrashes(nodeId));
+  }
+
+  /** The nodes whose next crash is for the planner to judge, before anything is granted again. */
+  watchedNodeIds(): string[] {
+    const crashing = [...this.#records].filter(([, { length }]) => length >= TUNING.crashCount - 1);
+    const hosts = this.cases.suspects.flatMap(({ holders }) => [...holders.keys()]);
+    return [...new Set([...hosts, ...crashing.map(([nodeId]) => nodeId)])];
+  }
+
+  #ownCrashes(nodeId: string): readonly Crash[] {
+    return this.#records.get(nodeId)?.filter((one) => !this.cases.explained.has(one)) ?? [];
+  }
+
+  #noteCleanStop({ runs }: Ending, nowMs: number): void {
+    this.#cleanStopAtMs = nowMs;
+    for (const { nodeId } of runs) this.#records.delete(nodeId);
+  }
+
+  #noteCrash({ runs }: Ending, present: Present, nowMs: number): void {
+    const [name = ""] = runs.map(({ nodeId }) => nodeId).toSorted(compareStrings);
+    const aliveAtMs = Math.max(...runs.map((run) => run.aliveAtMs));
+    const sinceMs = Math.min(...runs.map((run) => run.servingSinceMs ?? Infinity));
+    const servingSinceMs = sinceMs === Infinity ? undefined : sinceMs;
+    const ranMs = aliveAtMs - (servingSinceMs ?? Math.min(...runs.map((run) => run.startMs)));
+    const provingMs = provingMsAfter(this.#ownCrashes(name));
+    const times = { atMs: nowMs, aliveAtMs, servingSinceMs, ranMs, provingMs };
+    const crash = { name, ...times, isFollowed: false };
+    this.cases.note(crash, present);
+    if (ranMs < TUNING.runMs) this.#recent.push(crash);
+    for (const { nodeId } of runs) {
+      const crashes = [...(this.#records.get(nodeId) ?? []), crash].slice(-CRASHES_KEPT);
+      if (ranMs < TUNING.runMs) this.#records.set(nodeId, crashes);
+      else this.#records.delete(nodeId);
+    }
+  }
+
+  #prune(nowMs: number): void {
+    this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < RELEASE_WINDOW_MS);
+    for (const [nodeId, crashes] of this.#records) {
+      const run = this.#runs.get(nodeId);
+      const agoMs = nowMs - (crashes.at(-1)?.atMs ?? 0);
+      const isOver =
+        run === undefined
+          ? agoMs > TUNING.runMs
+          : servedMs(run) > TUNING.runMs || agoMs > TUNING.trialMsMax + 2 * TUNING.runMs;
+      if (isOver) this.#records.delete(nodeId);
+    }
+  }
+
+  /** One range kills one process after another. A release kills several, each on a trail of its own. */
+  #judgeRelease(): readonly string[] {
+    const crashes = this.#recent.filter((one) => !this.cases.explained.has(one));
+    const spanMs = (crashes.at(-1)?.atMs ?? 0) - (crashes[0]?.atMs ?? 0);
+    if (crashes.length < TUNING.crashCount || spanMs <= TOGETHER_MS) return [];
+    const unrelated = new Set(crashes.flatMap(({ isFollowed, name }) => (isFollowed ? [] : name)));
+    const failing = [...unrelated].filter((id) => this.#records.has(id) && !this.isEstablished(id));
+    const established = [...this.#runs.values()].filter(({ nodeId }) => this.isEstablished(nodeId));
+    const soundCount = new Set(established.map(({ member, nodeId }) => member ?? nodeId)).size;
+    return failing.length > Math.max(1, soundCount) ? failing.toSorted(compareStrings) : [];
+  }
+}
+
+function provingMsAfter(crashes: readonly Crash[]): number {
+  return Math.max(TUNING.provenMs, ...crashes.map(({ ranMs }) => TUNING.outlastFactor * ranMs));
+}
+
+/** A range that was granted and never accepted was not used, and cannot be the cause. */
+function presentAt(
+  { root, shard }: Moment,
+  { losses, runs }: Ending,
+  grantedAtMs: (epoch: Revision) => number,
+): Present {
+  const isAutomatic = (id: number): boolean => keyspaceProfile(root, id).policy.placement === "auto";
+  const lost = losses.filter(({ keyspaceId }) => isAutomatic(keyspaceId));
+  const held = runs
+    .flatMap((run) => [...(sessionOf(shard, run)?.held.entries() ?? [])])
+    .flatMap(([keyspaceId, slots]) => (isAutomatic(keyspaceId) ? [slots] : []));
+  const sizes = [...lost.map(({ changes }) => changes.length), ...held.map(({ size }) => size)];
+  const present = new Map<string, number>();
+  if (sizes.reduce((sum, size) => sum + size, 0) > TUNING.rangesMax) return present;
+  const add = (range: RangeRecord | undefined): void => {
+    if (range === undefined || range.acceptedEpoch !== range.epoch) return;
+    present.set(range.rangeId, grantedAtMs(range.epoch as number as Revision));
+  };
+  for (const { changes } of lost) for (const { before } of changes) add(before);
+  for (const slots of held) for (const { record } of slots.values()) add(record);
+  return present;
+}

@@ -1,0 +1,39 @@
+/**
+ * The verdicts on crashes as lines for operators. `explain` and the list of problems share them.
+ */
+
+import type { NodeBlame, Suspects } from "./types.ts";
+
+/** Nodes or ranges that one message names. */
+const NAMED_MAX = 5;
+
+export function crashesText({ crashCount, trialInMs }: NodeBlame): string {
+  const trial = trialInMs === undefined ? "" : `, and gets a trial in ${seconds(trialInMs)}`;
+  return `it has crashed or lost its session ${crashCount} or more times in a row${trial}`;
+}
+
+/** The evidence, with the range as "it". */
+export function suspicionText({ crashCount, isAlone, rangeIds, victimIds }: Suspects): string {
+  const others = rangeIds.length - 1;
+  const company = others === 0 ? "" : ` and ${others} other ${others === 1 ? "range" : "ranges"}`;
+  const alone = isAlone ? ", and no other range was at all of them" : "";
+  return `it${company} went through ${crashCount} crashes, of ${named(victimIds)}${alone}`;
+}
+
+export function parkedText(suspects: Suspects): string {
+  const { parkedMs } = suspects;
+  const next = parkedMs > 0 ? `in ${seconds(parkedMs)}` : "once a node is free for it";
+  return (
+    `${suspicionText(suspects)}, so it is parked, and is tried again ${next}; find the cause in ` +
+    "their logs and deploy the fix, or end the wait with `cadastre grant`"
+  );
+}
+
+export function named(ids: readonly string[]): string {
+  const more = ids.length > NAMED_MAX ? ` and ${ids.length - NAMED_MAX} more` : "";
+  return ids.slice(0, NAMED_MAX).join(", ") + more;
+}
+
+function seconds(ms: number): string {
+  return `${Math.ceil(ms / 1_000)}s`;
+}

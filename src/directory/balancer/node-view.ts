@@ -1,0 +1,114 @@
+/**
+ * The planner's picture of one node. The registry describes the node's newest process, and the
+ * shard may still, or already, have a session of another.
+ */
+
+import { nodeProfile } from "../machine/root/state.ts";
+import type { NodeRecord } from "../machine/root/types.ts";
+import { hasCopiesProtocol, steppedDownAtMs } from "../machine/shard/moves/in-sync.ts";
+import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
+import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../machine/shard/state.ts";
+import type { Observations } from "./observations.ts";
+import type { Moment } from "./processes.ts";
+import { isSound } from "./rules.ts";
+import { type NodeView, TUNING } from "./types.ts";
+
+type Source = Moment & { readonly observations: Observations };
+
+/** The nodes that have had a mover, and cannot keep copies now. */
+export function awayNodeIds(source: Source): string[] {
+  return [...source.shard.moves.movers.keys()].filter((nodeId) => {
+    const record = source.root.nodes.get(nodeId);
+    return record !== undefined && !isSound(nodeView(source, record));
+  });
+}
+
+export function nodeView(source: Source, record: NodeRecord): NodeView {
+  const { blame, processes } = source.observations;
+  const { nodeId, incarnation, dataUuid, capacity, labels } = record;
+  const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
+  // Every round does this for every node, and spreading several objects would take much longer.
+  const down: NodeView = {
+    nodeId,
+    incarnation,
+    dataUuid,
+    capacity,
+    labels,
+    keyspaces,
+    blame: blame.ofNode(nodeId, source.nowMs),
+    isDraining: isDrained || isLeaving,
+    isDrained,
+    awayMs: source.observations.awayMs(nodeId, source.nowMs),
+    health: "down",
+    upMs: 0,
+  };
+  const session = source.shard.sessions.get(nodeId);
+  // A later process may have registered and died before it replaced the one that has the session.
+  const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
+  if (session === undefined || !isOurs) return down;
+  const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
+  const run = processes.runs.get(nodeId);
+  const isRegistered = session.incarnation === incarnation;
+  // A process whose successor has registered is taken for dead, unless it has renewed since.
+  const isReplaced =
+    session.incarnation < incarnation && (run?.renewedAtMs ?? 0) <= (run?.replacedAtMs ?? Infinity);
+  const leaves = isRegistered ? isLeaving : run?.isLeaving === true;
+  const process: Partial<NodeView> = {
+    incarnation: session.incarnation,
+    isLeaving: leaves,
+    isDraining: isDrained || leaves,
+    health: isReplaced || isSilent(source, session) ? "silent" : "up",
+    upMs,
+    member: isRegistered ? source.root.nodeMembers.get(nodeId) : run?.member,
+    isEstablished: blame.isEstablished(nodeId),
+  };
+  return Object.assign(down, process, moverView(source, session));
+}
+
+function moverView({ logTimeMs, shard }: Source, session: Session): Partial<NodeView> {
+  const mover = shard.moves.movers.get(session.nodeId);
+  if (mover?.incarnation !== session.incarnation) return { hasMover: false };
+  const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
+  return {
+    hasMover: true,
+    enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
+    storeError: mover.storeError,
+    unreachableIds: mover.unreachable,
+    hasSteppedDown: steppedDownMs < TUNING.stepDownMs,
+  };
+}
+
+/**
+ * A session outlasts short leases, and every grant prolongs it. So an open session is no sign of
+ * life: a dead node would be granted its own lapsed ranges again and again.
+ */
+function isSilent({ logTimeMs, shard }: Source, session: Session): boolean {
+  if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
+  // A renewal drops the changes that the node has seen. A range that it released without a
+  // successor counts too, because that is what a node does just before it exits.
+  const hasUnseenLoss = session.changes.some(
+    (one) =>
+      one.kind === "expired" || (one.kind === "released" && one.range.successor === undefined),
+  );
+  if (hasUnseenLoss) return true;
+  let intervalMs = Infinity;
+  for (const [keyspaceId, slots] of session.held.entries()) {
+    const terms = slots.size > 0 ? shard.keyspaces.get(keyspaceId)?.terms : undefined;
+    intervalMs = Math.min(intervalMs, terms?.renewIntervalMs ?? Infinity);
+  }
+  if (intervalMs === Infinity) intervalMs = BASE_DURATION_MS / 3;
+  const base = session.standings.get(BASE_KEYSPACE_ID);
+  // Without it the last renewal is over ten seconds old, which is fine for long leases alone.
+  if (base === undefined) return 2 * intervalMs <= BASE_DURATION_MS || !isExtended(session);
+  const renewedAtMs = base.deadlineMs - BASE_DURATION_MS;
+  // A shard split raises the floor of every session.
+  const splitAt = (shard.handedOn.at(-1) ?? shard.origin)?.revision;
+  const hasMissedChanges =
+    session.changesFloor !== splitAt &&
+    base.extensions.every(({ asOf }) => asOf < session.changesFloor);
+  return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
+}
+
+function isExtended({ standings }: Session): boolean {
+  return standings.toValues().some(({ extensions }) => extensions.length > 0);
+}

@@ -1,0 +1,68 @@
+/**
+ * The policies that return displaced ranges to their homes (law 44). The returns are counted as
+ * made before any other policy runs. A drain then does not fill a node that is about to get its own
+ * ranges back, and balancing does not send it others.
+ */
+
+import { isIdle } from "../copies/moves.ts";
+import { heirsOf } from "../copies/rules.ts";
+import type { Draft, Return } from "../draft.ts";
+import { isAtRest, suitsBalance, takesShare } from "../readiness/rules.ts";
+import { allowsBalance, eligibleNodes, mayTakeForBalance, some } from "../rules.ts";
+import { type KeyspaceView, type NodeView, TUNING } from "../types.ts";
+
+export function expectReturns(draft: Draft): void {
+  for (const keyspace of draft.inTurn(({ homeIds = [] }) => homeIds.length > 0)) {
+    if (keyspace.heldBy !== undefined) continue;
+    const takers = eligibleNodes(draft.cluster, keyspace).filter((to) => takesShare(keyspace, to));
+    const returns = candidates(draft, keyspace, takers);
+    const shareOf = draft.owners.sharesOf(keyspace, takers);
+    // All leave before any arrives, so that two nodes can exchange their ranges.
+    for (const { fromNodeId } of returns) draft.owners.add(keyspace, fromNodeId, -1);
+    for (const one of returns) {
+      const count = draft.owners.count(keyspace, one.to.nodeId);
+      const fits = keyspace.isByLoad === true || count < shareOf(one.to);
+      draft.owners.add(keyspace, fits ? one.to.nodeId : one.fromNodeId, 1);
+      if (fits) draft.returns.set(one.range.rangeId, one);
+    }
+  }
+}
+
+/** A return is optional, like any hand-over for balance, but waits for no residence time. */
+export function goHome(draft: Draft): void {
+  const isCalm = { local: draft.isCalm("local"), other: draft.isCalm("other") };
+  for (const { keyspace, range, to } of draft.returns.values()) {
+    if (!isCalm[keyspace.hasLocalData ? "local" : "other"] || !allowsBalance(keyspace)) continue;
+    if (to.upMs < TUNING.settleMs || !isAtRest(range)) continue;
+    if (!draft.budget.mayBalance(draft.cluster.nodes.size)) return;
+    if (draft.cluster.nodes.get(range.ownerId ?? "")?.health === "up")
+      draft.grant(keyspace, "balance", range, to);
+  }
+}
+
+function candidates(draft: Draft, keyspace: KeyspaceView, takers: readonly NodeView[]): Return[] {
+  const homeIds = new Set(keyspace.homeIds);
+  const homes = new Map(takers.flatMap((to) => (homeIds.has(to.nodeId) ? [[to.nodeId, to]] : [])));
+  const returns: Return[] = [];
+  for (const [nodeId, to] of homes) {
+    for (const range of some(keyspace.displacedFrom?.(nodeId) ?? [])) {
+      if (!draft.budget.spend(0)) return returns;
+      const fromNodeId = range.successorId ?? range.askedForId ?? range.ownerId;
+      const isFirst = range.homeIds?.find((id) => homes.has(id)) === nodeId;
+      if (fromNodeId === undefined || fromNodeId === nodeId || !isFirst) continue;
+      const one = { keyspace, range, fromNodeId, to };
+      const hasData = !keyspace.hasLocalData || hasCopyAtHome(draft, one);
+      if (hasData && suitsBalance(range, to) && range.untrustedNodeId !== nodeId) returns.push(one);
+    }
+  }
+  return returns;
+}
+
+/** Only the ownership goes home. Data that has moved away is not copied back. */
+function hasCopyAtHome(draft: Draft, { keyspace, range, to }: Return): boolean {
+  const owner = draft.cluster.nodes.get(range.ownerId ?? "");
+  const copied = draft.copies.withCopies?.(range);
+  if (owner === undefined || copied === undefined || !mayTakeForBalance(owner, to)) return false;
+  if (isAtRest(range) && !isIdle(draft, copied)) return false;
+  return heirsOf(draft.copies, keyspace, copied).some(({ nodeId }) => nodeId === to.nodeId);
+}

@@ -1,0 +1,200 @@
+/**
+ * The runs of storage nodes' processes, as one shard sees them. A run begins with a session, and
+ * ends cleanly or by a crash. A process that loses its leases and then renews again begins a new
+ * run: to its ranges, a long pause is the same as a crash.
+ */
+
+import type { Incarnation, Revision } from "../../common/base/brands.ts";
+import { nodeProfile, type RootState } from "../machine/root/state.ts";
+import type { ShardEvent } from "../machine/shard/events.ts";
+import {
+  BASE_DURATION_MS,
+  BASE_KEYSPACE_ID,
+  type Session,
+  type ShardState,
+} from "../machine/shard/state.ts";
+
+/** A session outlasts a process that has released its ranges and exited by about 10 s. */
+const FAREWELL_MS = 15_000;
+/** Log time that gains so much on the clock shows that this server is replaying the past. */
+const REPLAY_MS = 2_000;
+
+/** The shard and the registry at one moment. */
+export interface Moment {
+  readonly root: RootState;
+  readonly shard: ShardState;
+  /** On the clock of the observations. */
+  readonly nowMs: number;
+  /** The shard's log time now, which is ahead of its last entry's. */
+  readonly logTimeMs: number;
+}
+
+export interface Run {
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+  readonly openedRevision: Revision;
+  readonly startMs: number;
+  /** The name that it shares with the other nodes of its process. */
+  member: string | undefined;
+  /** When it first held a range. */
+  servingSinceMs: number | undefined;
+  /** When its last renewal was seen, and the log time of that renewal. */
+  aliveAtMs: number;
+  renewedAtMs: number;
+  /** It has announced its shutdown. The registry forgets that at the next registration. */
+  isLeaving: boolean;
+  /** When it last gave any sign of shutting down, or was being drained. */
+  farewellAtMs: number;
+  /** The log time at which a newer process of its node was found registered. */
+  replacedAtMs: number | undefined;
+  isOver: boolean;
+}
+
+/** The end of one process, with the runs of all its nodes. */
+export interface Ending {
+  readonly runs: readonly Run[];
+  readonly isClean: boolean;
+  /** The events in which it has lost ranges. Its sessions may still hold others. */
+  readonly losses: readonly ShardEvent[];
+}
+
+export class Processes {
+  /** By node id. */
+  readonly runs: Map<string, Run> = new Map();
+  #lagMs: number | undefined;
+
+  /** Whether the process was shutting down or being drained when it last gave a range up. */
+  isDeparting({ incarnation, nodeId }: Pick<Run, "incarnation" | "nodeId">): boolean {
+    const run = this.runs.get(nodeId);
+    return run?.incarnation === incarnation && hasSaidFarewell(run);
+  }
+
+  /** The first of two steps. `events` are those since the last call. */
+  noteEvents({ logTimeMs, nowMs, root }: Moment, events: readonly ShardEvent[]): void {
+    const lagMs = nowMs - logTimeMs;
+    if ((this.#lagMs ?? lagMs) - lagMs > REPLAY_MS) this.runs.clear();
+    this.#lagMs = lagMs;
+    for (const run of this.runs.values()) readRegistry(run, root, { logTimeMs, nowMs });
+    for (const { cause, changes } of events) {
+      const [first] = cause === "released" ? changes : [];
+      const { owner, successor } = first?.before ?? {};
+      const run = owner && this.runs.get(owner.nodeId);
+      if (run !== undefined && successor === undefined) run.farewellAtMs = nowMs;
+    }
+  }
+
+  /** The second step. Returns the processes that have ended, and begins the runs of new ones. */
+  advance(moment: Moment, events: readonly ShardEvent[]): Ending[] {
+    const { nowMs, shard } = moment;
+    for (const run of this.runs.values()) {
+      const session = sessionOf(shard, run);
+      if (session !== undefined && readSession(run, session, nowMs) && run.isOver)
+        this.runs.delete(run.nodeId);
+    }
+    const losses = this.#losses(moment, events);
+    const endings: Ending[] = [];
+    for (const run of this.runs.values()) {
+      if (run.isOver || (sessionOf(shard, run) !== undefined && !losses.has(run))) continue;
+      const isClean = hasSaidFarewell(run) || wasClosed(moment, run);
+      const runs = isClean ? [run] : this.#dyingWith(moment, run);
+      for (const one of runs) one.isOver = true;
+      endings.push({ runs, isClean, losses: runs.flatMap((one) => losses.get(one) ?? []) });
+    }
+    for (const run of this.runs.values()) {
+      if (sessionOf(shard, run) === undefined) this.runs.delete(run.nodeId);
+    }
+    for (const session of shard.sessions.values()) {
+      if (!this.runs.has(session.nodeId)) this.runs.set(session.nodeId, newRun(moment, session));
+    }
+    return endings;
+  }
+
+  /** A node that goes on renewing can lose leases too, but that is not the end of its run. */
+  #losses({ shard }: Moment, events: readonly ShardEvent[]): Map<Run, ShardEvent[]> {
+    const losses = new Map<Run, ShardEvent[]>();
+    for (const event of events) {
+      const { cause, changes, keyspaceId } = event;
+      const [first] = cause === "expired" || cause === "restarted" ? changes : [];
+      const owner = first?.before?.owner;
+      const run = owner && this.runs.get(owner.nodeId);
+      if (!run || run.incarnation !== owner.incarnation || changes.nodeIds === undefined) continue;
+      const leaseMs = shard.keyspaces.get(keyspaceId)?.terms.leaseDurationMs ?? Infinity;
+      const isSilent = shard.timeMs - run.renewedAtMs >= leaseMs;
+      if (isSilent || sessionOf(shard, run) === undefined)
+        losses.set(run, [...(losses.get(run) ?? []), event]);
+    }
+    return losses;
+  }
+
+  /** The nodes of one process renew at different moments, so their ends show one by one. */
+  #dyingWith({ shard }: Moment, dead: Run): readonly Run[] {
+    if (dead.member === undefined) return [dead];
+    const isRestart = (shard.sessions.get(dead.nodeId)?.incarnation ?? 0) > dead.incarnation;
+    const halfwayMs = isRestart ? Infinity : (dead.renewedAtMs + shard.timeMs) / 2;
+    return [...this.runs.values()].filter(
+      (run) => run.member === dead.member && !run.isOver && run.renewedAtMs <= halfwayMs,
+    );
+  }
+}
+
+/** The run's session, while it is open. */
+export function sessionOf({ sessions }: ShardState, run: Run): Session | undefined {
+  const session = sessions.get(run.nodeId);
+  return session?.openedRevision === run.openedRevision ? session : undefined;
+}
+
+/** How long the run is known to have held ranges. */
+export function servedMs({ aliveAtMs, servingSinceMs = aliveAtMs }: Run): number {
+  return Math.max(0, aliveAtMs - servingSinceMs);
+}
+
+function hasSaidFarewell({ aliveAtMs, farewellAtMs, isLeaving }: Run): boolean {
+  return isLeaving || aliveAtMs - farewellAtMs < FAREWELL_MS;
+}
+
+/** Only its own process can end a session before its time, unless another takes its place. */
+function wasClosed({ shard }: Moment, { nodeId, renewedAtMs }: Run): boolean {
+  return !shard.sessions.has(nodeId) && shard.timeMs < renewedAtMs + BASE_DURATION_MS;
+}
+
+function newRun(moment: Moment, session: Session): Run {
+  const { incarnation, nodeId, openedRevision } = session;
+  const run: Run = {
+    nodeId,
+    incarnation,
+    openedRevision,
+    startMs: moment.nowMs,
+    member: undefined,
+    servingSinceMs: undefined,
+    aliveAtMs: moment.nowMs,
+    renewedAtMs: 0,
+    isLeaving: false,
+    farewellAtMs: -Infinity,
+    replacedAtMs: undefined,
+    isOver: false,
+  };
+  readRegistry(run, moment.root, moment);
+  readSession(run, session, moment.nowMs);
+  return run;
+}
+
+function readRegistry(run: Run, root: RootState, now: Pick<Moment, "logTimeMs" | "nowMs">): void {
+  const registered = root.nodes.get(run.nodeId)?.incarnation ?? 0;
+  if (registered > run.incarnation) run.replacedAtMs ??= now.logTimeMs;
+  const { isDrained, isLeaving } = nodeProfile(root, run.nodeId);
+  if (isDrained) run.farewellAtMs = now.nowMs;
+  if (registered !== run.incarnation) return;
+  run.member = root.nodeMembers.get(run.nodeId);
+  run.isLeaving = isLeaving;
+}
+
+/** Returns whether the session has been renewed since it was last read. */
+function readSession(run: Run, { held, standings }: Session, nowMs: number): boolean {
+  if (run.servingSinceMs === undefined && held.toValues().some(({ size }) => size > 0))
+    run.servingSinceMs = nowMs;
+  const renewedAtMs = (standings.get(BASE_KEYSPACE_ID)?.deadlineMs ?? 0) - BASE_DURATION_MS;
+  if (renewedAtMs <= run.renewedAtMs) return false;
+  run.renewedAtMs = renewedAtMs;
+  run.aliveAtMs = nowMs;
+  return true;
+}

@@ -1,0 +1,29 @@
+/**
+ * Keeps the shard's list of the nodes that inherit no ranges at a restart (law 44) equal to the
+ * nodes whose crashes the leader is watching.
+ */
+
+import type { ViewSource } from "../../../balancer/view.ts";
+import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
+import { type BarInheritance, barOf, NO_BAR } from "../../../machine/shard/grants/inheritance.ts";
+import type { Keyspace } from "../../../machine/shard/state.ts";
+
+/** With more nodes crashing than this, the release is at fault, and moving ranges does not help. */
+const NODES_MAX = 1_000;
+
+/** Returns the command that is due, if one is. */
+export function nextBar(
+  { observations, root, shard }: ViewSource,
+  automatic: readonly Keyspace[],
+): BarInheritance[] {
+  if (root.version < GROWTH_VERSION) return [];
+  const watched = automatic.length === 0 ? [] : observations.blame.watchedNodeIds();
+  const nodeIds = watched.slice(0, NODES_MAX).toSorted(compareStrings);
+  const keyspaceIds = automatic.map(({ terms }) => terms.keyspaceId);
+  const [wanted, present] = [nodeIds.length === 0 ? NO_BAR : { nodeIds, keyspaceIds }, barOf(shard)];
+  const isSame =
+    wanted.nodeIds.join() === present.nodeIds.join() &&
+    wanted.keyspaceIds.join() === present.keyspaceIds.join();
+  return isSame ? [] : [{ kind: "barInheritance", ...wanted }];
+}
