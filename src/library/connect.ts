@@ -3,6 +3,7 @@
  * each node's data directory, and the process's own clocks and signals.
  */
 
+import { randomUUID } from "node:crypto";
 import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
@@ -77,6 +78,7 @@ export function connect(
     timers: processTimers,
     agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
     tls: files,
+    member: randomUUID(),
     openNodeData,
     openTransfer: (address, serve, ...rest) => openTransfer(address, serve, files, ...rest),
     startRenewalThread: () => startRenewalThread(servers, { tls }),

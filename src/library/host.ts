@@ -24,6 +24,8 @@ export interface Host {
   readonly tls?: TlsFiles | undefined;
   /** Writes to `connect`'s option `logger`. */
   readonly log?: Log | undefined;
+  /** The member name that this connection's workers state. No other connection has it. */
+  readonly member?: string | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */

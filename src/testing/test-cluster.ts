@@ -72,6 +72,7 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
         clock,
         timers,
         agent: http.agent(),
+        member: `connection-${connections.length + 1}`,
         openNodeData: (dataDir) => directories.open(dataDir),
         openTransfer: transfers.open,
         startRenewalThread: () => undefined,

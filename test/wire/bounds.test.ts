@@ -209,6 +209,8 @@ const OWNERSHIP: readonly Case[] = [
   ["register", { addresses: ["h:1", ""] }, "addresses[1]"],
   ["register", { addresses: ["h".repeat(257)] }, "addresses[0]"],
   ["register", { addresses: ["h 1"] }, "addresses[0]"],
+  ["register", { member: "a b" }, "member"],
+  ["register", { member: "m".repeat(65) }, "member"],
   ["register", { zone: "a b" }, "zone"],
   ["register", { zone: longName }, "zone"],
   ["register", { labels: Object.fromEntries(many(33, (at) => [`l${at}`, ""])) }, "labels"],

@@ -13,10 +13,11 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
   const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
+  const { member } = options;
   const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
   const register = (): Promise<RegisterAnswer> =>
     client.ownership.register(
-      { ...request, severalShards: true, ...(options.users && { reportsReadiness: true }) },
+      { ...request, member, severalShards: true, ...(options.users && { reportsReadiness: true }) },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
   return register().catch((error: unknown) => {

@@ -41,6 +41,11 @@ export interface SeatOptions extends WaitOptions {
   /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;
   /**
+   * 1 to 64 of [A-Za-z0-9_.-]. Nodes that state the same name run in one process, and automatic
+   * placement counts them as one member for balance and for crashes. Default: none.
+   */
+  readonly member?: string | undefined;
+  /**
    * The `start` of the open data directory. Without it, a restarted process waits until its
    * predecessor's leases have expired.
    */
@@ -116,6 +121,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   reportLoad: true,
   maxRequestsPerSecond: true,
   keyspaces: true,
+  member: true,
   start: true,
   voidProof: true,
   clock: true,

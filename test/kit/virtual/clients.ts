@@ -130,7 +130,7 @@ export function clientOf(
   return new Client({ endpoints, channels, clock, timers: clock, prng, ...more });
 }
 
-/** The library as `connect` gives it, without threads, signals or sockets. */
+/** The library as `connect` gives it, without threads, signals, sockets or a `member` name. */
 export function cadastreOf(client: Client, clock: Time, more: Partial<Host> = {}): Cadastre {
   return new Cadastre({
     client,

@@ -346,6 +346,8 @@ export const SAMPLES: Samples = {
         zone: fc.oneof(name, fc.constant("")),
         labels,
         capacity: whole<number>(),
+        member: orNone(name),
+        exclusiveAddress: fc.constantFrom(true, undefined),
         start: fc.option(
           fc.record({
             bootId: fc.stringMatching(/^[0-9a-f]{32}$/),

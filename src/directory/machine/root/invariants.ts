@@ -73,6 +73,9 @@ export function checkRoot(state: RootState): void {
     assert(predecessor < incarnation, "MR3: a predecessor registered before");
     assert(provenSince <= incarnation && provenSince > 0, "MR3: a chain of proofs has a beginning");
   }
+  for (const nodeId of state.nodeMembers.keys()) {
+    assert(state.nodes.has(nodeId), "MR3: only a registered node has a member name");
+  }
   checkShards(state);
   let bytes = 0;
   for (const node of state.nodes.values()) {

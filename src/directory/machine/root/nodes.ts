@@ -3,12 +3,8 @@
  * removal (laws 13 and 33). Sessions and leases live in the shards.
  */
 
-import type { Incarnation, Revision } from "../../../common/base/brands.ts";
-import {
-  COPIES_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
+import type { Incarnation } from "../../../common/base/brands.ts";
+import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -23,8 +19,15 @@ import { addressChangeCodec, type SetAddresses } from "../common/address-change.
 import { mapTable, perState } from "../common/snapshot/table.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
+import { REGISTER_NODE_FORMS, type RegisterNode } from "./register-node.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
-import { nodesTable, profilesTable, registrationBytes, reportingTable } from "./stored-nodes.ts";
+import {
+  membersTable,
+  nodesTable,
+  profilesTable,
+  registrationBytes,
+  reportingTable,
+} from "./stored-nodes.ts";
 import {
   type Label,
   labelCodec,
@@ -32,7 +35,6 @@ import {
   type NodeRecord,
   nodeRecordCodec,
   type ProcessStart,
-  processStartCodec,
 } from "./types.ts";
 
 declare module "./commands.ts" {
@@ -42,24 +44,6 @@ declare module "./commands.ts" {
       result: NodeRegistered | NodeUpdated | { readonly kind: "tooManyLabels" };
     };
   }
-}
-
-/** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
-export interface RegisterNode {
-  readonly kind: "registerNode";
-  readonly nodeId: string;
-  readonly dataUuid: string;
-  readonly start: ProcessStart | undefined;
-  readonly addresses: readonly string[];
-  readonly zone: string;
-  readonly labels: readonly Label[];
-  readonly capacity: number;
-  /** The keyspaces that it serves; undefined: all. From cluster version 2. */
-  readonly keyspaces?: readonly string[] | undefined;
-  /** From cluster version 4. */
-  readonly reportsReadiness?: boolean | undefined;
-  /** The rebinding that every shard has confirmed (rebinding.ts). From cluster version 4. */
-  readonly rebinding?: Revision | undefined;
 }
 
 /**
@@ -116,15 +100,6 @@ export const NODES_MAX = 10_000;
 export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
 
 const incarnation = brandedUint<Incarnation>();
-const registration = {
-  nodeId: text,
-  dataUuid: text,
-  start: optional(processStartCodec),
-  addresses: list(text),
-  zone: text,
-  labels: list(labelCodec),
-  capacity: uint,
-};
 
 const overrides = {
   setLabels: list(labelCodec),
@@ -146,41 +121,7 @@ const overridesTable = mapTable({
 
 export const NODES: RootFeature<"nodes"> = {
   commands: {
-    registerNode: {
-      tag: 4,
-      fields: struct(registration),
-      later: [
-        {
-          tag: 12,
-          version: PLACEMENT_VERSION,
-          when: "keyspaces",
-          fields: struct({ ...registration, keyspaces: list(text) }),
-        },
-        {
-          tag: 150,
-          version: COPIES_VERSION,
-          when: "reportsReadiness",
-          fields: struct({
-            ...registration,
-            keyspaces: optional(list(text)),
-            reportsReadiness: bool,
-          }),
-        },
-        {
-          tag: 151,
-          version: COPIES_VERSION,
-          when: "rebinding",
-          fields: struct({
-            ...registration,
-            keyspaces: optional(list(text)),
-            reportsReadiness: optional(bool),
-            rebinding: brandedUint<Revision>(),
-          }),
-        },
-      ],
-      asRequested: (command) => ({ ...command, reportsReadiness: undefined, rebinding: undefined }),
-      apply: registerNode,
-    },
+    registerNode: { ...REGISTER_NODE_FORMS, apply: registerNode },
     setAddresses: { tag: 9, fields: addressChangeCodec, apply: setAddresses },
     updateNode: {
       tag: 20,
@@ -206,12 +147,12 @@ export const NODES: RootFeature<"nodes"> = {
     tooManyLabels: { tag: 21, fields: struct({}) },
     nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
   },
-  tables: [nodesTable, profilesTable, overridesTable, reportingTable],
+  tables: [nodesTable, profilesTable, overridesTable, reportingTable, membersTable],
 };
 
 function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
   const command = overridden(stated, overridesOf(state).get(stated.nodeId));
-  const { kind: _, keyspaces = [], rebinding, reportsReadiness, ...facts } = command;
+  const { kind: _, keyspaces = [], member, rebinding, reportsReadiness, ...facts } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
   const isSameData = known?.dataUuid === dataUuid;
@@ -233,6 +174,8 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   rebindingsOf(state).delete(nodeId);
   if (reportsReadiness === true) state.reportingNodes.set(nodeId, nodeId);
   else state.reportingNodes.delete(nodeId);
+  if (member === undefined) state.nodeMembers.delete(nodeId);
+  else state.nodeMembers.set(nodeId, member);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
 }
@@ -339,6 +282,7 @@ function removeNode(
   state.nodeProfiles.delete(nodeId);
   state.addressSequences.delete(nodeId);
   state.reportingNodes.delete(nodeId);
+  state.nodeMembers.delete(nodeId);
   rebindingsOf(state).delete(nodeId);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };

@@ -2,7 +2,11 @@
  * The registry of storage nodes in a snapshot, and what its entries weigh in memory.
  */
 
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../common/base/codec.ts";
 import type { FrozenMap } from "../../../common/base/collections/ordered-map.ts";
 import { isAboveAll, lastOf, mapTable, type Table, table } from "../common/snapshot/table.ts";
@@ -49,6 +53,15 @@ export const reportingTable: Table<RootState> = mapTable({
   version: COPIES_VERSION,
   map: (state: RootState) => state.reportingNodes,
   key: (nodeId: string) => nodeId,
+  value: text,
+  loaded: (state, nodeId) => (state.nodes.has(nodeId) ? undefined : "a node is missing"),
+});
+
+export const membersTable: Table<RootState> = mapTable({
+  tag: 220,
+  version: GROWTH_VERSION,
+  map: (state: RootState) => state.nodeMembers,
+  key: text,
   value: text,
   loaded: (state, nodeId) => (state.nodes.has(nodeId) ? undefined : "a node is missing"),
 });

@@ -4,9 +4,14 @@
 
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import { fitsRegistry, type RegisterNode } from "../../../machine/root/nodes.ts";
+import { fitsRegistry } from "../../../machine/root/nodes.ts";
+import type { RegisterNode } from "../../../machine/root/register-node.ts";
 import { rebindingsOf } from "../../../machine/root/rebinding.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -72,7 +77,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
-  { keyspaces = [], reportsReadiness, requestId }: api.RegisterRequest,
+  { keyspaces = [], member, reportsReadiness, requestId }: api.RegisterRequest,
   stated: RegisterNode,
   context: CallContext,
 ): ReturnType<typeof askRoot> {
@@ -88,7 +93,13 @@ async function submitRegistration(
     ? await prepareRebinding(groups, known, keyspaces, context)
     : ok(undefined);
   if (!rebinding.ok) return rebinding;
-  const command = { ...stated, reportsReadiness, rebinding: rebinding.value };
+  const hasMember = groups.rootState.version >= GROWTH_VERSION && member !== "";
+  const command = {
+    ...stated,
+    reportsReadiness,
+    rebinding: rebinding.value,
+    member: hasMember ? member : undefined,
+  };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));
 }

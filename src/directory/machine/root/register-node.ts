@@ -1,0 +1,93 @@
+/**
+ * The command that registers a storage node, and its forms in the log. nodes.ts applies it.
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../common/base/cluster-version.ts";
+import {
+  bool,
+  brandedUint,
+  list,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../common/base/codec.ts";
+import type { CommandDeclaration } from "../common/feature.ts";
+import { type Label, labelCodec, type ProcessStart, processStartCodec } from "./types.ts";
+
+/** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
+export interface RegisterNode {
+  readonly kind: "registerNode";
+  readonly nodeId: string;
+  readonly dataUuid: string;
+  readonly start: ProcessStart | undefined;
+  readonly addresses: readonly string[];
+  readonly zone: string;
+  readonly labels: readonly Label[];
+  readonly capacity: number;
+  /** The keyspaces that it serves; undefined: all. From cluster version 2. */
+  readonly keyspaces?: readonly string[] | undefined;
+  /** From cluster version 4. */
+  readonly reportsReadiness?: boolean | undefined;
+  /** The rebinding that every shard has confirmed (rebinding.ts). From cluster version 4. */
+  readonly rebinding?: Revision | undefined;
+  /** The name that the nodes of one process share. From cluster version 5. */
+  readonly member?: string | undefined;
+}
+
+const revision = brandedUint<Revision>();
+const registration = {
+  nodeId: text,
+  dataUuid: text,
+  start: optional(processStartCodec),
+  addresses: list(text),
+  zone: text,
+  labels: list(labelCodec),
+  capacity: uint,
+};
+const withKeyspaces = { ...registration, keyspaces: optional(list(text)) };
+const withReadiness = { ...withKeyspaces, reportsReadiness: optional(bool) };
+const withRebinding = { ...withReadiness, rebinding: optional(revision) };
+
+/** The server fills these in, or drops them, by the cluster's state and version. */
+const UNREQUESTED = { reportsReadiness: undefined, rebinding: undefined, member: undefined };
+
+export const REGISTER_NODE_FORMS: Omit<
+  CommandDeclaration<never, never, RegisterNode, never>,
+  "apply"
+> = {
+  tag: 4,
+  fields: struct(registration),
+  later: [
+    {
+      tag: 12,
+      version: PLACEMENT_VERSION,
+      when: "keyspaces",
+      fields: struct({ ...registration, keyspaces: list(text) }),
+    },
+    {
+      tag: 150,
+      version: COPIES_VERSION,
+      when: "reportsReadiness",
+      fields: struct({ ...withKeyspaces, reportsReadiness: bool }),
+    },
+    {
+      tag: 151,
+      version: COPIES_VERSION,
+      when: "rebinding",
+      fields: struct({ ...withReadiness, rebinding: revision }),
+    },
+    {
+      tag: 220,
+      version: GROWTH_VERSION,
+      when: "member",
+      fields: struct({ ...withRebinding, member: text }),
+    },
+  ],
+  asRequested: (command) => ({ ...command, ...UNREQUESTED }),
+};
