@@ -115,6 +115,17 @@ test("a split or merge ends the old calls before the new ones begin, and ends th
   expect([overlaps, app.warnings]).toEqual([[], []]);
 });
 
+test("a call is told the number of partitions, for as long as it is told its own", async () => {
+  const { app, running, start, until } = await workers({ splitAt: ["g", "p"] });
+  const told = () => [...running.keys()].map((one) => `${one.partition} of ${one.partitions}`);
+  await start("a");
+  await until("aaa");
+  expect(new Set(told())).toEqual(new Set(["0 of 3", "1 of 3", "2 of 3"]));
+  await app.split("t");
+  await until("aaaa");
+  expect(told().slice(2)).toEqual(["undefined of undefined", "undefined of undefined"]);
+});
+
 test("bad arguments are refused with a remedy", async () => {
   const { app, start } = await workers({ data: "local" });
   await expect(start("a")).rejects.toThrow('create it with data "none" or "shared"');

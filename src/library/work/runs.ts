@@ -30,6 +30,8 @@ const LEASE_LOOK_MS = 20;
 export interface WorkContext {
   /** The range's number, from 0 in key order. undefined: ranges have been split or merged. */
   readonly partition: number | undefined;
+  /** How many partitions the keyspace has. undefined exactly when `partition` is. */
+  readonly partitions: number | undefined;
   readonly range: OwnedRange;
   /** Pass it to your store, which must reject an epoch older than it has seen. */
   readonly fenceToken: FenceToken;
@@ -42,13 +44,15 @@ export interface WorkContext {
 /** The function that a worker runs for each range that it owns. Its promise is awaited. */
 export type WorkFunction = (context: WorkContext) => unknown;
 
+type Numbering = Pick<WorkContext, "partition" | "partitions">;
+
 export interface RunsParts {
   readonly work: WorkFunction;
   readonly clock: Clock;
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */
   readonly releaseMs: number;
-  readonly partitionOf: (range: OwnedRange, stopping: AbortSignal) => Promise<number | undefined>;
+  readonly numberingOf: (range: OwnedRange, stopping: AbortSignal) => Promise<Numbering>;
   readonly mayStart: (range: OwnedRange) => boolean;
   readonly onFailure: (range: OwnedRange, failure: PreparationFailure | undefined) => void;
   readonly onReshaped: () => void;
@@ -114,14 +118,14 @@ export class Runs implements RangeParticipant {
   }
 
   async #run(range: OwnedRange, signals: Pick<WorkContext, "signal" | "stopping">): Promise<void> {
-    const { clock, mayStart, onFailure, partitionOf, timers, warn, work } = this.#parts;
+    const { clock, mayStart, numberingOf, onFailure, timers, warn, work } = this.#parts;
     const { stopping } = signals;
     const isStopping = (): boolean => stopping.aborted;
     const later = (ms: number, run: () => void, signal: AbortSignal): void =>
       void sleep(timers, ms, signal).then(() => signal.aborted || run());
     await this.#awaitEarlier(range, stopping);
     const context = {
-      partition: await partitionOf(range, stopping),
+      ...(await numberingOf(range, stopping)),
       range,
       fenceToken: range.fenceToken,
       ...signals,

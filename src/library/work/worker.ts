@@ -91,14 +91,15 @@ function attachRuns(
     timers,
     releaseMs,
     warn,
-    partitionOf: async (range, stopping) => {
+    numberingOf: async (range, stopping) => {
       await keyspaces.whenFresh();
       // Work must not start without its number merely because a shard of the keyspace is silent.
       while (keyspaces.get(range.keyspace)?.uncounted === true && !stopping.aborted) {
         await keyspaces.refreshLater();
       }
       const record = keyspaces.get(range.keyspace);
-      return record && partitionOf(record, range);
+      const partition = record && partitionOf(record, range);
+      return { partition, partitions: partition === undefined ? undefined : record?.partitions };
     },
     mayStart: ({ keyspace, rangeId, span }) =>
       node.seat.isHeld(keyspace, span.startKey) && ranges.inUse(rangeId)?.status.closedCount === 0,
