@@ -3,6 +3,7 @@
  * each node's data directory, and the process's own clocks and signals.
  */
 
+import cluster from "node:cluster";
 import { randomUUID } from "node:crypto";
 import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
@@ -79,6 +80,7 @@ export function connect(
     agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
     tls: files,
     member: randomUUID(),
+    sharesPorts: cluster.isWorker,
     openNodeData,
     openTransfer: (address, serve, ...rest) => openTransfer(address, serve, files, ...rest),
     startRenewalThread: () => startRenewalThread(servers, { tls }),

@@ -26,6 +26,8 @@ export interface Host {
   readonly log?: Log | undefined;
   /** The member name that this connection's workers state. No other connection has it. */
   readonly member?: string | undefined;
+  /** The process is a `node:cluster` worker, so other processes may listen on its ports. */
+  readonly sharesPorts?: boolean | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */

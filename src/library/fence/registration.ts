@@ -4,25 +4,63 @@
  */
 
 import { CoordinationError } from "../client/errors.ts";
+import { sleep } from "../client/wait.ts";
 import type { RegisterAnswer } from "../../common/wire/api.ts";
 import type { SeatOptions } from "./seat-options.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;
+/** With less time left, another attempt might end in a timeout that hides the cause. */
+const ATTEMPT_MS = 3_000;
 
 export async function registerProcess(options: SeatOptions): Promise<RegisterAnswer> {
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
   const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
-  const { member } = options;
-  const endMs = clock.nowMs() + (options.registerDeadlineMs ?? REGISTER_DEADLINE_MS);
-  const register = (): Promise<RegisterAnswer> =>
+  const { exclusiveAddress, member } = options;
+  const more = { exclusiveAddress, member, ...(options.users && { reportsReadiness: true }) };
+  const register = (endMs: number): Promise<RegisterAnswer> =>
     client.ownership.register(
-      { ...request, member, severalShards: true, ...(options.users && { reportsReadiness: true }) },
+      { ...request, severalShards: true, ...more },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
-  return register().catch((error: unknown) => {
-    // A server that has just started tells an old revision, and the request's id is made from it.
-    if (error instanceof CoordinationError && error.reason === "EXPIRED_ID") return register();
-    throw error;
-  });
+  return outlastingDeadHolder(options, (endMs) =>
+    register(endMs).catch((error: unknown) => {
+      // A server that has just started tells an old revision, and the request's id is made from it.
+      if (error instanceof CoordinationError && error.reason === "EXPIRED_ID")
+        return register(endMs);
+      throw error;
+    }),
+  );
+}
+
+/**
+ * A worker that replaces a crashed one finds its address taken until the old session ends. Throwing
+ * at once would restart it in a loop, so it waits, and throws when the holder renews its session.
+ * That is a mistake in the setup, which `wait` must not turn into a silent hang.
+ */
+async function outlastingDeadHolder(
+  { clock, onWait, registerDeadlineMs = REGISTER_DEADLINE_MS, signal, timers, wait }: SeatOptions,
+  register: (endMs: number) => Promise<RegisterAnswer>,
+): Promise<RegisterAnswer> {
+  const remainingMsOf = new Map<string | undefined, number>();
+  const endMs = clock.nowMs() + registerDeadlineMs;
+  for (;;) {
+    try {
+      return await register(wait === true ? clock.nowMs() + registerDeadlineMs : endMs);
+    } catch (error) {
+      if (!(error instanceof CoordinationError) || !isAddressTaken(error)) throw error;
+      const { metadata, retryAfterMs = 0 } = error.refusal;
+      const remainingMs = Number(metadata["session_remaining_ms"]);
+      const hasRenewed = remainingMs > (remainingMsOf.get(metadata["subject"]) ?? Infinity);
+      const isLate = wait !== true && clock.nowMs() + retryAfterMs + ATTEMPT_MS > endMs;
+      if (hasRenewed || isLate) throw error;
+      if (wait === true) onWait?.(error);
+      remainingMsOf.set(metadata["subject"], remainingMs);
+      await sleep(timers, retryAfterMs, signal);
+    }
+  }
+}
+
+function isAddressTaken({ reason, refusal }: CoordinationError): boolean {
+  return reason === "ALREADY_EXISTS" && refusal.metadata["cause"] === "address";
 }

@@ -30,6 +30,11 @@ export interface SeatOptions extends WaitOptions {
   readonly dataUuid: string;
   /** Up to 8 addresses. Clients use the first. A node that serves no requests needs none. */
   readonly addresses: readonly string[];
+  /**
+   * Throws ALREADY_EXISTS, also with `wait`, if another running node has one of the addresses. It
+   * waits for the session of a dead one to end. Ignored below cluster version 5. Default: false.
+   */
+  readonly exclusiveAddress?: boolean | undefined;
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
@@ -115,6 +120,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   nodeId: true,
   dataUuid: true,
   addresses: true,
+  exclusiveAddress: true,
   zone: true,
   labels: true,
   capacity: true,

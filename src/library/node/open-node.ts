@@ -89,6 +89,7 @@ export async function openNode<Node>(
       reportLoad: measures !== undefined,
       measures,
       addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
+      exclusiveAddress: (host.sharesPorts === true && !hooks.isWorker) || undefined,
       member: hooks.isWorker ? host.member : undefined,
       epochs: options.epochs ?? data,
       users: life,

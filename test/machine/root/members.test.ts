@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { decode, encode } from "../../../src/common/base/codec.ts";
+import { startingHolder } from "../../../src/directory/machine/root/address-claims.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
 import { checkRoot } from "../../../src/directory/machine/root/invariants.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
@@ -43,6 +44,20 @@ test("a name keeps its bytes in the log, beside every earlier field", () => {
   expect(bytesToHex(bytes)).toBe("dc" + "016101750000000001" + "0101016b" + "0101" + "0107016d");
   expect(decode(ROOT.commandCodec, bytes)).toEqual({ ok: true, value: command });
   expect([command, registration(undefined)].map((one) => ROOT.versionOf(one))).toEqual([5, 1]);
+});
+
+test("an exclusive address keeps its bytes in the log, and its time in a snapshot", () => {
+  const command = { ...registration(undefined), addresses: ["h:1"], exclusiveAddress: true };
+  const bytes = encode(ROOT.commandCodec, command);
+  expect(bytesToHex(bytes)).toBe("dd" + "0161017500" + "0103683a31" + "000001" + "0000000001");
+  expect(ROOT.versionOf(command)).toBe(5);
+  const root = rootWithMember();
+  root.apply(command);
+  const { result } = root.apply({ ...command, nodeId: "b" });
+  expect(result).toEqual({ kind: "addressTaken", address: "h:1", nodeId: "a" });
+  const copy = new RootMachine();
+  expect(restore(copy, snapshotOf(root.machine)).ok).toBe(true);
+  expect(startingHolder(copy.state, { ...command, nodeId: "b" })).toEqual(result);
 });
 
 test("a name keeps its bytes in a snapshot", () => {

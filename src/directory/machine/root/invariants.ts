@@ -12,6 +12,7 @@ import {
   type MemoryPicture,
   pictureOfMemory,
 } from "../common/requests/request-checks.ts";
+import { claimTimesOf } from "./address-claims.ts";
 import type { RootResult } from "./commands.ts";
 import { registryBytesOf } from "./nodes.ts";
 import { rebindingsOf } from "./rebinding.ts";
@@ -73,8 +74,8 @@ export function checkRoot(state: RootState): void {
     assert(predecessor < incarnation, "MR3: a predecessor registered before");
     assert(provenSince <= incarnation && provenSince > 0, "MR3: a chain of proofs has a beginning");
   }
-  for (const nodeId of state.nodeMembers.keys()) {
-    assert(state.nodes.has(nodeId), "MR3: only a registered node has a member name");
+  for (const nodeId of [...state.nodeMembers.keys(), ...claimTimesOf(state).keys()]) {
+    assert(state.nodes.has(nodeId), "MR3: only a registered node has a member name or a claim");
   }
   checkShards(state);
   let bytes = 0;

@@ -17,6 +17,13 @@ import {
 import { compareStrings, stringMap } from "../../../common/base/collections/ordered-map.ts";
 import { addressChangeCodec, type SetAddresses } from "../common/address-change.ts";
 import { mapTable, perState } from "../common/snapshot/table.ts";
+import {
+  type AddressTaken,
+  claimTimesOf,
+  claimTimesTable,
+  noteClaim,
+  startingHolder,
+} from "./address-claims.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
 import { REGISTER_NODE_FORMS, type RegisterNode } from "./register-node.ts";
@@ -41,7 +48,7 @@ declare module "./commands.ts" {
   interface RootFeatures {
     nodes: {
       command: RegisterNode | SetAddresses | UpdateNode | DrainNode | RemoveNode;
-      result: NodeRegistered | NodeUpdated | { readonly kind: "tooManyLabels" };
+      result: NodeRegistered | NodeUpdated | AddressTaken | { readonly kind: "tooManyLabels" };
     };
   }
 }
@@ -144,21 +151,39 @@ export const NODES: RootFeature<"nodes"> = {
   },
   results: {
     nodeRegistered: { tag: 3, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
+    addressTaken: { tag: 220, fields: struct({ address: text, nodeId: text }) },
     tooManyLabels: { tag: 21, fields: struct({}) },
     nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
   },
-  tables: [nodesTable, profilesTable, overridesTable, reportingTable, membersTable],
+  tables: [
+    nodesTable,
+    profilesTable,
+    overridesTable,
+    reportingTable,
+    membersTable,
+    claimTimesTable,
+  ],
 };
 
 function registerNode(state: RootState, events: RootEvent[], stated: RegisterNode): RootResult {
   const command = overridden(stated, overridesOf(state).get(stated.nodeId));
-  const { kind: _, keyspaces = [], member, rebinding, reportsReadiness, ...facts } = command;
+  const {
+    kind: _,
+    exclusiveAddress,
+    keyspaces = [],
+    member,
+    rebinding,
+    reportsReadiness,
+    ...facts
+  } = command;
   const { nodeId, dataUuid } = facts;
   const known = state.nodes.get(nodeId);
   const isSameData = known?.dataUuid === dataUuid;
   const mayRebind =
     rebinding !== undefined && rebinding === rebindingsOf(state).get(nodeId)?.revision;
   if (known !== undefined && !isSameData && !mayRebind) return refuse("nodeIdTaken", nodeId);
+  const holder = exclusiveAddress === true ? startingHolder(state, command) : undefined;
+  if (holder !== undefined) return holder;
   // Servers of version 1 apply it regardless. Until they are gone, only the proposer checks.
   const isLimited = state.version >= PLACEMENT_VERSION;
   if (isLimited && !fitsRegistry(state, command)) return refuse("registryFull", nodeId);
@@ -176,6 +201,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   else state.reportingNodes.delete(nodeId);
   if (member === undefined) state.nodeMembers.delete(nodeId);
   else state.nodeMembers.set(nodeId, member);
+  noteClaim(state, command);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
 }
@@ -283,6 +309,7 @@ function removeNode(
   state.addressSequences.delete(nodeId);
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
+  claimTimesOf(state).delete(nodeId);
   rebindingsOf(state).delete(nodeId);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };

@@ -38,6 +38,8 @@ export interface RegisterNode {
   readonly rebinding?: Revision | undefined;
   /** The name that the nodes of one process share. From cluster version 5. */
   readonly member?: string | undefined;
+  /** Refused while a starting node has one of the addresses. From cluster version 5. */
+  readonly exclusiveAddress?: boolean | undefined;
 }
 
 const revision = brandedUint<Revision>();
@@ -55,7 +57,12 @@ const withReadiness = { ...withKeyspaces, reportsReadiness: optional(bool) };
 const withRebinding = { ...withReadiness, rebinding: optional(revision) };
 
 /** The server fills these in, or drops them, by the cluster's state and version. */
-const UNREQUESTED = { reportsReadiness: undefined, rebinding: undefined, member: undefined };
+const UNREQUESTED = {
+  reportsReadiness: undefined,
+  rebinding: undefined,
+  member: undefined,
+  exclusiveAddress: undefined,
+};
 
 export const REGISTER_NODE_FORMS: Omit<
   CommandDeclaration<never, never, RegisterNode, never>,
@@ -87,6 +94,12 @@ export const REGISTER_NODE_FORMS: Omit<
       version: GROWTH_VERSION,
       when: "member",
       fields: struct({ ...withRebinding, member: text }),
+    },
+    {
+      tag: 221,
+      version: GROWTH_VERSION,
+      when: "exclusiveAddress",
+      fields: struct({ ...withRebinding, member: optional(text), exclusiveAddress: bool }),
     },
   ],
   asRequested: (command) => ({ ...command, ...UNREQUESTED }),

@@ -32,6 +32,7 @@ import {
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
+import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { explainRace, prepareRebinding } from "./rebinding.ts";
 
 export const register: Handler<"register"> = async (groups, request, context) => {
@@ -62,6 +63,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
   const answered = await submitRegistration(groups, request, command, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
+  if (result.kind === "addressTaken") return failed(refuseAddress(result, 0));
   if (result.kind !== "nodeRegistered") return failed(unexpected(result.kind));
   const { incarnation, predecessor, provenSince } = result.node;
   return ok({
@@ -77,7 +79,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
-  { keyspaces = [], member, reportsReadiness, requestId }: api.RegisterRequest,
+  { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId }: api.RegisterRequest,
   stated: RegisterNode,
   context: CallContext,
 ): ReturnType<typeof askRoot> {
@@ -87,18 +89,22 @@ async function submitRegistration(
   if (unread !== undefined) return failed(unread);
   if (groups.rootState.version < COPIES_VERSION)
     return await askRoot(groups, { requestId, command: stated }, context);
+  const hasGrowth = groups.rootState.version >= GROWTH_VERSION;
+  const isExclusive = hasGrowth && exclusiveAddress === true;
+  const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
+  if (taken !== undefined) return failed(taken);
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
   const rebinding = isOther
     ? await prepareRebinding(groups, known, keyspaces, context)
     : ok(undefined);
   if (!rebinding.ok) return rebinding;
-  const hasMember = groups.rootState.version >= GROWTH_VERSION && member !== "";
   const command = {
     ...stated,
     reportsReadiness,
     rebinding: rebinding.value,
-    member: hasMember ? member : undefined,
+    member: hasGrowth && member !== "" ? member : undefined,
+    exclusiveAddress: isExclusive || undefined,
   };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));

@@ -1,0 +1,83 @@
+// Workers of node:cluster that join with one address.
+import { expect, test, vi } from "vitest";
+import type { GroupId } from "../../../src/common/base/brands.ts";
+import type { JoinOptions } from "../../../src/index.ts";
+import { cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
+import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { there } from "../../there.ts";
+
+const TAKEN = { reason: "ALREADY_EXISTS", refusal: { field: "addresses" } };
+
+async function workers(options: VirtualClusterOptions = {}) {
+  const nodes = await VirtualNodes.with([], {}, { count: 1, ...options });
+  const clients = new VirtualClients(nodes.cluster);
+  const join = (id: string, more: Partial<JoinOptions> = {}) => {
+    const cadastre = cadastreOf(clients.client(id), nodes.cluster.clock, { sharesPorts: true });
+    return cadastre.join({ id, address: "host:80", keyspaces: ["kv"], ...more });
+  };
+  return { nodes, join, nowMs: () => nodes.cluster.clock.nowMs() };
+}
+
+test("of workers that start together exactly one joins, and the others are told why", async () => {
+  const { join, nodes, nowMs } = await workers({ count: 3 });
+  const startMs = nowMs();
+  const outcomes = await nodes.run(Promise.allSettled(["a", "b", "c", "d"].map((id) => join(id))));
+  const errors = outcomes.flatMap((one) => (one.status === "rejected" ? [one.reason] : []));
+  expect(errors).toMatchObject([TAKEN, TAKEN, TAKEN]);
+  expect(String(errors[0])).toMatch(/node \w already has the address host:80, .* its own port/);
+  expect(nodes.cluster.root.nodes.size).toBe(1);
+  expect(nowMs() - startMs).toBeLessThan(2_000);
+});
+
+test.each([false, true])("a running node keeps its address, with wait %s", async (wait) => {
+  const { join, nodes } = await workers();
+  await nodes.join("a", { address: "host:80" });
+  await nodes.pass(6_000);
+  expect(await nodes.error(join("b", { wait, address: "https://HOST:80" }))).toMatchObject(TAKEN);
+  await nodes.run(join("b", { address: "host:81" }));
+});
+
+test.each([false, true])("a crashed node is outlasted, with wait %s", async (wait) => {
+  const { join, nodes, nowMs } = await workers();
+  const first = await nodes.run(join("a"));
+  await nodes.pass(6_000);
+  await nodes.run(first.abandon());
+  const listed = await nodes.run(nodes.client.directory.listNodes({}));
+  const endMs = nowMs() + (there(listed.nodes[0]).sessionRemainingMs ?? 0);
+  const onWait = vi.fn<() => void>();
+  await nodes.run(join("b", { wait, onWait }));
+  expect(nowMs() - endMs).toBeGreaterThan(-100);
+  expect(nowMs() - endMs).toBeLessThan(700);
+  expect(onWait.mock.calls.length > 0).toBe(wait);
+});
+
+test("a node that has left frees its address at once", async () => {
+  const { join, nodes, nowMs } = await workers();
+  await nodes.run((await nodes.run(join("a"))).leave());
+  const startMs = nowMs();
+  await nodes.run(join("b"));
+  expect(nowMs() - startMs).toBeLessThan(400);
+});
+
+test("a placeholder, a process outside node:cluster and an older cluster are not checked", async () => {
+  const { join, nodes } = await workers();
+  for (const id of ["a", "b"]) await nodes.run(join(id, { address: "host:0" }));
+  for (const id of ["c", "d"]) await nodes.join(id, { address: "host:80" });
+  const older = await workers({ versionOf: () => 4 });
+  for (const id of ["a", "b"]) await older.nodes.run(older.join(id));
+  expect([nodes, older.nodes].map(({ cluster }) => cluster.root.nodes.size)).toEqual([4, 2]);
+});
+
+test("a dead shard blocks no join, and the other shards still guard the address", async () => {
+  const { join, nodes } = await workers({ count: 3 });
+  const { cluster } = nodes;
+  await cluster.create("other");
+  await cluster.split("other", "m");
+  const first = await nodes.run(join("a"));
+  await nodes.pass(6_000);
+  for (const id of cluster.ids) cluster.stall(id, 2 as GroupId);
+  expect(await nodes.error(join("b"))).toMatchObject(TAKEN);
+  await nodes.run(first.abandon());
+  expect((await nodes.run(join("b"))).id).toBe("b");
+});
