@@ -6,6 +6,7 @@
 import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { RegisterAnswer } from "../../common/wire/api.ts";
+import { dropForeignMarks, replaceableKeyspaces } from "./epochs/epoch-origins.ts";
 import type { SeatOptions } from "./seat-options.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;
@@ -23,7 +24,7 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
       { ...request, severalShards: true, ...more },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
-  return outlastingDeadHolder(options, (endMs) =>
+  const registered = await outlastingDeadHolder(options, (endMs) =>
     register(endMs).catch((error: unknown) => {
       // A server that has just started tells an old revision, and the request's id is made from it.
       if (error instanceof CoordinationError && error.reason === "EXPIRED_ID")
@@ -31,6 +32,16 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
       throw error;
     }),
   );
+  // The guard would call early requests stale by the old marks. If this fails, or a keyspace is
+  // created later, the take-over drops them and reports what goes wrong.
+  const { epochs } = options;
+  const foreign = replaceableKeyspaces(epochs, client, registered.incarnation);
+  if (foreign.length > 0) {
+    await dropForeignMarks(epochs, client, foreign, { deadlineMs: ATTEMPT_MS, signal }).catch(
+      () => {},
+    );
+  }
+  return registered;
 }
 
 /**

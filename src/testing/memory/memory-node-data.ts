@@ -5,6 +5,11 @@
 
 import { randomUUID } from "node:crypto";
 import { EpochMap } from "../../library/fence/epochs/epoch-map.ts";
+import {
+  foreignKeyspaces,
+  type Origins,
+  withOrigin,
+} from "../../library/fence/epochs/epoch-origins.ts";
 import type { NodeData } from "../../library/fence/stores/node-data.ts";
 import { NodeDataError } from "../../library/fence/epochs/node-data-error.ts";
 
@@ -12,6 +17,7 @@ interface Directory {
   readonly dataUuid: string;
   readonly lockFile: string;
   readonly epochs: EpochMap;
+  origins: Origins;
   startCount: number;
   isOpen: boolean;
   storeSerial?: number;
@@ -26,6 +32,7 @@ export class MemoryNodeData {
       dataUuid: randomUUID(),
       lockFile: `0:${this.#directories.size + 1}`,
       epochs: new EpochMap(),
+      origins: new Map(),
       startCount: 0,
       isOpen: false,
     };
@@ -47,6 +54,19 @@ export class MemoryNodeData {
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
       marks: () => epochs.marks(),
+      origins: {
+        note: async (keyspaces, clusterId) =>
+          void (directory.origins = withOrigin(directory.origins, keyspaces, clusterId)),
+        foreignKeyspaces: (clusterId) => foreignKeyspaces(directory.origins, clusterId),
+        dropForeign: async (keyspaces, clusterId) => {
+          const foreign = foreignKeyspaces(directory.origins, clusterId);
+          const dropped = keyspaces.filter((name) => foreign.includes(name));
+          for (const name of dropped) epochs.forget(name);
+          directory.origins = new Map(
+            [...directory.origins].filter(([name]) => !dropped.includes(name)),
+          );
+        },
+      },
       storeSerial: directory.storeSerial,
       noteStore: async (serial) => void (directory.storeSerial = serial),
       voidProof: async () => void directory.startCount++,

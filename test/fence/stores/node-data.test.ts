@@ -314,3 +314,23 @@ test("behind a rejected write nothing reaches LevelDB, which would put it behind
   expect(statSync(newestFile(dataDir)).size).toBe(size);
   await (await openNodeData(dataDir)).close();
 });
+
+test("only marks that are known to be from other clusters are dropped, and for good", async () => {
+  const first = await openNodeData(dataDir);
+  const covered = { keyspace: "k", span: span("c", "p"), epoch: epoch(9) };
+  const kept = ["both", "unknown"].map((keyspace) => ({ ...ONE, keyspace }));
+  await first.origins?.note(["k", "both"], "old");
+  await first.origins?.note(["both"], "new");
+  await first.noteStore?.(3);
+  await first.remember([ONE, TWO, covered, ...kept]);
+  await first.close();
+  const second = await openNodeData(dataDir);
+  expect(second.origins?.foreignKeyspaces("new")).toEqual(["k"]);
+  await second.origins?.dropForeign(["k", "both", "unknown"], "new");
+  expect(second.highWater("k", ONE.span)).toBe(0);
+  await second.close();
+  const third = await openNodeData(dataDir);
+  onTestFinished(() => third.close());
+  expect([...(third.marks?.() ?? [])]).toMatchObject(kept.map(({ keyspace }) => ({ keyspace })));
+  expect([third.dataUuid, third.storeSerial]).toEqual([first.dataUuid, 3]);
+});

@@ -50,6 +50,11 @@ export class EpochMap {
     for (const keyspace of this.#keyspaces.keys()) yield* this.#startingIn(keyspace, WHOLE_SPAN);
   }
 
+  /** Drops all marks of a keyspace. */
+  forget(keyspace: string): void {
+    this.#keyspaces.delete(keyspace);
+  }
+
   /**
    * Computes what storing these epochs would change, without changing anything. Apply the deletions
    * first and then the puts in order; the last put for a span has the highest epoch.

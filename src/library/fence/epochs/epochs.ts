@@ -48,4 +48,18 @@ export interface EpochMemory {
    * ranges with local data wait for the operator after a restore.
    */
   marks?(): Iterable<ReportedEpoch>;
+  /**
+   * Records which clusters the marks come from. Without it, a cluster that was created anew is
+   * refused even in keyspaces without data. {@link openNodeData} provides it.
+   */
+  readonly origins?:
+    | {
+        /** Durably records that this cluster grants epochs of the keyspaces. */
+        note(keyspaces: readonly string[], clusterId: string): Promise<void>;
+        /** The keyspaces for which only other clusters are on record. */
+        foreignKeyspaces(clusterId: string): readonly string[];
+        /** Durably deletes the marks and the origins of those keyspaces that are still foreign. */
+        dropForeign(keyspaces: readonly string[], clusterId: string): Promise<void>;
+      }
+    | undefined;
 }

@@ -11,12 +11,13 @@
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { Revision } from "../../../common/base/brands.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
-import { asCoordinationError } from "../../client/errors.ts";
+import { asCoordinationError, CoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import { ITEMS_MAX } from "../../../common/wire/limits.ts";
+import { dropForeignMarks, replaceableKeyspaces } from "../epochs/epoch-origins.ts";
 import type { GroupSteps } from "./group-context.ts";
 import type { HandOverContext } from "./hand-over.ts";
 import { type Hold, isServable } from "../leases/hold.ts";
@@ -47,10 +48,13 @@ export class TakeOver {
   async run(): Promise<void> {
     const retry = new Retry(DELAYS.directory, this.#with, this.#with.stopped, this.#waker);
     await retry.whenWoken(async () => {
-      const fresh = this.#keeper.queued("unaccepted", ITEMS_MAX);
+      const queued = this.#keeper.queued("unaccepted", ITEMS_MAX);
+      const foreign = this.#foreignAmong(queued);
+      const fresh = foreign.length === 0 ? queued : await this.#dropMarks(foreign, queued);
+      if (fresh === undefined) return "failed";
       const trusted = this.#judgeMemory(fresh);
       const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
-      if (fresh.length + untrusted.length === 0) return "idle";
+      if (queued.length + untrusted.length === 0) return "idle";
       // A full batch is part of a large grant, whose pace the renewals after each Accept set.
       const isEarly = retry.failures === 0 && trusted.length > 0 && fresh.length < ITEMS_MAX;
       if (isEarly) this.#on.renewSoon();
@@ -58,6 +62,32 @@ export class TakeOver {
       const isReported = untrusted.length === 0 || (await this.#report(untrusted));
       return isTaken && isReported ? "done" : "failed";
     });
+  }
+
+  /** The keyspaces of these ranges whose marks are from another cluster. */
+  #foreignAmong(holds: readonly Hold[]): readonly string[] {
+    if (holds.length === 0) return [];
+    const { client, epochs, owner } = this.#with;
+    const foreign = replaceableKeyspaces(epochs, client, owner.incarnation);
+    return foreign.filter((name) => holds.some(({ keyspace }) => keyspace === name));
+  }
+
+  /** Returns the ranges of these keyspaces that still wait. undefined: try again after a while. */
+  async #dropMarks(
+    foreign: readonly string[],
+    holds: readonly Hold[],
+  ): Promise<readonly Hold[] | undefined> {
+    const { client, emit, epochs, fail, group, stopped } = this.#with;
+    try {
+      await dropForeignMarks(epochs, client, foreign, { signal: stopped });
+    } catch (error) {
+      if (!(error instanceof CoordinationError)) fail("INTERNAL", storeFailure(error));
+      else if (!stopped.aborted) emit(refusedEvent("accept", error, group));
+      return undefined;
+    }
+    const checked = new Set(holds.map(({ keyspace }) => keyspace));
+    const queued = this.#keeper.queued("unaccepted", ITEMS_MAX);
+    return queued.filter(({ keyspace }) => checked.has(keyspace));
   }
 
   /** Answers those that may be taken over. */
@@ -126,12 +156,12 @@ export class TakeOver {
   async #takeOver(due: readonly Hold[]): Promise<boolean> {
     const { client, copies, emit, epochs, fail, group, owner, stopped } = this.#with;
     try {
+      const keyspaces = [...new Set(due.map(({ keyspace }) => keyspace))];
+      if (epochs.origins && client.clusterId)
+        await epochs.origins.note(keyspaces, client.clusterId);
       await epochs.remember(due.map(({ epoch, keyspace, span }) => ({ keyspace, span, epoch })));
     } catch (error) {
-      fail(
-        "INTERNAL",
-        `the epoch store failed, so this node has stopped serving: ${String(error)}`,
-      );
+      fail("INTERNAL", storeFailure(error));
       return false;
     }
     const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
@@ -211,6 +241,10 @@ export class TakeOver {
     const what = "accept";
     emit({ kind: "refused", what, group, rangeId, reason, message, retryAfterMs: undefined });
   }
+}
+
+function storeFailure(error: unknown): string {
+  return `the epoch store failed, so this node has stopped serving: ${String(error)}`;
 }
 
 function toNamed({ epoch, rangeId }: Hold): RangeEpoch {

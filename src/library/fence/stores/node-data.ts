@@ -13,7 +13,6 @@ import { mkdir, readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import type { Level } from "level";
 import type { Epoch } from "../../../common/base/brands.ts";
-import { crc32c } from "../../../common/base/crc32c.ts";
 import type { Span } from "../../../common/base/span.ts";
 import { type DirectoryLock, lockDirectory } from "../../../common/disk/directory-lock.ts";
 import { findManifestDamage } from "../../../common/disk/level/level-files.ts";
@@ -21,21 +20,21 @@ import { loadLevel } from "../../../common/disk/level/load-level.ts";
 import { readBytesIfPresent } from "../../../common/disk/paths.ts";
 import { findWalDamage } from "../../../common/disk/level/wal-check.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
+import { foreignKeyspaces, withOrigin } from "../epochs/epoch-origins.ts";
 import { epochToText, textToEpoch } from "../epochs/epoch-text.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
 import type { ProcessStart } from "../process/process-start.ts";
 import { readBootId } from "../process/start-facts.ts";
+import { FORMAT, type Meta, metaToText, sealed, textToMeta, unsealed } from "./node-records.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
-const FORMAT = 1;
 const META_KEY = "meta";
 const START_KEY = "start";
 const EPOCH_PREFIX = "epoch/";
 /** Records are loaded a page at a time: a restart must not outlast the leases. */
 const PAGE = { records: 2_000, bytes: 512 * 1024 };
-const SCRATCH = Buffer.alloc(4 * 1024);
 
 /** An open data directory. */
 export interface NodeData extends EpochMemory {
@@ -168,6 +167,16 @@ class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
   readonly storeSerial: number;
+  readonly origins: EpochMemory["origins"] = {
+    note: (keyspaces, clusterId) =>
+      this.#inTurn(async () => {
+        const origins = withOrigin(this.#meta.origins, keyspaces, clusterId);
+        if (origins !== this.#meta.origins) await this.#putMeta({ origins });
+      }),
+    foreignKeyspaces: (clusterId) => foreignKeyspaces(this.#meta.origins, clusterId),
+    dropForeign: (keyspaces, clusterId) => this.#inTurn(() => this.#drop(keyspaces, clusterId)),
+  };
+  #meta: Meta;
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
   readonly #epochs: EpochMap;
@@ -177,14 +186,16 @@ class LevelNodeData implements NodeData {
    */
   #lastWrite: Promise<void> = Promise.resolve();
 
-  constructor(opened: {
-    readonly store: Level<string, string>;
-    readonly closeStore: () => Promise<void>;
-    readonly dataUuid: string;
-    readonly start: ProcessStart | undefined;
-    readonly epochs: EpochMap;
-    readonly storeSerial: number;
-  }) {
+  constructor(
+    opened: Meta & {
+      readonly store: Level<string, string>;
+      readonly closeStore: () => Promise<void>;
+      readonly start: ProcessStart | undefined;
+      readonly epochs: EpochMap;
+    },
+  ) {
+    const { dataUuid, origins, storeSerial } = opened;
+    this.#meta = { dataUuid, origins, storeSerial };
     this.storeSerial = opened.storeSerial;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;
@@ -204,7 +215,7 @@ class LevelNodeData implements NodeData {
   }
 
   noteStore(storeSerial: number): Promise<void> {
-    return this.#inTurn(() => putMeta(this.#store, { dataUuid: this.dataUuid, storeSerial }));
+    return this.#inTurn(() => this.#putMeta({ storeSerial }));
   }
 
   highWater(keyspace: string, span: Span): Epoch {
@@ -229,6 +240,28 @@ class LevelNodeData implements NodeData {
     await this.#closeStore();
   }
 
+  async #putMeta(change: Partial<Meta>): Promise<void> {
+    const meta = { ...this.#meta, ...change };
+    await putMeta(this.#store, meta);
+    this.#meta = meta;
+  }
+
+  /** One batch, because marks that were left without their origin would stay for ever. */
+  async #drop(keyspaces: readonly string[], clusterId: string): Promise<void> {
+    const foreign = foreignKeyspaces(this.#meta.origins, clusterId);
+    const dropped = new Set(keyspaces.filter((name) => foreign.includes(name)));
+    if (dropped.size === 0) return;
+    const origins = new Map([...this.#meta.origins].filter(([name]) => !dropped.has(name)));
+    const meta = { ...this.#meta, origins };
+    const batch = this.#store.batch().put(META_KEY, sealed(META_KEY, metaToText(meta)));
+    for (const mark of this.#epochs.marks()) {
+      if (dropped.has(mark.keyspace)) batch.del(EPOCH_PREFIX + spanKey(mark));
+    }
+    await batch.write({ sync: true });
+    this.#meta = meta;
+    for (const name of dropped) this.#epochs.forget(name);
+  }
+
   async #write(epochs: readonly RememberedEpoch[]): Promise<void> {
     const change = this.#epochs.changeFor(epochs);
     if (change.put.length === 0) return;
@@ -241,11 +274,6 @@ class LevelNodeData implements NodeData {
     await batch.write({ sync: true });
     this.#epochs.apply(change);
   }
-}
-
-interface Meta {
-  readonly dataUuid: string;
-  readonly storeSerial: number;
 }
 
 interface Loaded extends Meta {
@@ -281,14 +309,13 @@ async function load(store: Level<string, string>, folder: string): Promise<Loade
   }
   if (meta !== undefined) return { ...meta, startCount, epochs };
   if (count > 0) throw damaged(folder, "it holds epochs and no uuid");
-  const fresh = { dataUuid: randomUUID(), storeSerial: 0 };
+  const fresh = { dataUuid: randomUUID(), storeSerial: 0, origins: new Map() };
   await putMeta(store, fresh);
   return { ...fresh, startCount, epochs };
 }
 
 async function putMeta(store: Level<string, string>, meta: Meta): Promise<void> {
-  const text = JSON.stringify({ format: FORMAT, ...meta });
-  await store.put(META_KEY, sealed(META_KEY, text), { sync: true });
+  await store.put(META_KEY, sealed(META_KEY, metaToText(meta)), { sync: true });
 }
 
 async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, string][]> {
@@ -335,29 +362,4 @@ function codeOf(error: unknown): string | undefined {
   const inner = codeOf(error.cause);
   if (inner !== undefined) return inner;
   return "code" in error && typeof error.code === "string" ? error.code : undefined;
-}
-
-/** The value with a checksum over key and value in front. */
-function sealed(key: string, text: string): string {
-  return `${checksum(key, text)} ${text}`;
-}
-
-function unsealed(key: string, value: string): string | undefined {
-  const text = value.slice(9);
-  return value.startsWith(`${checksum(key, text)} `) ? text : undefined;
-}
-
-function checksum(key: string, text: string): string {
-  const whole = `${key}\0${text}`;
-  const fits = 3 * whole.length <= SCRATCH.length;
-  const bytes = fits ? SCRATCH.subarray(0, SCRATCH.write(whole)) : Buffer.from(whole);
-  return crc32c(bytes).toString(16).padStart(8, "0");
-}
-
-function textToMeta(text: string): Meta | undefined {
-  const meta: unknown = JSON.parse(text);
-  if (typeof meta !== "object" || meta === null) return undefined;
-  if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
-  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
-  return typeof meta.dataUuid === "string" ? { dataUuid: meta.dataUuid, storeSerial } : undefined;
 }

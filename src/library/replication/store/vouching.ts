@@ -54,6 +54,7 @@ export function withCopies({ emptiedEpoch, epochs, holdings, tail }: Memory): Ep
     remember: (used) => epochs.remember(used),
     highWater: (keyspace, span) => epochs.highWater(keyspace, span),
     lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
+    origins: epochs.origins,
     ...(epochs.marks && {
       marks: () => epochMarks(epochs.marks?.() ?? [], copies(), emptiedEpoch),
     }),

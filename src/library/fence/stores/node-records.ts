@@ -1,0 +1,49 @@
+/**
+ * The records of a node's data directory as text: their checksums, and the meta record. Released
+ * versions refuse a record that they do not know, but ignore new fields of the meta record.
+ */
+
+import { crc32c } from "../../../common/base/crc32c.ts";
+import type { Origins } from "../epochs/epoch-origins.ts";
+
+export const FORMAT = 1;
+const SCRATCH = Buffer.alloc(4 * 1024);
+
+export interface Meta {
+  readonly dataUuid: string;
+  readonly storeSerial: number;
+  readonly origins: Origins;
+}
+
+export function metaToText({ dataUuid, origins, storeSerial }: Meta): string {
+  const more = origins.size > 0 && { origins: Object.fromEntries(origins) };
+  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, ...more });
+}
+
+export function textToMeta(text: string): Meta | undefined {
+  const meta: unknown = JSON.parse(text);
+  if (typeof meta !== "object" || meta === null) return undefined;
+  if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
+  const { dataUuid } = meta;
+  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
+  const stored = "origins" in meta ? (meta.origins as Record<string, readonly string[]>) : {};
+  const origins = new Map(Object.entries(stored));
+  return typeof dataUuid === "string" ? { dataUuid, storeSerial, origins } : undefined;
+}
+
+/** The value with a checksum over key and value in front. */
+export function sealed(key: string, text: string): string {
+  return `${checksum(key, text)} ${text}`;
+}
+
+export function unsealed(key: string, value: string): string | undefined {
+  const text = value.slice(9);
+  return value.startsWith(`${checksum(key, text)} `) ? text : undefined;
+}
+
+function checksum(key: string, text: string): string {
+  const whole = `${key}\0${text}`;
+  const fits = 3 * whole.length <= SCRATCH.length;
+  const bytes = fits ? SCRATCH.subarray(0, SCRATCH.write(whole)) : Buffer.from(whole);
+  return crc32c(bytes).toString(16).padStart(8, "0");
+}
