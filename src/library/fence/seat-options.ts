@@ -30,6 +30,11 @@ export interface SeatOptions extends WaitOptions {
   readonly dataUuid: string;
   /** Up to 8 addresses. Clients use the first. A node that serves no requests needs none. */
   readonly addresses: readonly string[];
+  /**
+   * Throws ALREADY_EXISTS, also with `wait`, if another running node has one of the addresses. It
+   * waits for the session of a dead one to end. Ignored below cluster version 5. Default: false.
+   */
+  readonly exclusiveAddress?: boolean | undefined;
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
@@ -40,6 +45,11 @@ export interface SeatOptions extends WaitOptions {
   readonly maxRequestsPerSecond?: number | undefined;
   /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;
+  /**
+   * 1 to 64 of [A-Za-z0-9_.-]. Nodes that state the same name run in one process, and automatic
+   * placement counts them as one member for balance and for crashes. Default: none.
+   */
+  readonly member?: string | undefined;
   /**
    * The `start` of the open data directory. Without it, a restarted process waits until its
    * predecessor's leases have expired.
@@ -110,12 +120,14 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   nodeId: true,
   dataUuid: true,
   addresses: true,
+  exclusiveAddress: true,
   zone: true,
   labels: true,
   capacity: true,
   reportLoad: true,
   maxRequestsPerSecond: true,
   keyspaces: true,
+  member: true,
   start: true,
   voidProof: true,
   clock: true,

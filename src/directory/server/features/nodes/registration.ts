@@ -4,9 +4,14 @@
 
 import { commandLine } from "../../../../common/base/text/command-line.ts";
 import { REVISION_INDEX_LIMIT, type Revision } from "../../../../common/base/brands.ts";
-import { COPIES_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  GROWTH_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import { fitsRegistry, type RegisterNode } from "../../../machine/root/nodes.ts";
+import { fitsRegistry } from "../../../machine/root/nodes.ts";
+import type { RegisterNode } from "../../../machine/root/register-node.ts";
 import { rebindingsOf } from "../../../machine/root/rebinding.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -27,6 +32,7 @@ import {
 import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
+import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
 import { explainRace, prepareRebinding } from "./rebinding.ts";
 
 export const register: Handler<"register"> = async (groups, request, context) => {
@@ -57,6 +63,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
   const answered = await submitRegistration(groups, request, command, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
+  if (result.kind === "addressTaken") return failed(refuseAddress(result, 0));
   if (result.kind !== "nodeRegistered") return failed(unexpected(result.kind));
   const { incarnation, predecessor, provenSince } = result.node;
   return ok({
@@ -72,7 +79,7 @@ export const register: Handler<"register"> = async (groups, request, context) =>
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
-  { keyspaces = [], reportsReadiness, requestId }: api.RegisterRequest,
+  { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId }: api.RegisterRequest,
   stated: RegisterNode,
   context: CallContext,
 ): ReturnType<typeof askRoot> {
@@ -82,13 +89,23 @@ async function submitRegistration(
   if (unread !== undefined) return failed(unread);
   if (groups.rootState.version < COPIES_VERSION)
     return await askRoot(groups, { requestId, command: stated }, context);
+  const hasGrowth = groups.rootState.version >= GROWTH_VERSION;
+  const isExclusive = hasGrowth && exclusiveAddress === true;
+  const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
+  if (taken !== undefined) return failed(taken);
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
   const rebinding = isOther
     ? await prepareRebinding(groups, known, keyspaces, context)
     : ok(undefined);
   if (!rebinding.ok) return rebinding;
-  const command = { ...stated, reportsReadiness, rebinding: rebinding.value };
+  const command = {
+    ...stated,
+    reportsReadiness,
+    rebinding: rebinding.value,
+    member: hasGrowth && member !== "" ? member : undefined,
+    exclusiveAddress: isExclusive || undefined,
+  };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));
 }
