@@ -42,7 +42,7 @@ const LONG_UNIT = tests(
   "sim/{determinism,main}",
   "sim/runner/{minimise,progress}",
   "sim/gray/gray",
-  "sim/data/{mixed,moves,splits,slow/seeds}",
+  "sim/data/{mixed,moves,splits,slow/seeds,fleet/seeds}",
   // These need Linux, with libfaketime and the flock program.
   "chaos/host/instruments",
   "fence/stores/node-data",
@@ -55,6 +55,7 @@ const LONG_UNIT = tests(
   "docs/commands/commands",
   "fence/leases/{lease,renewal}-property",
   "importers/import-map",
+  "server/placement/crashes",
   "server/shards/{any-server,moves}",
   "server/shards/alone/*",
   "machine/shard/leases/{lease-model,many-leases}",

@@ -225,6 +225,13 @@ groups:
         annotations:
           summary: "Storage node {{ $labels.subject }} cannot serve its ranges."
           runbook: docs/runbook.md#cadastrenodeunready
+      - alert: CadastreNodesCrashing
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"releaseSuspect|rangeSuspect|nodeCrashing"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage nodes keep crashing, and the suspect is {{ $labels.subject }}."
+          runbook: docs/runbook.md#cadastrenodescrashing
       - alert: CadastreNodeUnreachable
         expr: max by (job, subject) (cadastre_problems{kind="nodeUnreachable"})
         for: 1m

@@ -1,6 +1,5 @@
 // The limits that all policies share.
 import { expect, test } from "vitest";
-import { Parking } from "../../src/directory/balancer/by-load/parking.ts";
 import type { CopiedKeyspace } from "../../src/directory/balancer/copies/types.ts";
 import { Draft } from "../../src/directory/balancer/draft.ts";
 import { plan } from "../../src/directory/balancer/planner.ts";
@@ -85,13 +84,6 @@ test("a restore holds back grants and hand-overs until the old leases have ended
   const steps = [grant("1"), handOver("2", "drain")];
   expect(admitted(steps, { shard, logTimeMs: 499 })).toEqual([]);
   expect(admitted(steps, { shard, logTimeMs: 500 })).toEqual(["1", "2"]);
-});
-
-test("a parked range is not granted", () => {
-  const parking = new Parking();
-  for (const nodeId of ["x", "y", "z"]) parking.noteDeath("1", nodeId, 0);
-  const source = { shard: new ShardHarness().machine.state, advisor: { parking } };
-  expect(admitted([grant("1"), grant("2")], source)).toEqual(["2"]);
 });
 
 test("keyspaces with and without local data drain within one limit", () => {

@@ -15,7 +15,6 @@ const NODE = {
   isDraining: false,
   health: "up",
   upMs: 0,
-  isFlapping: false,
   hasMover: true,
   enforcesMinInSync: true,
 } as const;

@@ -1,5 +1,7 @@
 // A cluster as plain data, for the planner: moves take effect at once, and time is set by the test.
 import { plan } from "../../src/directory/balancer/planner.ts";
+import { FIT } from "../../src/directory/balancer/readiness/rules.ts";
+import type { Fitness } from "../../src/directory/balancer/readiness/types.ts";
 import { type Grant, isGrant } from "../../src/directory/balancer/step.ts";
 import type {
   ClusterView,
@@ -44,7 +46,6 @@ export class Model {
       isDraining: false,
       health: "up",
       upMs: LONG_AGO_MS,
-      isFlapping: false,
       ...this.nodes.get(nodeId),
       ...more,
     });
@@ -103,7 +104,15 @@ export class Model {
         const unowned = ranges.filter(({ ownerId }) => ownerId === undefined);
         const rangesOf = (nodeId: string): RangeView[] =>
           ranges.filter(({ ownerId }) => ownerId === nodeId);
-        return { ...keyspace, counts, unowned, unownedCount: unowned.length, rangesOf };
+        const fitnessOf = (nodeId: string): Fitness => {
+          const state = this.nodes.get(nodeId)?.blame?.state;
+          return state === undefined ? FIT : { ...FIT, state, room: 0 };
+        };
+        const displacedFrom = (nodeId: string) =>
+          ranges.filter(({ homeIds }) => homeIds?.includes(nodeId));
+        const homeIds = [...new Set(ranges.flatMap((range) => range.homeIds ?? []))];
+        const lookups = { rangesOf, fitnessOf, displacedFrom };
+        return { ...keyspace, ...lookups, counts, homeIds, unowned, unownedCount: unowned.length };
       }),
     };
   }
@@ -127,6 +136,7 @@ export class Model {
         ageMs: 0,
         holder: { nodeId: to.nodeId, dataUuid: to.dataUuid },
         isPinned: keyspace.hasLocalData,
+        homeIds: range.homeIds?.[0] === to.nodeId ? undefined : range.homeIds,
       });
     }
     return moves;

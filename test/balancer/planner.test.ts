@@ -107,15 +107,17 @@ test("hand-overs under way count as done, and limit new ones", () => {
   expect(reasonOf(small, "n0")).toBe("moving");
 });
 
+const CRASHING = { state: "sick", crashCount: 3, trialInMs: 1 } as const;
+
 test.each([
   ["has only just joined", { upMs: TUNING.settleMs - 1 }],
-  ["keeps restarting", { isFlapping: true }],
+  ["keeps crashing", { blame: CRASHING }],
 ])("balancing gives nothing to a node that %s", (_, state) => {
   const model = settled(2, 12);
   model.node("new", state);
   expect(model.settle()).toEqual([]);
   expect(reasonOf(model, "n0")).toBe("balanceWaits");
-  model.node("new", { upMs: TUNING.settleMs, isFlapping: false });
+  model.node("new", { upMs: TUNING.settleMs, blame: undefined });
   expect(reasonOf(model, "n0")).toBe("balancing");
   expect(model.settle()).toHaveLength(4);
 });
@@ -143,15 +145,15 @@ test("when many nodes are lost at once, ranges fail over but are not balanced", 
   expect(model.settle()).toHaveLength(8);
 });
 
-test("a flapping node gets unowned ranges only if no other node can", () => {
+test("a crashing node gets unowned ranges only if no other node can", () => {
   const model = new Model("steady");
-  model.node("flapping", { isFlapping: true });
+  model.node("crashing", { blame: CRASHING });
   model.keyspace("k", 4);
   model.settle();
-  expect(model.counts()).toEqual({ steady: 4, flapping: 0 });
+  expect(model.counts()).toEqual({ steady: 4, crashing: 0 });
   model.kill("steady");
   model.settle();
-  expect(model.counts()).toEqual({ steady: 0, flapping: 4 });
+  expect(model.counts()).toEqual({ steady: 0, crashing: 4 });
 });
 
 test("a range waits for its last owner, and returns only to the same data directory", () => {
@@ -224,17 +226,14 @@ test("with thousands of nodes a plan does less, and every keyspace still gets it
   expect(model.counts()["nobody"]).toBeUndefined();
 });
 
-test("a node counts as flapping, and as lost, only within the windows", () => {
+test("a node counts as lost only within the window, and until it is back", () => {
   const seen = new Observations();
-  for (const opened of [1, 2, 3]) {
-    expect(seen.flappingNodeIds().size).toBe(0);
-    seen.noteSessions(new Map([["a", opened as Revision]]), opened);
-  }
-  expect([...seen.flappingNodeIds()]).toEqual(["a"]);
-  seen.noteSessions(new Map(), 10);
-  expect(seen.wasJustLost("a")).toBe(true);
-  seen.noteSessions(new Map(), 10 + TUNING.flapWindowMs);
-  expect([seen.flappingNodeIds().size, seen.wasJustLost("a")]).toEqual([0, false]);
+  seen.notePresent(["a", "b"], 0);
+  seen.notePresent([], 10);
+  seen.notePresent(["b"], 9 + TUNING.lossWindowMs);
+  expect([seen.wasJustLost("a"), seen.wasJustLost("b")]).toEqual([true, false]);
+  seen.notePresent(["b"], 10 + TUNING.lossWindowMs);
+  expect(seen.wasJustLost("a")).toBe(false);
 });
 
 test("the age of a revision is never overstated, however many are observed", () => {

@@ -35,7 +35,10 @@ export class Budget {
     this.#source = source;
     this.#handOverCount = cluster.movesUnderWay;
     const scaled = Math.floor((source?.shard.rangesById.size ?? 0) / TUNING.rangesPerBalanceMove);
-    this.#balanceMovesMax = Math.max(TUNING.balanceMovesMax, Math.min(TUNING.scaledMovesMax, scaled));
+    this.#balanceMovesMax = Math.max(
+      TUNING.balanceMovesMax,
+      Math.min(TUNING.scaledMovesMax, scaled),
+    );
     this.blocked = source ? blockedKeyspaces(source.shard, source.logTimeMs) : new Set();
     this.slots = new MoveSlots(source?.shard.moves.limited() ?? []);
     this.emptyCopiesLeft = MOVE_LIMITS.empty - (source?.shard.moves.emptyMoves.size ?? 0);

@@ -55,7 +55,7 @@ export class Draft {
   readonly copies: CopiesView;
   readonly owners: Shares;
   readonly copyShares: Shares;
-  /** By range id. `owners` counts these as made. */
+  /** By range id. `owners` counts them at their homes already. */
   readonly returns: Map<string, Return> = new Map();
   /** The keyspaces in which a repair waits for a node to take its copy back. */
   readonly delayed: Set<CopiedKeyspace> = new Set();
@@ -97,11 +97,15 @@ export class Draft {
     const expected = this.returns.get(rangeId);
     if (expected === undefined) return;
     this.returns.delete(rangeId);
-    this.owners.move(expected.keyspace, expected.to.nodeId, expected.fromNodeId);
+    this.owners.add(expected.keyspace, expected.to.nodeId, -1);
   }
 
   /** Where a range that must leave its owner goes: home if it may, or to the lightest node. */
-  targetOf(keyspace: KeyspaceView, range: RangeView, nodes: readonly NodeView[]): NodeView | undefined {
+  targetOf(
+    keyspace: KeyspaceView,
+    range: RangeView,
+    nodes: readonly NodeView[],
+  ): NodeView | undefined {
     const homeId = this.returns.get(range.rangeId)?.to.nodeId;
     const home = homeId === undefined ? undefined : nodes.find(({ nodeId }) => nodeId === homeId);
     return home ?? this.owners.lightest(keyspace, nodes);

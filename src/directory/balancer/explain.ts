@@ -4,7 +4,7 @@
  */
 
 import { commandLine, optionText } from "../../common/base/text/command-line.ts";
-import { crashesText, parkedText, suspicionText } from "./blame/explain.ts";
+import { crashesText, parkedText, releaseText, suspicionText } from "./blame/explain.ts";
 import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
 import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
@@ -50,6 +50,13 @@ export function explain(
   keyspace: KeyspaceView,
   range: RangeView,
 ): Explanation {
+  const { message, reason } = explainPlace(cluster, keyspace, range);
+  const { releaseVictimIds = [] } = cluster;
+  if (releaseVictimIds.length === 0) return { reason, message };
+  return say(reason, `the release is suspect (${releaseText(releaseVictimIds)}): ${message}`);
+}
+
+function explainPlace(cluster: ClusterView, keyspace: KeyspaceView, range: RangeView): Explanation {
   const { ownerId, successorId } = range;
   if (ownerId === undefined) {
     return explainUnowned(cluster, keyspace, range, judgeUnowned(cluster, keyspace, range));
@@ -68,7 +75,10 @@ export function explain(
     return say("suspect", `${suspicionText(range.suspects)}, so it is being tried on ${ownerId}`);
   }
   if (owner.blame?.state === "sick") {
-    return say("ownerCrashing", `${ownerId} keeps it until its next crash: ${crashesText(owner.blame)}`);
+    return say(
+      "ownerCrashing",
+      `${ownerId} keeps it until its next crash: ${crashesText(owner.blame)}`,
+    );
   }
   const eligible = eligibleNodes(cluster, keyspace);
   const readiness = explainReadiness(keyspace, range, keyspace.hasLocalData ? [] : eligible);
@@ -106,13 +116,19 @@ function explainUnowned(
     }
     case "apart": {
       const { node, suspects } = verdict;
-      return say("suspect", `${suspicionText(suspects)}, so it is about to be tried on ${node.nodeId}`);
+      return say(
+        "suspect",
+        `${suspicionText(suspects)}, so it is about to be tried on ${node.nodeId}`,
+      );
     }
     case "withheld": {
       const { suspects } = verdict;
       if (suspects.isParked) return say("parked", parkedText(suspects));
       const wait = `${Math.ceil(suspects.patienceMs / 1_000)}s`;
-      return say("suspect", `${suspicionText(suspects)}, so it waits up to ${wait} for an empty node`);
+      return say(
+        "suspect",
+        `${suspicionText(suspects)}, so it waits up to ${wait} for an empty node`,
+      );
     }
     case "awaitData":
       return say("awaitingData", awaitDataText(keyspace, verdict));

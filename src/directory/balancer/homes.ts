@@ -40,7 +40,8 @@ export class Homes {
   observe({ nowMs, root }: Moment, events: readonly ShardEvent[], processes: Processes): void {
     let looks = 0;
     for (const { cause, changes, keyspaceId } of events) {
-      const isRead = cause === "granted" ? this.#byKeyspace.has(keyspaceId) : READ_CAUSES.has(cause);
+      const isRead =
+        cause === "granted" ? this.#byKeyspace.has(keyspaceId) : READ_CAUSES.has(cause);
       if (!isRead || keyspaceProfile(root, keyspaceId).policy.placement !== "auto") continue;
       for (const { after, before } of changes) {
         if (looks++ >= HOME_TUNING.changesMax) break;

@@ -64,7 +64,8 @@ export class Observations {
   /** `nodeIds` are all that have a session now. */
   notePresent(nodeIds: readonly string[], nowMs: number): void {
     const present = new Set(nodeIds);
-    for (const nodeId of this.#presentIds) if (!present.has(nodeId)) this.#lostAtMs.set(nodeId, nowMs);
+    for (const nodeId of this.#presentIds)
+      if (!present.has(nodeId)) this.#lostAtMs.set(nodeId, nowMs);
     this.#presentIds = nodeIds;
     for (const [nodeId, atMs] of this.#lostAtMs) {
       if (present.has(nodeId) || nowMs - atMs >= TUNING.lossWindowMs) this.#lostAtMs.delete(nodeId);

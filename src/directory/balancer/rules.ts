@@ -23,7 +23,9 @@ export type Obstacle =
   | "tooOld";
 
 export type Rules = Pick<KeyspaceView, "name" | "policy"> &
-  Partial<Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf" | "gatheringMs">>;
+  Partial<
+    Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf" | "gatheringMs">
+  >;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
 export function ruleAgainst(node: NodeView, keyspace: Rules): Obstacle | undefined {

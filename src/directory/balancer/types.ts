@@ -116,6 +116,8 @@ export interface ClusterView {
   readonly askCounts?: ReadonlyMap<string, number>;
   /** Nodes that have lost their sessions recently without being drained, and are not back. */
   readonly lostNodeCount: number;
+  /** The members that have crashed, if their release is the suspect. */
+  readonly releaseVictimIds?: readonly string[];
   /** Where suspect ranges are kept apart. undefined: there are none. */
   readonly isolation?: Isolation | undefined;
 }

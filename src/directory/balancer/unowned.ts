@@ -5,7 +5,15 @@
 
 import { BLAME_TUNING, type Suspects } from "./blame/types.ts";
 import { fitnessOf, fittest, isBarred } from "./readiness/rules.ts";
-import { isMerelySlow, isSound, isTooOld, obstacleOf, ruleAgainst, type Rules, serves } from "./rules.ts";
+import {
+  isMerelySlow,
+  isSound,
+  isTooOld,
+  obstacleOf,
+  ruleAgainst,
+  type Rules,
+  serves,
+} from "./rules.ts";
 import type { ClusterView, NodeView, RangeView } from "./types.ts";
 
 export type UnownedVerdict =
@@ -24,7 +32,11 @@ export type UnownedVerdict =
   | { readonly kind: "dataUnknown" }
   | { readonly kind: "dataUntrusted"; readonly nodeId: string };
 
-export function judgeUnowned(cluster: ClusterView, keyspace: Rules, range: RangeView): UnownedVerdict {
+export function judgeUnowned(
+  cluster: ClusterView,
+  keyspace: Rules,
+  range: RangeView,
+): UnownedVerdict {
   const { suspects } = range;
   const apart = suspects && judgeSuspect(cluster, keyspace, range, suspects);
   return apart ?? judgeHome(cluster, keyspace, range) ?? judgeByHolder(cluster, keyspace, range);
@@ -49,7 +61,9 @@ function judgeSuspect(
 ): UnownedVerdict | undefined {
   if (isWithheld(cluster, keyspace, suspects)) return { kind: "withheld", suspects };
   const isAble = (node: NodeView | undefined): node is NodeView =>
-    node !== undefined && obstacleOf(node, keyspace) === undefined && !lacksData(range, node.nodeId);
+    node !== undefined &&
+    obstacleOf(node, keyspace) === undefined &&
+    !lacksData(range, node.nodeId);
   if (!range.isPinned) {
     const node = cluster.isolation?.hosts.get(suspects)?.nodes.find(isAble);
     return node && { kind: "apart", node, suspects };
@@ -62,7 +76,11 @@ function judgeSuspect(
 }
 
 /** A displaced range goes home if it can. After an outage, it waits for that even if the node left. */
-function judgeHome({ nodes }: ClusterView, keyspace: Rules, range: RangeView): UnownedVerdict | undefined {
+function judgeHome(
+  { nodes }: ClusterView,
+  keyspace: Rules,
+  range: RangeView,
+): UnownedVerdict | undefined {
   const { gatheringMs: waitMs = 0 } = keyspace;
   if (range.isPinned || (range.homeIds === undefined && waitMs === 0)) return undefined;
   for (const nodeId of range.homeIds ?? [range.holder?.nodeId ?? ""]) {

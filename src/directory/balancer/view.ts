@@ -75,8 +75,10 @@ export function clusterView(
       hasWorkers: worked.has(keyspace.terms.name),
     });
   });
-  const cluster = { nodes, keyspaces, lostNodeCount, ...countRanges(source, tallies) };
-  const { suspects } = observations.blame.cases;
+  const { cases, releaseVictimIds } = observations.blame;
+  const moves = countRanges(source, tallies);
+  const cluster = { nodes, keyspaces, lostNodeCount, releaseVictimIds, ...moves };
+  const { suspects } = cases;
   return suspects.length === 0 ? cluster : withSuspects(cluster, suspects, isolatingIds);
 }
 
@@ -161,11 +163,7 @@ function add(counts: Map<string, number> | undefined, nodeId: string, count: num
   counts?.set(nodeId, (counts.get(nodeId) ?? 0) + count);
 }
 
-function keyspaceView(
-  source: ViewSource,
-  keyspace: Keyspace,
-  tally: Tally,
-): KeyspaceView {
+function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): KeyspaceView {
   const { keyspaceId, name, dataKind } = keyspace.terms;
   const { adviseOnly, balanceBy } = balancingOf(source.root, keyspaceId);
   const own = adviseOnly ? "adviseOnly" : undefined;
@@ -183,7 +181,8 @@ function keyspaceView(
     unownedCount: keyspace.unownedCount,
     gatheringMs: outages.gatheringMs(keyspaceId, source.nowMs),
     homeIds: [...(homes.in(keyspaceId)?.keys() ?? [])],
-    displacedFrom: (nodeId) => rangesNamed(source, keyspace, homes.in(keyspaceId)?.get(nodeId) ?? []),
+    displacedFrom: (nodeId) =>
+      rangesNamed(source, keyspace, homes.in(keyspaceId)?.get(nodeId) ?? []),
     unowned: unownedRanges(source, keyspace),
     ...readinessView(source, keyspace, tally),
     *rangesOf(nodeId) {
@@ -206,7 +205,8 @@ function readinessView(
     const reported = readiness?.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0) ?? FIT;
     const blame = nodes.get(nodeId)?.blame;
     if (blame === undefined || reported.state === "sick") return reported;
-    const room = blame.state === "sick" ? 0 : Math.min(reported.room, 1 - (counts.get(nodeId) ?? 0));
+    const room =
+      blame.state === "sick" ? 0 : Math.min(reported.room, 1 - (counts.get(nodeId) ?? 0));
     return { ...reported, state: blame.state, room, why: crashesText(blame) };
   };
   const known = new Map<string, Fitness>();
@@ -226,7 +226,11 @@ function readinessView(
   };
 }
 
-function* rangesNamed(source: ViewSource, keyspace: Keyspace, rangeIds: Iterable<string>): Generator<RangeView> {
+function* rangesNamed(
+  source: ViewSource,
+  keyspace: Keyspace,
+  rangeIds: Iterable<string>,
+): Generator<RangeView> {
   for (const rangeId of rangeIds) {
     const slot = source.shard.rangesById.get(rangeId);
     if (slot !== undefined) yield rangeView(source, keyspace, slot);

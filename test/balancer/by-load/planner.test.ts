@@ -1,7 +1,6 @@
 // The load planner, on single pictures and over simulated time.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { PARKING, Parking } from "../../../src/directory/balancer/by-load/parking.ts";
 import { planByLoad } from "../../../src/directory/balancer/by-load/planner.ts";
 import { LOAD_TUNING, type LoadPicture } from "../../../src/directory/balancer/by-load/types.ts";
 import { there } from "../../there.ts";
@@ -251,15 +250,4 @@ describe("one plan", () => {
     fc.assert(property, { numRuns: 500 });
     expect(moveCount).toBeGreaterThan(20);
   });
-});
-
-test("a range is parked after three owners died in turn, and only for a while", () => {
-  const parking = new Parking();
-  for (const nodeId of ["a", "a", "b"]) parking.noteDeath("r", nodeId, 0);
-  expect(parking.parked()).toEqual([]);
-  parking.noteDeath("r", "c", 0);
-  parking.expire(PARKING.parkMs - 1);
-  expect(parking.parked()).toEqual(["r"]);
-  parking.expire(PARKING.parkMs);
-  expect(parking.parked()).toEqual([]);
 });

@@ -215,7 +215,7 @@ test("a node that makes no reports is sick when it lets its leases expire", asyn
 test.each([
   ["abandon", true],
   ["leave", false],
-] as const)("a node that ends by %s every 70 s is flapping: %s", async (end, isFlapping) => {
+] as const)("a node that ends by %s every 70 s is blamed: %s", async (end, isBlamed) => {
   const placed = await VirtualNodes.with(["a", "b"]);
   for (let run = 0; run < 3; run++) {
     await placed.pass(62_000);
@@ -224,6 +224,6 @@ test.each([
     await placed.join("b");
   }
   await placed.pass(20_000);
-  expect(placed.counts()).toEqual(isFlapping ? { a: 12 } : { a: 6, b: 6 });
+  expect(placed.counts()).toEqual(isBlamed ? { a: 12 } : { a: 6, b: 6 });
   await placed.until({ a: 6, b: 6 }, 100_000);
 });

@@ -4,6 +4,7 @@ import type { ProfileName } from "../runner/options.ts";
 import { SeedFailure } from "../runner/seed-failure.ts";
 import { appProfile } from "./apps/app-profile.ts";
 import { show, type TraceOptions } from "./events.ts";
+import { fleetProfile } from "./fleet/fleet-profile.ts";
 import { mixedProfile } from "./mixed-profile.ts";
 import { moveProfile } from "./move-profile.ts";
 import { slowProfile } from "./slow/slow-profile.ts";
@@ -19,6 +20,7 @@ const PROFILES: Readonly<Record<ProfileName, (seed: number) => Profile>> = {
     return seed >= SLOW_FROM && seed % 11 === 0 ? slowProfile(seed) : mixedProfile(seed);
   },
   "slow-nodes": slowProfile,
+  fleet: fleetProfile,
   apps: appProfile,
   moves: moveProfile,
   splits: (seed) => splitProfile(seed, 3),

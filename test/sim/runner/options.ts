@@ -9,11 +9,19 @@ import { isTrouble } from "../troubles.ts";
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
-  " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes]" +
+  " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet]" +
   " [--gray [--fault NAME] [--severity N]] [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
-const PROFILE_NAMES = ["data", "apps", "moves", "splits", "shard-moves", "slow-nodes"] as const;
+const PROFILE_NAMES = [
+  "data",
+  "apps",
+  "moves",
+  "splits",
+  "shard-moves",
+  "slow-nodes",
+  "fleet",
+] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
 const FLAGS = [...PROFILE_NAMES, "gray"] as const;
 

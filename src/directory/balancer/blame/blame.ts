@@ -40,7 +40,10 @@ export class Blame {
   #recent: Crash[] = [];
   #cleanStopAtMs = -Infinity;
 
-  constructor(runs: ReadonlyMap<string, Run>, ageMs: (revision: Revision, nowMs: number) => number) {
+  constructor(
+    runs: ReadonlyMap<string, Run>,
+    ageMs: (revision: Revision, nowMs: number) => number,
+  ) {
     this.#runs = runs;
     this.#ageMs = ageMs;
   }
@@ -147,8 +150,10 @@ export class Blame {
   }
 }
 
+/** The first run of a row may have been sound for long, so it says nothing about the loop. */
 function provingMsAfter(crashes: readonly Crash[]): number {
-  return Math.max(TUNING.provenMs, ...crashes.map(({ ranMs }) => TUNING.outlastFactor * ranMs));
+  const ranMs = crashes.slice(1).map((crash) => crash.ranMs);
+  return Math.max(TUNING.provenMs, TUNING.outlastFactor * Math.max(0, ...ranMs));
 }
 
 /** A range that was granted and never accepted was not used, and cannot be the cause. */
@@ -157,7 +162,8 @@ function presentAt(
   { losses, runs }: Ending,
   grantedAtMs: (epoch: Revision) => number,
 ): Present {
-  const isAutomatic = (id: number): boolean => keyspaceProfile(root, id).policy.placement === "auto";
+  const isAutomatic = (id: number): boolean =>
+    keyspaceProfile(root, id).policy.placement === "auto";
   const lost = losses.filter(({ keyspaceId }) => isAutomatic(keyspaceId));
   const held = runs
     .flatMap((run) => [...(sessionOf(shard, run)?.held.entries() ?? [])])

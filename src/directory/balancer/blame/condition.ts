@@ -5,7 +5,12 @@
  */
 
 import { Pace } from "../readiness/pace.ts";
-import { type Counts, type Fitness, READINESS_TUNING as TUNING, type Unready } from "../readiness/types.ts";
+import {
+  type Counts,
+  type Fitness,
+  READINESS_TUNING as TUNING,
+  type Unready,
+} from "../readiness/types.ts";
 
 export interface Failing extends Unready {
   readonly sinceMs: number;

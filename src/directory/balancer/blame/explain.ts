@@ -12,12 +12,14 @@ export function crashesText({ crashCount, trialInMs }: NodeBlame): string {
   return `it has crashed or lost its session ${crashCount} or more times in a row${trial}`;
 }
 
+export function releaseText(victimIds: readonly string[]): string {
+  return `${victimIds.length} nodes have just crashed, and no range explains it`;
+}
+
 /** The evidence, with the range as "it". */
 export function suspicionText({ crashCount, isAlone, rangeIds, victimIds }: Suspects): string {
-  const others = rangeIds.length - 1;
-  const company = others === 0 ? "" : ` and ${others} other ${others === 1 ? "range" : "ranges"}`;
-  const alone = isAlone ? ", and no other range was at all of them" : "";
-  return `it${company} went through ${crashCount} crashes, of ${named(victimIds)}${alone}`;
+  const only = isAlone ? "is the only range that" : `is among ${rangeIds.length} that`;
+  return `it ${only} ${isAlone ? "was" : "were"} at ${crashCount} crashes, of ${named(victimIds)}`;
 }
 
 export function parkedText(suspects: Suspects): string {

@@ -48,8 +48,8 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   const { view } = keyspace;
   if (keyspace.copyCount > 1 && expectsCopies(draft, keyspace)) return;
   const sources = new Set(receivers(draft.copies, view));
-  const steady = [...sources].filter(
-    (node) => (keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesShare(view, node)),
+  const steady = [...sources].filter((node) =>
+    keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesShare(view, node),
   );
   // Any move made before a new node may receive might have to be undone.
   if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;

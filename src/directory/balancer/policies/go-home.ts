@@ -1,7 +1,8 @@
 /**
- * The policies that return displaced ranges to their homes (law 44). The returns are counted as
- * made before any other policy runs. A drain then does not fill a node that is about to get its own
- * ranges back, and balancing does not send it others.
+ * The policies that return displaced ranges to their homes (law 44). Before any other policy
+ * runs, a range that is expected to return is counted at both nodes. A drain then fills neither a
+ * node that is about to get its own ranges back, nor one that still has those of others. Balancing
+ * sees the returns as made.
  */
 
 import { isIdle } from "../copies/moves.ts";
@@ -25,6 +26,9 @@ export function expectReturns(draft: Draft): void {
       draft.owners.add(keyspace, fits ? one.to.nodeId : one.fromNodeId, 1);
       if (fits) draft.returns.set(one.range.rangeId, one);
     }
+    for (const { fromNodeId, range } of returns) {
+      if (draft.returns.has(range.rangeId)) draft.owners.add(keyspace, fromNodeId, 1);
+    }
   }
 }
 
@@ -34,10 +38,11 @@ export function goHome(draft: Draft): void {
   for (const { keyspace, range, to } of draft.returns.values()) {
     if (!isCalm[keyspace.hasLocalData ? "local" : "other"] || !allowsBalance(keyspace)) continue;
     if (to.upMs < TUNING.settleMs || !isAtRest(range)) continue;
-    if (!draft.budget.mayBalance(draft.cluster.nodes.size)) return;
+    if (!draft.budget.mayBalance(draft.cluster.nodes.size)) break;
     if (draft.cluster.nodes.get(range.ownerId ?? "")?.health === "up")
       draft.grant(keyspace, "balance", range, to);
   }
+  for (const one of draft.returns.values()) draft.owners.add(one.keyspace, one.fromNodeId, -1);
 }
 
 function candidates(draft: Draft, keyspace: KeyspaceView, takers: readonly NodeView[]): Return[] {

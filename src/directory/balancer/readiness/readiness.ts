@@ -198,7 +198,11 @@ export class Readiness {
       const count = heldCount(session, keyspaceId);
       this.#condition(session, keyspaceId).noteLapse(count, terms.leaseDurationMs, nowMs);
       const node = { nodeId: session.nodeId, wasServing: count > 0 };
-      source.observations.blame.failures.note({ ...before, sinceMs: nowMs, nextEpoch: before.epoch }, node, nowMs);
+      source.observations.blame.failures.note(
+        { ...before, sinceMs: nowMs, nextEpoch: before.epoch },
+        node,
+        nowMs,
+      );
     }
   }
 

@@ -15,8 +15,22 @@ import {
 type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf">;
 type Node = Pick<NodeView, "nodeId">;
 
-export const FIT: Fitness = { state: "ready", room: Infinity, isServing: true, reportAgeMs: 0, why: "" };
-const RANKS = { ready: 0, unheard: 0, recovering: 0, onTrial: 2, slow: 2, isolating: 3, sick: 4 } as const;
+export const FIT: Fitness = {
+  state: "ready",
+  room: Infinity,
+  isServing: true,
+  reportAgeMs: 0,
+  why: "",
+};
+const RANKS = {
+  ready: 0,
+  unheard: 0,
+  recovering: 0,
+  onTrial: 2,
+  slow: 2,
+  isolating: 3,
+  sick: 4,
+} as const;
 
 export function fitnessOf(keyspace: Keyspace, { nodeId }: Node): Fitness {
   return keyspace.fitnessOf?.(nodeId) ?? FIT;

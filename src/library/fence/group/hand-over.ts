@@ -32,6 +32,11 @@ import type { GroupContext, GroupSteps } from "./group-context.ts";
 import type { HandOverProgress, RangeUsers } from "./range-users.ts";
 
 const RELEASE_DEADLINE_MS = 5_000;
+/**
+ * A shard keeps a session's last 4,096 changes until a renewal, and a hand-over makes two. If they
+ * overflow, the planner takes the node for silent and moves nothing more until it renews.
+ */
+const HAND_OVERS_PER_RENEWAL = 500;
 
 /** `kept`: the range is served here again. `over`: it is no longer ours, for another reason. */
 type Became = "handedOver" | "kept" | "over";
@@ -82,6 +87,7 @@ export class HandOvers {
   readonly #drainUntilMs = new WeakMap<AskedHandOver, number>();
   /** The ids of the ranges for which `copies.handOver` is running. */
   readonly #withCopies = new Set<string>();
+  #unrenewedCount = 0;
 
   constructor(context: HandOverContext, keeper: LeaseKeeper, events: GroupSteps) {
     this.#with = context;
@@ -199,6 +205,11 @@ export class HandOvers {
     this.#on.step({ kind: "handOverRefused", ranges: kept });
     // Their leases may have missed some renewals.
     if (kept.length > 0) this.#on.renewSoon();
+    this.#unrenewedCount += handedOver.length;
+    if (this.#unrenewedCount >= HAND_OVERS_PER_RENEWAL) {
+      this.#unrenewedCount = 0;
+      this.#on.renewSoon();
+    }
     return handedOver.length + over.length + kept.length === asked.length;
   }
 

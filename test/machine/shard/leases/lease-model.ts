@@ -254,6 +254,7 @@ export class LeaseModel {
       case "pack":
       case "markDigest":
       case "paceGrants":
+      case "barInheritance":
       case "noteEmpty":
       case "copyEmpty":
       case "recordFindings":

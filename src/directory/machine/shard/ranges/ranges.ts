@@ -90,7 +90,10 @@ export function endOwnership(
   const before = slot.record;
   const session = sessionOf(state, slot);
   session.held.get(before.keyspaceId)?.delete(slot);
-  const isAwaited = why === "expired" && isSuperseded(state, session) && inherits(state, session.nodeId, before.keyspaceId);
+  const isAwaited =
+    why === "expired" &&
+    isSuperseded(state, session) &&
+    inherits(state, session.nodeId, before.keyspaceId);
   const intendedNodeId = isAwaited ? session.nodeId : undefined;
   if (isAwaited) addRange(state.intended, session.nodeId, slot);
   const after = { ...before, owner: undefined, intendedNodeId, descriptorRevision: scope.revision };

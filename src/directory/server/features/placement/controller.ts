@@ -15,11 +15,7 @@ import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
 import { TUNING } from "../../../balancer/types.ts";
-import {
-  automaticKeyspaces,
-  clusterView,
-  type ViewSource,
-} from "../../../balancer/view.ts";
+import { automaticKeyspaces, clusterView, type ViewSource } from "../../../balancer/view.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";

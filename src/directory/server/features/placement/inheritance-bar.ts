@@ -21,7 +21,10 @@ export function nextBar(
   const watched = automatic.length === 0 ? [] : observations.blame.watchedNodeIds();
   const nodeIds = watched.slice(0, NODES_MAX).toSorted(compareStrings);
   const keyspaceIds = automatic.map(({ terms }) => terms.keyspaceId);
-  const [wanted, present] = [nodeIds.length === 0 ? NO_BAR : { nodeIds, keyspaceIds }, barOf(shard)];
+  const [wanted, present] = [
+    nodeIds.length === 0 ? NO_BAR : { nodeIds, keyspaceIds },
+    barOf(shard),
+  ];
   const isSame =
     wanted.nodeIds.join() === present.nodeIds.join() &&
     wanted.keyspaceIds.join() === present.keyspaceIds.join();

@@ -31,6 +31,7 @@ export const NODE_STATES: ReadonlyMap<string, string> = new Map<ProblemKind, str
   ["nodeSilent", "silent"],
   ["nodeUnreachable", "unreachable"],
   ["nodeUnready", "unready"],
+  ["nodeCrashing", "unready"],
   ["storeFails", "unready"],
   ["nodeDown", "down"],
 ]);

@@ -13,6 +13,7 @@ import { generationUsedText } from "../backups/phrases.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { loadsOf } from "../load/shard-loads.ts";
+import { crashFindings } from "./crash-findings.ts";
 import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 
@@ -57,12 +58,13 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
       ? generationUsedText(`storage node ${foreign.nodeId}`, foreign.epoch)
       : "";
     const loads = loadsOf(groups, shard);
-    const found = new Set(nodes.findings.map(({ kind, subject }) => `${kind} ${subject}`));
+    const ofNodes = [...nodes.findings, ...crashFindings(source, cluster)];
+    const found = new Set(ofNodes.map(({ kind, subject }) => `${kind} ${subject}`));
     return {
       findings: inOrder([
         ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
         ...rangeFindings(source, cluster),
-        ...nodes.findings,
+        ...ofNodes,
       ]).slice(0, ITEMS_MAX),
       present: nodes.presentIds.map((nodeId) => {
         const load = loads.ofNode(nodeId);

@@ -1,0 +1,31 @@
+/**
+ * The suspects of crashes (law 44): the release, single nodes, or ranges.
+ */
+
+import { crashesText, named, releaseText, suspicionText } from "../../../balancer/blame/explain.ts";
+import { BLAME_TUNING } from "../../../balancer/blame/types.ts";
+import type { ClusterView } from "../../../balancer/types.ts";
+import type { ViewSource } from "../../../balancer/view.ts";
+import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import type { Finding } from "../../../verdict/problems.ts";
+
+export function* crashFindings(source: ViewSource, cluster: ClusterView): Generator<Finding> {
+  // The server that gathers the findings may be of a release that lacks these kinds.
+  if (source.root.version < GROWTH_VERSION) return;
+  const { cases, releaseVictimIds } = source.observations.blame;
+  if (releaseVictimIds.length > 0) {
+    yield { kind: "releaseSuspect", subject: "release", cause: releaseText(releaseVictimIds) };
+  }
+  for (const { blame, nodeId: subject } of cluster.nodes.values()) {
+    if (blame?.state === "sick") yield { kind: "nodeCrashing", subject, cause: crashesText(blame) };
+  }
+  for (const suspects of new Map(cases.suspects.map((one) => [one.caseId, one])).values()) {
+    const { crashCount, isParked, rangeIds, unowned } = suspects;
+    const [keyspace] = unowned.keys();
+    // Two crashes in turn happen by chance.
+    if (crashCount < BLAME_TUNING.crashCount || keyspace === undefined) continue;
+    const which = `${rangeIds.length === 1 ? "range" : "one of"} ${named(rangeIds)}`;
+    const cause = `${which} is ${isParked ? "parked" : "on trial"}, because ${suspicionText(suspects)}`;
+    yield { kind: "rangeSuspect", subject: keyspace, keyspace, count: rangeIds.length, cause };
+  }
+}
