@@ -38,6 +38,8 @@ export interface Sizes {
   readonly largeRanges: number;
   /** The ranges of a keyspace whose nodes replicate their data. */
   readonly replicatedRanges: number;
+  /** The nodes that `deploy` restarts, at most six. */
+  readonly deployedNodes: number;
 }
 
 export interface Finding {

@@ -3,6 +3,7 @@
 import { parseArgs } from "node:util";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
+import { deploy } from "./outages/deploy.ts";
 import { failover } from "./outages/failover.ts";
 import { grayFailures } from "./outages/gray/scenario.ts";
 import { guardCheck } from "./leases/guard-check.ts";
@@ -50,6 +51,7 @@ export const SCENARIOS: readonly Scenario[] = [
   sidecar,
   nodeFailover,
   nodeDrain,
+  deploy,
   movePause,
   replicatedWrites,
   rollingRestart,
@@ -78,6 +80,7 @@ const FULL: Sizes = {
   overloadMs: 20_000,
   largeRanges: 1_000_000,
   replicatedRanges: 64,
+  deployedNodes: 6,
 };
 
 /** For tuning: about 20 s a scenario. */
@@ -113,6 +116,7 @@ const SHORT: Sizes = {
   overloadMs: 300,
   largeRanges: 2_000,
   replicatedRanges: 5,
+  deployedNodes: 2,
 };
 
 const TIMEOUT_S = 600;

@@ -17,7 +17,7 @@ import { atMost, overRounds } from "../report/results.ts";
 import { spreadOf } from "../statistics.ts";
 import { type Contestant, PAUSE_ROW, pauseFinding, withContestants } from "./contestants.ts";
 
-const KEYSPACE = "kv";
+export const KEYSPACE = "kv";
 const RANGES = 24;
 /** With 24 probers, at most 240 requests a second. */
 const PROBE_PAUSE_MS = 100;
@@ -60,7 +60,7 @@ export const nodeDrain: Scenario = {
   runAlone: (setting) => withContestants(setting, (one) => prepare(one, setting), measureDrain),
 };
 
-interface Rig {
+export interface Rig {
   readonly sizes: Sizes;
   readonly cadastre: Cadastre;
   readonly fleet: Fleet;
@@ -68,6 +68,13 @@ interface Rig {
   readonly ids: readonly string[];
   /** One in each range. */
   readonly keys: readonly string[];
+}
+
+interface Shape {
+  readonly ids: readonly string[];
+  readonly ranges: number;
+  /** undefined: the default. */
+  readonly leaseMs: number | undefined;
 }
 
 interface Probe {
@@ -197,12 +204,22 @@ function methodOf({ sizes }: Rig): string {
   );
 }
 
-async function prepare(contestant: Contestant, { cleanups, sizes }: Setting): Promise<Rig> {
+function prepare(contestant: Contestant, setting: Setting): Promise<Rig> {
+  const shape = { ids: ["a", "b", "c"], ranges: RANGES, leaseMs: setting.sizes.ownerLeaseMs };
+  return prepareFleet(contestant, setting, shape);
+}
+
+/** Starts the nodes, and gives each the same share of the ranges. */
+export async function prepareFleet(
+  contestant: Contestant,
+  { cleanups, sizes }: Setting,
+  { ids, leaseMs, ranges }: Shape,
+): Promise<Rig> {
   const { connect, endpoints, onEnd } = contestant;
   const keyspace = KEYSPACE;
   const cadastre = connect(endpoints);
   const folder = temporaryFolder(keyspace, cleanups);
-  const firstPort = await freeBasePort([0, 1, 2, 3]);
+  const firstPort = await freeBasePort([0, ...ids.map((_, at) => at + 1)]);
   const fleet = new contestant.Fleet({
     client: cadastre.client,
     endpoints,
@@ -211,14 +228,12 @@ async function prepare(contestant: Contestant, { cleanups, sizes }: Setting): Pr
     firstPort,
   });
   onEnd(() => cadastre.close().then(() => fleet.close()));
-  const leaseMs = sizes.ownerLeaseMs;
-  await cadastre.ensureKeyspace(keyspace, { partitions: RANGES, data: "shared", leaseMs });
-  const ids = ["a", "b", "c"];
+  await cadastre.ensureKeyspace(keyspace, { partitions: ranges, data: "shared", leaseMs });
   await fleet.start(...ids);
   await spread({ cadastre, ids });
   const routes = await cadastre.routes(keyspace);
   const byRange = new Map<string | undefined, string>();
-  for (let at = 0; at < 100 * RANGES; at++) {
+  for (let at = 0; at < 100 * ranges; at++) {
     byRange.set(routes.peek(`key-${at}`)?.descriptor.rangeId, `key-${at}`);
   }
   return { sizes, cadastre, fleet, routes, ids, keys: [...byRange.values()] };
