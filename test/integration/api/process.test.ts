@@ -58,6 +58,15 @@ test.each([
   },
 );
 
+test("of two node:cluster workers with one address, one joins", async () => {
+  await cadastre.ensureKeyspace("forked", { partitions: 1, data: "none" });
+  const args = [cluster.endpoints.join(","), "forked"];
+  const app = start(scriptPath("api/cluster-workers.mjs"), args, { cwd: freshFolder() });
+  await app.ended;
+  const lines = new Set(app.output().trim().split("\n"));
+  expect(lines).toEqual(new Set(["joined", "ALREADY_EXISTS"]));
+});
+
 test("a gRPC method is routed, deduplicated, and can reject or fail", async () => {
   const { node } = await soleNode("grpc");
   const [path, encode, decode] = ["/t.Echo/Say", (text: string) => Buffer.from(text), String];

@@ -23,7 +23,9 @@ test("of workers that start together exactly one joins, and the others are told 
   const { join, nodes, nowMs } = await workers({ count: 3 });
   const startMs = nowMs();
   const outcomes = await nodes.run(Promise.allSettled(["a", "b", "c", "d"].map((id) => join(id))));
-  const errors = outcomes.flatMap((one) => (one.status === "rejected" ? [one.reason] : []));
+  const errors = outcomes.flatMap((one) =>
+    one.status === "rejected" ? [one.reason as Error] : [],
+  );
   expect(errors).toMatchObject([TAKEN, TAKEN, TAKEN]);
   expect(String(errors[0])).toMatch(/node \w already has the address host:80, .* its own port/);
   expect(nodes.cluster.root.nodes.size).toBe(1);

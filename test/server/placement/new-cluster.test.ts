@@ -25,7 +25,10 @@ async function clusterWithId(digit: string, directories: MemoryNodeData) {
   const join = async (mover?: MemoryStore) => {
     const node = await nodes.run(cadastre.join({ id: "a", address: "a:1", dataDir: "a", mover }));
     const warnings: string[] = [];
-    nodes.nodes.set("a", node.on("warning", ({ message }) => warnings.push(message)));
+    nodes.nodes.set(
+      "a",
+      node.on("warning", ({ message }) => warnings.push(message)),
+    );
     return warnings;
   };
   return { nodes, join };

@@ -1,0 +1,16 @@
+// Two node:cluster workers that join with one address: cluster-workers.mjs ENDPOINT KEYSPACE
+import cluster from "node:cluster";
+import { once } from "node:events";
+
+if (cluster.isPrimary) {
+  const workers = [cluster.fork(), cluster.fork()];
+  const said = await Promise.all(workers.map((worker) => once(worker, "message")));
+  process.stdout.write(`${said.join("\n")}\n`);
+  for (const worker of workers) worker.process.kill("SIGKILL");
+} else {
+  const { connect } = await import("cadastre");
+  const [endpoint, keyspace] = process.argv.slice(2);
+  const options = { id: `w${cluster.worker.id}`, address: "127.0.0.1:2", keyspaces: [keyspace] };
+  const joining = connect(endpoint).join(options);
+  process.send(await joining.then(() => "joined").catch((error) => error.reason));
+}
