@@ -6,7 +6,7 @@
 import { CoordinationError } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { RegisterAnswer } from "../../common/wire/api.ts";
-import { dropForeignMarks, replaceableKeyspaces } from "./epochs/epoch-origins.ts";
+import { dropForeignMarks, replaceableKeyspaces } from "./group/foreign-marks.ts";
 import type { SeatOptions } from "./seat-options.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;

@@ -4,7 +4,7 @@ import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";
-import { replaceableKeyspaces } from "../../../src/library/fence/epochs/epoch-origins.ts";
+import { replaceableKeyspaces } from "../../../src/library/fence/group/foreign-marks.ts";
 import { MemoryStore } from "../../../src/testing/index.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import { epoch } from "../../fence/support.ts";

@@ -1,15 +1,6 @@
 /**
- * Which clusters a node's high-water marks come from. The epochs of two clusters are unrelated, so
- * a cluster that was created anew grants epochs below the old marks. In a keyspace without data
- * those marks protect nothing, and the node drops them. Every other mark stays, and so does one
- * whose cluster is not on record, because it may be this cluster's (law 17).
+ * Which clusters a node's high-water marks come from. group/foreign-marks.ts acts on it.
  */
-
-import { REVISION_INDEX_LIMIT } from "../../../common/base/brands.ts";
-import type { CallOptions } from "../../client/calls/call.ts";
-import type { Client } from "../../client/client.ts";
-import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
-import type { EpochMemory } from "./epochs.ts";
 
 /** By keyspace name: the ids of the clusters that have granted its marks. */
 export type Origins = ReadonlyMap<string, readonly string[]>;
@@ -28,27 +19,4 @@ export function withOrigin(
   const added = keyspaces.filter((keyspace) => !idsOf(keyspace).includes(clusterId));
   if (added.length === 0) return origins;
   return new Map([...origins, ...added.map((one) => [one, [...idsOf(one), clusterId]] as const)]);
-}
-
-/** The keyspaces whose marks this cluster may replace, if it keeps no data in them. */
-export function replaceableKeyspaces(
-  { origins }: EpochMemory,
-  { clusterId }: Pick<Client, "clusterId">,
-  incarnation: number,
-): readonly string[] {
-  // A restored cluster continues an earlier one, even under a new id (law 31).
-  const isRestored = incarnation >= REVISION_INDEX_LIMIT;
-  return clusterId === undefined || isRestored ? [] : (origins?.foreignKeyspaces(clusterId) ?? []);
-}
-
-/** Of these keyspaces, drops the marks of those without data. Rejects if cluster or store fail. */
-export async function dropForeignMarks(
-  { origins }: EpochMemory,
-  client: Client,
-  keyspaces: readonly string[],
-  options: CallOptions,
-): Promise<void> {
-  const records = await keyspacesByName(client, options);
-  const empty = keyspaces.filter((name) => records.get(name)?.dataKind === "none");
-  if (client.clusterId !== undefined) await origins?.dropForeign(empty, client.clusterId);
 }

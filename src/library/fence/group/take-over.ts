@@ -17,7 +17,7 @@ import { Waker } from "../../client/wait.ts";
 import type { ItemOutcome, RangeEpoch } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import { ITEMS_MAX } from "../../../common/wire/limits.ts";
-import { dropForeignMarks, replaceableKeyspaces } from "../epochs/epoch-origins.ts";
+import { dropForeignMarks, replaceableKeyspaces } from "./foreign-marks.ts";
 import type { GroupSteps } from "./group-context.ts";
 import type { HandOverContext } from "./hand-over.ts";
 import { type Hold, isServable } from "../leases/hold.ts";
