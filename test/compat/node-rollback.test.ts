@@ -81,3 +81,14 @@ test("a node's own data goes back with its identity and its epochs", async () =>
   expect([back.dataUuid, back.highWater("new", WHOLE_SPAN)]).toEqual([upgraded.dataUuid, 9]);
   await back.close();
 });
+
+test("the last release opens node data that records its clusters", async () => {
+  const dir = freshFolder();
+  const data = await nodeData.openNodeData(dir);
+  await data.origins?.note(["kv"], "c1");
+  await data.remember([{ keyspace: "kv", span: WHOLE_SPAN, epoch: 7 as Epoch }]);
+  await data.close();
+  const reopened = await old.openNodeData(dir);
+  expect([reopened.dataUuid, reopened.highWater("kv", WHOLE_SPAN)]).toEqual([data.dataUuid, 7]);
+  await reopened.close();
+});

@@ -5,7 +5,7 @@ import { once } from "node:events";
 if (cluster.isPrimary) {
   const workers = [cluster.fork(), cluster.fork()];
   const said = await Promise.all(workers.map((worker) => once(worker, "message")));
-  process.stdout.write(`${said.join("\n")}\n`);
+  process.stdout.write(`${said.map(([text]) => text).join("\n")}\n`);
   for (const worker of workers) worker.process.kill("SIGKILL");
 } else {
   const { connect } = await import("cadastre");
