@@ -5,7 +5,7 @@
 
 import { knownOptions } from "../../common/base/text/unknown-options.ts";
 import { despiteLoad, untilAvailable } from "../client/until-available.ts";
-import { SEAT_OPTIONS } from "../fence/seat-options.ts";
+import { SEAT_OPTIONS, type SeatOptions } from "../fence/seat-options.ts";
 import { freshNonce } from "../fence/process/fresh-nonce.ts";
 import { OwnMeasures } from "../fence/load/own-measures.ts";
 import { type Seat, takeSeat } from "../fence/seat.ts";
@@ -88,9 +88,7 @@ export async function openNode<Node>(
       nodeId: options.id,
       reportLoad: measures !== undefined,
       measures,
-      addresses: hooks.isWorker ? [] : [registeredAddress(options.address)],
-      exclusiveAddress: (host.sharesPorts === true && !hooks.isWorker) || undefined,
-      member: hooks.isWorker ? host.member : undefined,
+      ...placeOf(host, options, hooks),
       epochs: options.epochs ?? data,
       users: life,
       isHealthy: life.health?.isRenewed,
@@ -112,6 +110,17 @@ export async function openNode<Node>(
     await release();
     throw error;
   }
+}
+
+/** A worker states its process, and a storage node its address. */
+function placeOf(
+  { member, sharesPorts }: Host,
+  { address }: JoinOptions,
+  { isWorker }: NodeHooks,
+): Pick<SeatOptions, "addresses" | "exclusiveAddress" | "member"> {
+  if (isWorker) return { addresses: [], exclusiveAddress: undefined, member };
+  const exclusiveAddress = sharesPorts === true || undefined;
+  return { addresses: [registeredAddress(address)], exclusiveAddress, member: undefined };
 }
 
 function readKeyspaces(
