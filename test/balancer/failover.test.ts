@@ -1,6 +1,6 @@
 // Which in-sync copy may take over an unowned range when stores fail or have lost their data.
 import { expect, test } from "vitest";
-import { judgeUnowned } from "../../src/directory/balancer/rules.ts";
+import { judgeUnowned } from "../../src/directory/balancer/unowned.ts";
 import type { NodeView, RangeView } from "../../src/directory/balancer/types.ts";
 import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
 

@@ -30,6 +30,9 @@ export type ProblemKind =
   | "rangesUnowned"
   | "writesRefused"
   | "nodeUnreachable"
+  | "releaseSuspect"
+  | "rangeSuspect"
+  | "nodeCrashing"
   | "nodeUnready"
   | "nodeSilent"
   | "storeFails"
@@ -109,6 +112,21 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "if it does not catch up, check its disk and its network",
   ],
   restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
+  releaseSuspect: () => [
+    "warning",
+    "most storage nodes keep crashing",
+    "roll their release back, or look at what else they share",
+  ],
+  rangeSuspect: ({ count, subject }) => [
+    "warning",
+    `keyspace ${subject}: ${counted(count, "range")} may be crashing nodes`,
+    "find the cause in those nodes' logs, and deploy the fix",
+  ],
+  nodeCrashing: ({ subject }) => [
+    "warning",
+    `node ${subject} keeps crashing`,
+    "read its log, and check its memory limit and its network",
+  ],
   storeFails: ({ subject }) => [
     "warning",
     `the store of ${subject} fails`,
@@ -215,6 +233,7 @@ const WITH_REMEDY = new Set([
   "dataUntrusted",
   "noEligibleNode",
   "noLegalTarget",
+  "parked",
   "restored",
 ]);
 

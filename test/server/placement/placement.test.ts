@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
 import { register } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
 import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
@@ -74,7 +75,7 @@ test("a node that keeps crashing stops being given ranges", async () => {
     await placed.kill("c");
     await placed.pass(8_000);
   }
-  expect(placed.events.filter((event) => event === "c+")).toHaveLength(2 * 4);
+  expect(placed.events.filter((event) => event === "c+")).toHaveLength(BLAME_TUNING.crashCount * 4);
   expect(placed.counts()).toEqual({ a: 6, b: 6 });
 });
 

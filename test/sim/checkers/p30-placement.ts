@@ -4,13 +4,12 @@
  * it reaches even counts and comes to rest. That every range gets an owner is property 24.
  */
 
+import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { must } from "../properties/must.ts";
 import type { RevisionSeen } from "../properties/range-versions.ts";
 
-/** So many sessions may make a node count as flapping, and balancing then gives it nothing. */
-const FLAP_COUNT = 3;
 
 export class PlacementChecker {
   /** Ranges that the planner has granted, or begun to hand over. */
@@ -20,6 +19,8 @@ export class PlacementChecker {
   readonly #openings = new Map<string, Set<number>>();
   /** Nodes that lost a lease while their session lived on. The planner may hold them for sick. */
   readonly #lapsed = new Set<string>();
+  /** By node: the revisions at which it lost leases. Each may have counted as a crash. */
+  readonly #losses = new Map<string, Set<number>>();
 
   /** `planned`: the entry's command, if the servers made it themselves and it took effect. */
   onApplied(
@@ -35,6 +36,8 @@ export class PlacementChecker {
     for (const { after, before, cause, keyspaceId } of seen?.changes ?? []) {
       const loser = cause === "expired" ? before?.owner?.nodeId : undefined;
       if (loser !== undefined && state.sessions.get(loser)) this.#lapsed.add(loser);
+      if (loser !== undefined)
+        this.#losses.set(loser, (this.#losses.get(loser) ?? new Set()).add(state.revision));
       const isLocal = state.keyspaces.get(keyspaceId)?.terms.dataKind === "local";
       const nodeId = after?.successor?.nodeId ?? after?.owner?.nodeId;
       if (!isLocal || after === undefined || nodeId === undefined) continue;
@@ -48,9 +51,14 @@ export class PlacementChecker {
     }
   }
 
-  /** Whether the counts are uneven only because nodes wait for their trial (law 39). */
+  /**
+   * Whether the counts may be uneven only because nodes wait for their trial (law 39), or ranges
+   * that went through the crashes of two nodes are being tried (law 44).
+   */
   awaitsTrial(state: ShardState, keyspaceId: number): boolean {
     const short = this.#shortNodes(state, keyspaceId);
+    const crashed = [...this.#openings.keys()].filter((nodeId) => this.#crashesOf(nodeId) > 0);
+    if (short.length > 0 && crashed.length > 1) return true;
     return short.length > 0 && short.every(({ nodeId }) => this.#lapsed.has(nodeId));
   }
 
@@ -61,6 +69,11 @@ export class PlacementChecker {
     }
   }
 
+  /** At most so many. */
+  #crashesOf(nodeId: string): number {
+    return (this.#openings.get(nodeId)?.size ?? 1) - 1 + (this.#losses.get(nodeId)?.size ?? 0);
+  }
+
   #shortNodes(state: ShardState, keyspaceId: number) {
     const counts = state.sessions.toValues().map(({ held, nodeId }) => ({
       nodeId,
@@ -68,8 +81,9 @@ export class PlacementChecker {
     }));
     const most = Math.max(...counts.map(({ count }) => count));
     return counts.flatMap(({ count, nodeId }) => {
-      const mayFlap = (this.#openings.get(nodeId)?.size ?? 0) >= FLAP_COUNT;
-      return mayFlap || most - count <= 1 ? [] : [{ count, most, nodeId }];
+      // A blamed node can wait ten minutes for its trial. The fleet profile sees that through.
+      const mayBeBlamed = this.#crashesOf(nodeId) >= BLAME_TUNING.crashCount;
+      return mayBeBlamed || most - count <= 1 ? [] : [{ count, most, nodeId }];
     });
   }
 }

@@ -196,14 +196,19 @@ function waitsOf(one: Case, sight: Sight): Pick<Suspects, "parkedMs" | "patience
   const left = (ms: number): number => Math.max(0, one.atMs + ms - sight.nowMs);
   // Two crashes in turn happen by chance, and must not delay the failover.
   if (one.crashCount < TUNING.crashCount) return { parkedMs: 0, patienceMs: 0 };
-  if (one.parkMs === 0) return { parkedMs: 0, patienceMs: left(TUNING.patienceMs) };
   // A clean stop since the last trial is the sign of a deploy, which may have brought the fix.
   const isDeployed = sight.cleanStopAtMs > one.triedAtMs;
+  const isSure = one.hasWitness && !isDeployed;
+  if (one.parkMs === 0) {
+    // The more nodes they have crashed, the longer those take to restart and to become free.
+    const doublings = isSure ? one.crashCount - TUNING.crashCount : 0;
+    const patienceMs = Math.min(TUNING.trialMsMax, TUNING.patienceMs * 2 ** doublings);
+    return { parkedMs: 0, patienceMs: left(patienceMs) };
+  }
   // Every shard sees the same crashes. Trying their suspects at different times tells them apart.
   const spread = 1 + (((sight.shard.group - 1) * 0.618) % 1) / 2;
   const isShort = isDeployed || one.parkMs <= TUNING.doubtfulTrialMsMax;
   const parkMs = isShort ? Math.min(one.parkMs, TUNING.doubtfulTrialMsMax) : one.parkMs * spread;
-  const isSure = one.hasWitness && !isDeployed;
   const dueMs = isDeployed ? Math.max(parkMs, sight.cleanStopAtMs - one.atMs) : parkMs;
   const patienceMs = left(dueMs + (isSure ? TUNING.trialMsMax : EVACUATION_MS));
   return { parkedMs: left(parkMs), patienceMs };
