@@ -49,6 +49,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   reportLoad: { owner, group: 1 },
   reportReadiness: { owner, group: 1 },
   getLoad: { keyspace: "orders" },
+  closeSession: { owner, group: 1 },
   reportEpochs: { owner, group: 1 },
   watch: {},
   register: {

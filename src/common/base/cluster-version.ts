@@ -7,7 +7,8 @@
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
  *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
  *      restore by position, packed entries
- *   5  changing the number of replicas, empty copies in batches, exports and imports of data
+ *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
+ *      closing sessions, forgetting unused nodes
  */
 
 export const FIRST_VERSION = 1;

@@ -28,6 +28,8 @@ export type ProblemKind =
   | "shardSilent"
   | "restoreWaits"
   | "rangesUnowned"
+  | "keyspaceIdle"
+  | "registryFull"
   | "writesRefused"
   | "nodeUnreachable"
   | "nodeUnready"
@@ -155,6 +157,16 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `keyspace ${subject}: ${counted(count, "move")} stuck`,
     "check the nodes' disks and transfer addresses, and see `cadastre move list`",
+  ],
+  registryFull: () => [
+    "warning",
+    "the registry of storage nodes is full, so new ones cannot join",
+    "remove nodes that are gone with `cadastre node remove`, and check nodes.expireAfterMs",
+  ],
+  keyspaceIdle: ({ subject }) => [
+    "notice",
+    `keyspace ${subject} is not served`,
+    "start a storage node when you need it again",
   ],
   shardUnchecked: ({ subject }) => [
     "notice",

@@ -1,8 +1,10 @@
 /**
- * The first step of a graceful shutdown: the node asks to be drained, and waits while the planner
- * hands its ranges to other nodes. The hand-overs themselves are ordinary ones (hand-over.ts).
+ * The first and last steps of a graceful shutdown. First the node asks to be drained, and waits
+ * while the planner hands its ranges to other nodes, by ordinary hand-overs (hand-over.ts). Last,
+ * when it has stopped serving and renewing, it closes its sessions.
  */
 
+import type { GroupId } from "../../common/base/brands.ts";
 import { CoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { Owner } from "../../common/wire/api.ts";
@@ -12,6 +14,8 @@ import type { SeatOptions } from "./seat-options.ts";
 const LEAVE_MS = 20_000;
 /** A cluster that does not answer within this is not waited for. */
 const CALL_MS = 3_000;
+/** Enough for one commit. Closing only saves the next process a wait, so it must not delay a stop. */
+const CLOSE_MS = 500;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */
 export async function handRangesOver(
@@ -45,4 +49,20 @@ export async function handRangesOver(
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     return emptyLooks === 2 || node.incarnation !== owner.incarnation ? "left" : undefined;
   });
+}
+
+/**
+ * Never throws: a session that is not closed expires. That happens in an older cluster, in a shard
+ * that is down, and after a grant that came too late to be released. Such a grant is left alone,
+ * because a clone of this process may be serving it.
+ */
+export async function closeSessions(
+  { client }: Pick<SeatOptions, "client">,
+  owner: Owner,
+  groups: readonly GroupId[],
+): Promise<void> {
+  const limits = { deadlineMs: CLOSE_MS };
+  await Promise.allSettled(
+    groups.map((group) => client.ownership.closeSession({ owner, group }, limits)),
+  );
 }

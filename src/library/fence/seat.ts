@@ -24,7 +24,7 @@ import type { Admission, JointAdmission } from "./guard/admission.ts";
 import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/guard.ts";
 import { KeyPositions } from "./guard/key-positions.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
-import { handRangesOver } from "./leaving.ts";
+import { closeSessions, handRangesOver } from "./leaving.ts";
 import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
 import { reportLoads } from "./load/load-reporter.ts";
 import { registerProcess } from "./registration.ts";
@@ -290,7 +290,8 @@ export class Seat {
   /**
    * Shuts down without an outage. The node keeps serving while the cluster hands its automatically
    * placed ranges over to other nodes, for at most `timeoutMs` (default 20,000). It then drains and
-   * releases the rest, and closes the seat. Does not throw if the cluster is unavailable.
+   * releases the rest, and closes the seat and its sessions. Does not throw if the cluster is
+   * unavailable.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     warnOfLeaveOptions(options, this.#options.client.warningLog);
@@ -306,7 +307,12 @@ export class Seat {
     if (users !== undefined) await users.finishAll();
     if (!this.#stopping.signal.aborted)
       await this.#drain("all", () => {}, clock.nowMs() - startMs).catch(report);
+    // A seat that was abandoned, replaced or cloned tells the cluster nothing more.
+    const mayClose = !this.#acting.signal.aborted;
     await this.close({ release: true });
+    const groups = this.#groups.filter(({ session }) => !session.isClusterAway);
+    const groupIds = groups.map(({ keeper }) => keeper.group);
+    if (mayClose) await closeSessions(this.#options, owner, groupIds);
   }
 
   /**

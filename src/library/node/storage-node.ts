@@ -74,6 +74,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   readonly #http: HttpNode;
   readonly #fronts: NodeFronts;
   readonly #unsubscribe: () => void;
+  #afterSeatStops: (() => void) | undefined;
   #stopping: Promise<void> | undefined;
   #whenWorkEnds: (() => Promise<void>) | undefined;
   #failure: Error | undefined;
@@ -268,9 +269,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#parts.life.onLeaving();
     // The planner asks for a few hundred ranges at a time, and each round would take a whole stop.
     if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishAll();
-    this.#stopping ??= this.#stop(
-      this.seat.leave({ timeoutMs }).then(() => this.#parts.attachment?.sayLeaving()),
-    );
+    this.#stopping ??= this.#stop(this.#leaveSeat(timeoutMs));
     return this.#stopping;
   }
 
@@ -279,6 +278,14 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     const closed = this.seat.close({ release: false });
     this.#stopping ??= this.#stop(closed);
     return this.#stopping;
+  }
+
+  /** The owners' writes wait for this node's copies, so they are told while the sessions close. */
+  async #leaveSeat(timeoutMs: number | undefined): Promise<void> {
+    const stopped = new Promise<void>((resolve) => (this.#afterSeatStops = resolve));
+    const left = this.seat.leave({ timeoutMs });
+    const told = Promise.race([stopped, left]).then(() => this.#parts.attachment?.sayLeaving());
+    await Promise.all([left, told]);
   }
 
   /** Only a person can fix an untrusted range. Many come at once, so one speaks for the others. */
@@ -293,6 +300,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     if (reason !== undefined) {
       this.#failure = localError(reason, `storage node ${this.id} stopped: ${message}`);
     }
+    this.#afterSeatStops?.();
     queueMicrotask(() => void this.abandon());
   }
 

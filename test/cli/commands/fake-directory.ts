@@ -202,6 +202,7 @@ export class FakeDirectory {
         grant: noted("grant", (request) => this.#grant(request)),
         withdrawSuccessor: noted("withdrawSuccessor", ({ rangeId }) => this.#withdraw(rangeId)),
         release: noted("release", (request) => this.#release(request)),
+        closeSession: noted("closeSession", () => NOT_HERE),
         reportEpochs: noted("reportEpochs", () => NOT_HERE),
         reportLoad: noted("reportLoad", () => NOT_HERE),
         reportReadiness: noted("reportReadiness", () => NOT_HERE),

@@ -32,7 +32,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "cluster.id": "derived from name and servers",
   "cluster.servers": "this server alone",
   maxClusterVersion: "[no hold](operations.md#upgrade)",
-  "nodes.expireAfterMs": "0 (never)",
+  "nodes.expireAfterMs": "an hour after a clean stop, or when the registry is full",
   "limits.connectionsMax": "[by `ulimit -n`](limits.md#file-descriptors)",
 };
 

@@ -369,6 +369,7 @@ export const SAMPLES: Samples = {
       request: fc.record({ owner, group, canReportEpochs: flag, hasReportedEpochs: flag }),
       answer: fc.record({ header, alreadyOpen: fc.boolean(), durations, reportEpochsFirst: flag }),
     },
+    closeSession: { request: fc.record({ owner, group }), answer: fc.record({ header }) },
     setAddresses: {
       request: fc.record({ owner, sequence: whole<number>(1), addresses: list(address, 1) }),
       answer: fc.record({ header }),

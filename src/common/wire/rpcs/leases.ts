@@ -71,6 +71,20 @@ export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer
   },
 );
 
+export interface CloseSessionRequest {
+  readonly owner: Owner;
+  readonly group: GroupId;
+}
+
+/** Declares no `needs`, which would make a stopping node wait for the cluster version to rise. */
+export const closeSession: Rpc<"ownership", CloseSessionRequest, { readonly header: Header }> =
+  unary("ownership", "CloseSession", {
+    ...KEEPS_RANGES,
+    onSplit: "byCaller",
+    request: message({ owner, group: uint32() }),
+    answer: message({ header }),
+  });
+
 export interface RangeEpoch {
   readonly rangeId: string;
   readonly epoch: Epoch;

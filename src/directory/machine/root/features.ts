@@ -22,6 +22,7 @@ import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { SPLITS } from "./splits.ts";
 import { SHARD_PLACEMENT } from "./shard-placement.ts";
+import { UNUSED_NODES } from "./unused-nodes.ts";
 
 const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   common: {
@@ -38,6 +39,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   servers: SERVERS,
   keyspaces: KEYSPACES,
   nodes: NODES,
+  unusedNodes: UNUSED_NODES,
   rebinding: REBINDING,
   balancing: BALANCING,
   shards: SHARDS,

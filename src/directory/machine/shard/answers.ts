@@ -76,6 +76,7 @@ export const REFUSAL_REASONS = [
   "keyspaceSplit",
   "oldNode",
   "packConflict",
+  "sessionHoldsLease",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

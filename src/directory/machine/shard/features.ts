@@ -19,10 +19,12 @@ import { MOVES } from "./moves/feature.ts";
 import { SURPLUS } from "./moves/surplus.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
+import { CLOSING } from "./sessions/closing.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
 import { REBINDING } from "./sessions/rebinding.ts";
 import { RENEWALS } from "./sessions/renewals.ts";
 import { SESSIONS } from "./sessions/sessions.ts";
+import { UNUSED_NODES } from "./sessions/unused-nodes.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
 import { SPLIT } from "./split/feature.ts";
 
@@ -34,6 +36,8 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   sessions: SESSIONS,
   renewals: RENEWALS,
   nodeRemoval: NODE_REMOVAL,
+  closing: CLOSING,
+  unusedNodes: UNUSED_NODES,
   rebinding: REBINDING,
   leases: LEASES,
   grants: GRANTS,

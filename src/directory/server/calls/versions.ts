@@ -100,6 +100,10 @@ export async function requireVersion(
   const unread = await readBarrier(groups.root, context);
   if (unread !== undefined) return unread;
   if (has()) return undefined;
+  return refuseTooOld(groups, feature, needed);
+}
+
+export function refuseTooOld(groups: ClusterGroups, feature: string, needed: number): Refusal {
   const { version } = groups.rootState;
   const metadata = { cause: "clusterVersion", feature, cluster_version: String(version) };
   const message = upgradeNeededText(feature, version, needed, knownHolds(groups));

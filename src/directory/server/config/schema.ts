@@ -51,7 +51,10 @@ export interface HttpSettings {
 }
 
 export interface NodeSettings {
-  /** Storage nodes without a session for so long are removed. Absent or 0: never. */
+  /**
+   * Storage nodes without a session for so long are removed. 0: never. Absent: nodes that left
+   * cleanly go after an hour, and other absent ones when the registry is full.
+   */
   readonly expireAfterMs?: number;
 }
 

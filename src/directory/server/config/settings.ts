@@ -58,7 +58,7 @@ export const SETTINGS: readonly Setting[] = [
   setting(
     "nodes.expireAfterMs",
     "number",
-    "remove storage nodes that have had no session for this long",
+    "remove storage nodes that have had no session for this long; 0: never",
   ),
   setting("backup.dir", "text", "folder for scheduled backups; none are taken without it"),
   setting("backup.everyMs", "number", "time between scheduled backups"),

@@ -16,6 +16,7 @@ import {
 } from "./cluster/duties.ts";
 import { holdPoll } from "./cluster/version-holds.ts";
 import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
+import { nodeForgetting } from "./nodes/forgetting.ts";
 import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
 import { shardMover } from "./shards/shard-mover.ts";
@@ -31,6 +32,7 @@ export interface DutyOptions {
 
 export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[] {
   const { config } = options;
+  const expireAfterMs = config.nodes?.expireAfterMs;
   return [
     clusterFounder(groups, options.cluster, options.rememberedStoreOf),
     keyspaceCreator(groups),
@@ -38,7 +40,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     keyspaceDeleter(groups),
     versionRaiser(groups),
     holdPoll(groups),
-    nodeExpiry(groups, config.nodes?.expireAfterMs ?? 0),
+    expireAfterMs === undefined ? nodeForgetting(groups) : nodeExpiry(groups, expireAfterMs),
     splitter(groups),
     splitStarter(groups, config.splitAboveRanges ?? 0),
     shardPlacer(groups, config.shardReplicas ?? 0),

@@ -80,6 +80,7 @@ export class GroupSession {
   /** A renewal had no view to send, or one that was too old: this old. */
   #awaitsView = false;
   #isRenewed = false;
+  #isClusterAway = false;
   /** The process has asked for a renewal that has not begun yet: others who ask share it. */
   #isAskedFor = false;
   /** How long the last renewal took; 0 after one has failed. */
@@ -113,6 +114,11 @@ export class GroupSession {
    */
   get isRenewed(): boolean {
     return this.#isRenewed;
+  }
+
+  /** The group was unavailable at the last attempt to open or renew the session. */
+  get isClusterAway(): boolean {
+    return this.#isClusterAway;
   }
 
   /** Learns what another thread has heard and this one was too busy to be told. */
@@ -197,6 +203,7 @@ export class GroupSession {
       if (stopped.aborted) return undefined;
       this.#failedMeanwhile = undefined;
       this.#retry.reset();
+      this.#isClusterAway = false;
       const { alreadyOpen, durations, header } = answer;
       const { revision } = header;
       emit({ kind: "sessionOpened", group, revision, alreadyOpen });
@@ -207,6 +214,7 @@ export class GroupSession {
       if (stopped.aborted) return undefined;
       emit(refusedEvent("openSession", failure, group));
       const { message, reason, refusal } = failure;
+      this.#isClusterAway = AWAY.has(reason);
       if (reason === "SESSION_CLOSED") this.#copied = message;
       else if (FATAL.has(reason)) fail(reason, message);
       else await this.#retry.wait(refusal.retryAfterMs);
@@ -264,6 +272,7 @@ export class GroupSession {
     const { clock, emit, group, stopped } = this.#with;
     if (stopped.aborted) return;
     this.#isRenewed = true;
+    this.#isClusterAway = false;
     this.#answerMs = (heardMs ?? clock.nowMs()) - sent.firstSentMs;
     this.#failedMeanwhile = undefined;
     this.#retry.reset();
@@ -290,7 +299,8 @@ export class GroupSession {
     // A directory that is away gets one renewal at a time, which its servers keep for a leader.
     this.#answerMs = 0;
     emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
-    this.#on.step({ kind: "notRenewed", isAway: AWAY.has(reason) });
+    this.#isClusterAway = AWAY.has(reason);
+    this.#on.step({ kind: "notRenewed", isAway: this.#isClusterAway });
     if (reason === "NO_SESSION") {
       this.#on.step({ kind: "sessionEnded" });
       return undefined;

@@ -182,6 +182,11 @@ export class LeaseModel {
       case "openSession":
         this.#open(command);
         return;
+      case "closeSession":
+        if (!isSame(this.sessions.get(command.nodeId), command)) return;
+        if (this.line(command).isClosed || this.held(command).length > 0) return;
+        this.sessions.delete(command.nodeId);
+        return;
       case "release":
         for (const { rangeId, epoch, handOverRevision } of command.ranges) {
           const range = this.#heldBy(command, { rangeId, epoch });
@@ -245,6 +250,7 @@ export class LeaseModel {
       case "abortImport":
       case "identifySessions":
       case "fenceNode":
+      case "fenceUnusedNodes":
       case "forgetNodes":
       case "confirmRebinding":
       case "deleteKeyspace":

@@ -121,6 +121,7 @@ const ROWS: readonly Row[] = [
       known: [],
     }),
   ],
+  ["closeSession", own({})],
   ["reportEpochs", own({ marks: [], isLast: true })],
   ["reportLoad", own(LOAD)],
   ["reportReadiness", own({ sequence: 1, keyspaces: [], unready: [], handOvers: [] })],

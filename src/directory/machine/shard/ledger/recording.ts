@@ -20,6 +20,7 @@ const RAISING_EPOCHS: ReadonlySet<string | undefined> = new Set([
   "resumeGrants",
   "createKeyspace",
   "fenceNode",
+  "fenceUnusedNodes",
 ]);
 
 const SETS_EPOCH = new Set<LedgerCause>(["granted", "grantedNow", "reOnboarded", "epochReported"]);

@@ -87,11 +87,15 @@ function fenceNode(state: ShardState, scope: EntryScope, command: FenceNode): Sh
   if (!command.acceptsDataLoss) withdrawClaims(state, scope, command);
   for (const ranges of waiting) giveUpData(state, scope, ranges);
   afterNodeRemoval(state, scope, nodeId);
-  if (newest <= incarnation) {
-    const next = (incarnation + 1) as Incarnation;
-    state.incarnations.set(nodeId, { incarnation: next, lastRenewal: undefined, isClosed: false });
-  }
+  fenceIncarnation(state, command);
   return { kind: "done" };
+}
+
+/** The node's incarnations up to this one never open a session again. */
+export function fenceIncarnation(state: ShardState, { incarnation, nodeId }: Owner): void {
+  if ((state.incarnations.get(nodeId)?.incarnation ?? 0) > incarnation) return;
+  const next = (incarnation + 1) as Incarnation;
+  state.incarnations.set(nodeId, { incarnation: next, lastRenewal: undefined, isClosed: false });
 }
 
 function giveUpData(state: ShardState, scope: EntryScope, ranges: RangeSet): void {

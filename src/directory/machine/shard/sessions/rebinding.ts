@@ -79,11 +79,16 @@ function confirmRebinding(
   return { kind: "done" };
 }
 
-/** Data whose node is not on record, as after cluster version 1, may be on any node. */
 function mayHold(node: Holder, status: RangeStatus): boolean {
-  const { acceptedEpoch, epoch, holder, intendedNodeId, owner, replicas } = status;
+  const { holder, intendedNodeId } = status;
   if (knownHolder(holder) !== undefined) return sameHolder(holder, node);
-  if (intendedNodeId !== undefined) return intendedNodeId === node.nodeId;
+  return intendedNodeId === node.nodeId || isOnUnknownNode(status);
+}
+
+/** Data whose node is not on record, as after cluster version 1, may be on any node. */
+export function isOnUnknownNode(status: RangeStatus): boolean {
+  const { acceptedEpoch, epoch, holder, intendedNodeId, owner, replicas } = status;
+  if (knownHolder(holder) !== undefined || intendedNodeId !== undefined) return false;
   const isElsewhere = replicas.length > 0 || (owner !== undefined && acceptedEpoch === epoch);
   return !isElsewhere && (acceptedEpoch > 0 || holder !== undefined);
 }

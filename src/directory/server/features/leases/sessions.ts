@@ -1,11 +1,11 @@
 /**
- * A storage node opens its session with a shard, and accepts or releases the ranges that it was
- * granted.
+ * A storage node opens and closes its session with a shard, and accepts or releases the ranges that
+ * it was granted.
  */
 
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
-import { PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
-import { ok, type Result } from "../../../../common/base/result.ts";
+import { GROWTH_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import type { RangeOutcome } from "../../../machine/shard/grants/owner-reports.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -16,6 +16,7 @@ import { needsReport } from "../backups/epoch-reports.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
+import { refuseTooOld } from "../../calls/versions.ts";
 import type { Handler, Serving } from "../serving.ts";
 
 const UNSTATED = 0 as Revision;
@@ -41,6 +42,14 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
   const { header, result, shard } = answered.value;
   const durations = result.durations.map((term) => toLeaseDuration(groups, shard.state, term));
   return ok({ header, alreadyOpen: result.alreadyOpen, durations });
+};
+
+export const closeSession: Handler<"closeSession"> = async (groups, { group, owner }, context) => {
+  if (groups.rootState.version < GROWTH_VERSION)
+    return failed(refuseTooOld(groups, "closing a session", GROWTH_VERSION));
+  const command = { kind: "closeSession", ...owner } as const;
+  const answered = await ask(groups, group, "done", { command }, context);
+  return answered.ok ? ok({ header: answered.value.header }) : answered;
 };
 
 export const accept: Handler<"accept"> = (groups, { owner, group, ranges }, context) => {
@@ -102,6 +111,7 @@ function toItemOutcome({ rangeId, refused, currentEpoch }: RangeOutcome): api.It
 export const SHARD_ERRORS: Phrases<
   | "noSession"
   | "sessionLive"
+  | "sessionHoldsLease"
   | "staleIncarnation"
   | "sessionClosed"
   | "registrationOutdated"
@@ -115,6 +125,10 @@ export const SHARD_ERRORS: Phrases<
     reason: "SESSION_LIVE",
     text: (id) =>
       `an earlier process of storage node ${id} still holds leases; wait for them to expire`,
+  },
+  sessionHoldsLease: {
+    reason: "LEASE_HELD",
+    text: (id) => `storage node ${id} still holds a lease; release its ranges, then close again`,
   },
   staleIncarnation: {
     reason: "STALE_INCARNATION",

@@ -3,12 +3,15 @@
  * The time that it takes does not grow with the number of ranges.
  */
 
+import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { secondsText } from "../../../balancer/copies/explain.ts";
 import { workingIds } from "../../../balancer/copies/repair.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import type { ClusterView } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
+import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
 import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { RangeSlot } from "../../../machine/shard/types.ts";
@@ -35,15 +38,20 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     const slot = first && source.shard.rangesById.get(first.rangeId);
     return slot && explanationOf(source, slot);
   };
+  const idle = new Set<string>();
   for (const { name, unowned, unownedCount: count } of cluster.keyspaces) {
-    if (count > 0)
-      yield { kind: "rangesUnowned", ...about(name), count, ...causeOf(explainFirst(unowned)) };
+    if (count === 0) continue;
+    if (isIdle(source, name)) idle.add(name);
+    else yield { kind: "rangesUnowned", ...about(name), count, ...causeOf(explainFirst(unowned)) };
+    // An older server that asks for the findings has no words for this kind.
+    if (idle.has(name) && source.root.version >= GROWTH_VERSION)
+      yield { kind: "keyspaceIdle", ...about(name), count, cause: "all its nodes have left" };
   }
   const copies = copiesView(source);
   for (const keyspace of copies.keyspaces) {
     const { copyCount, view } = keyspace;
     const keyspaceId = source.root.keyspaceIds.get(view.name);
-    if (copyCount === 1 || keyspaceId === undefined) continue;
+    if (copyCount === 1 || keyspaceId === undefined || idle.has(view.name)) continue;
     yield* refusedWrites(copies, keyspace);
     const count = missingCopies(source.shard, keyspaceId, copyCount);
     if (count === 0) continue;
@@ -54,6 +62,19 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
   yield* stuckMoves(source);
+}
+
+/** Whether every node that serves the keyspace has left cleanly, and at least one has. */
+function isIdle({ root, shard }: ViewSource, name: string): boolean {
+  let hasLeftNode = false;
+  for (const nodeId of root.nodes.keys()) {
+    const { isLeaving, keyspaces } = nodeProfile(root, nodeId);
+    if (keyspaces.length > 0 && !keyspaces.includes(name)) continue;
+    if (!isLeaving) return false;
+    hasLeftNode = true;
+  }
+  const keyspace = shard.keyspaces.get(root.keyspaceIds.get(name) ?? 0);
+  return hasLeftNode || (keyspace !== undefined && wasLeftCleanly(shard, keyspace));
 }
 
 function about(keyspace: string): Pick<Finding, "subject" | "keyspace"> {

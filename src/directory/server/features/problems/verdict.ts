@@ -7,6 +7,7 @@ import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { verdictOf } from "../../../../common/base/verdict.ts";
+import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
 import { nodeProfile, replicaCount, type RootState } from "../../../machine/root/state.ts";
 import {
   type ClusterHealth,
@@ -32,6 +33,8 @@ import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 const STEP_MS = 1_500;
 /** The way to a shard's leader and its two reads take longer where disks or links are slow. */
 const DELAYS_PER_STEP = 4;
+/** With less room than this in the registry, a node with many labels is rejected. */
+const REGISTRATION_BYTES = 16 * 1024;
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
@@ -49,6 +52,7 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");
   const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
+  findings.push(...registryFindings(root));
   for (const { nodeId: subject, state } of nodes) {
     const cause = "it has no session, and did not announce that it was leaving";
     if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
@@ -126,6 +130,15 @@ async function askShard(
   if (part.ok) return part;
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);
+}
+
+/** Room is made ahead of time, so a registry is only full if no node can be forgotten now. */
+function registryFindings({ nodes, registryBytes }: RootState): Finding[] {
+  const hasBytes = registryBytes + REGISTRATION_BYTES <= REGISTRY_BYTES_MAX;
+  if (hasBytes && nodes.size < NODES_MAX) return [];
+  const labels = hasBytes ? "" : " with too many labels";
+  const cause = `it has ${nodes.size} nodes${labels}, and none can be forgotten now`;
+  return [{ kind: "registryFull", subject: "nodes", cause }];
 }
 
 /** A keyspace's total includes its ranges in the shards that have found nothing wrong. */
