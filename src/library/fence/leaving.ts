@@ -14,7 +14,7 @@ import type { SeatOptions } from "./seat-options.ts";
 const LEAVE_MS = 20_000;
 /** A cluster that does not answer within this is not waited for. */
 const CALL_MS = 3_000;
-/** Enough for one commit. Closing only saves the next process a wait, so it must not delay a stop. */
+/** Enough for one commit. Closing only saves the next process a wait, so it must be quick. */
 const CLOSE_MS = 500;
 
 /** Resolves when nothing more can be handed over, or the time is up. Throws a CoordinationError. */

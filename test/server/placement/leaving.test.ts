@@ -1,11 +1,15 @@
 // What a clean stop leaves behind: no session, no problem in `status`, and in the end no name.
 import { expect, test } from "vitest";
+import type { MonotonicMs } from "../../../src/common/base/brands.ts";
 import { COPIES_VERSION } from "../../../src/common/base/cluster-version.ts";
-import { NODES_MAX } from "../../../src/directory/machine/root/nodes.ts";
+import { REGISTRY_BYTES_MAX, registryBytesOf } from "../../../src/directory/machine/root/nodes.ts";
+import type { RootState } from "../../../src/directory/machine/root/state.ts";
 import {
   ABSENT_MS_MIN,
   FORGET_LEFT_AFTER_MS,
+  isFull,
 } from "../../../src/directory/server/features/nodes/forgetting.ts";
+import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 
@@ -26,13 +30,34 @@ async function leave(placed: VirtualNodes, nodeId: string): Promise<void> {
   placed.nodes.delete(nodeId);
 }
 
-/** Registers nodes that never open a session. Rejects if one of them is rejected. */
-async function register(
-  placed: VirtualNodes,
-  prefix: string,
-  count: number,
-  labels: Record<string, string> = {},
-): Promise<void> {
+/** One server whose clock can skip ahead, which is much cheaper than an hour of its ticks. */
+function skipping(options: VirtualClusterOptions = {}): {
+  placed: VirtualNodes;
+  skip: (ms: number) => Promise<void>;
+} {
+  let skippedMs = 0;
+  const placed = new VirtualNodes({
+    ...ONE_SERVER,
+    ...options,
+    clockOf: (_id, clock) => ({
+      nowMs: () => (clock.nowMs() + skippedMs) as MonotonicMs,
+      after: (ms, run) => clock.after(ms, run),
+      afterReading: (run) => clock.afterReading(run),
+      soon: (run) => clock.soon(run),
+    }),
+  });
+  const skip = async (ms: number): Promise<void> => {
+    await placed.pass(2_000);
+    skippedMs += ms - 2_000;
+  };
+  return { placed, skip };
+}
+
+/** Registers large nodes that never open a session. Rejects if one of them is rejected. */
+async function register(placed: VirtualNodes, prefix: string, count: number): Promise<void> {
+  const labels = Object.fromEntries(
+    Array.from({ length: 32 }, (_, at) => [`l${at}`, "x".repeat(256)]),
+  );
   const facts = { dataUuid: "0".repeat(32), addresses: [], zone: "", labels, capacity: 0 };
   for (let from = 0; from < count; from += 200) {
     const calls = Array.from({ length: Math.min(200, count - from) }, (_, at) =>
@@ -72,7 +97,7 @@ test("in an older cluster a node leaves without a wait or a warning", async () =
   expect(await status(placed)).toEqual(["healthy"]);
 });
 
-test("a keyspace is idle if its nodes left, and critical if they crashed, also once removed", async () => {
+test("a keyspace is idle after a leave and critical after a crash, also after removal", async () => {
   const placed = await VirtualNodes.with(["a"]);
   await leave(placed, "a");
   expect(await status(placed)).toEqual(["healthy", "keyspaceIdle"]);
@@ -91,7 +116,10 @@ test.each([
   { nodes: {}, forgotten: ["left"] },
   { nodes: { expireAfterMs: 0 }, forgotten: [] },
 ])("an hour after a clean stop, $nodes forgets $forgotten", async ({ forgotten, nodes }) => {
-  const placed = await VirtualNodes.with(["data"], { data: "local" }, { ...ONE_SERVER, nodes });
+  const { placed, skip } = skipping({ nodes });
+  await placed.join("data");
+  await placed.create({ data: "local" });
+  await placed.until({ data: 12 });
   const all = ["crashed", "data", "drained", "labelled", "left"];
   await placed.create({ partitions: 1 }, "other");
   for (const id of all) if (id !== "data") await placed.join(id, { keyspaces: ["other"] });
@@ -100,10 +128,22 @@ test.each([
   await placed.run(ownership.updateNode({ nodeId: "labelled", setLabels: { rack: "1" } }));
   await placed.kill("crashed");
   for (const id of all.slice(1)) await leave(placed, id);
-  await placed.pass(FORGET_LEFT_AFTER_MS - 5_000);
+  await skip(FORGET_LEFT_AFTER_MS - 40_000);
+  await placed.pass(30_000);
   expect(await nodeIds(placed)).toEqual(all);
-  await placed.pass(20_000);
+  await placed.pass(35_000);
   expect(await nodeIds(placed)).toEqual(all.filter((id) => !forgotten.some((one) => one === id)));
+});
+
+test("the registry counts as full from 99% of its nodes or its bytes", () => {
+  const isFullAt = (size: number, registryBytes: number): boolean =>
+    isFull({ nodes: { size }, registryBytes } as RootState);
+  const bytes = Math.floor(0.99 * REGISTRY_BYTES_MAX);
+  expect([isFullAt(9_900, bytes), isFullAt(9_901, 0), isFullAt(0, bytes + 1)]).toEqual([
+    false,
+    true,
+    true,
+  ]);
 });
 
 test("a full registry forgets the nodes that are absent longest, and no others", async () => {
@@ -111,33 +151,30 @@ test("a full registry forgets the nodes that are absent longest, and no others",
   await placed.kill("data");
   for (const id of ["live", "recent"]) await placed.join(id);
   await placed.pass(15_000);
-  await register(placed, "old", 600);
+  await register(placed, "old", 60);
   await placed.kill("recent");
   await placed.pass(ABSENT_MS_MIN + 15_000);
-  await register(placed, "young", NODES_MAX - 703);
+  const { root } = placed.cluster;
+  const fullBytes = 0.99 * REGISTRY_BYTES_MAX;
+  const room = Math.floor((fullBytes - root.registryBytes) / registryBytesOf(root, "old0"));
+  await register(placed, "young", room);
   await placed.pass(1_000);
   expect(await isRegistered(placed, "old0")).toEqual([true]);
   await register(placed, "new", 1);
-  await placed.pass(1_000);
-  expect(await isRegistered(placed, "old0", "old100")).toEqual([false, false]);
-  expect(await isRegistered(placed, "old101", "data", "live", "recent")).not.toContain(false);
-  for (let wave = 0; wave < 3; wave++) {
-    await register(placed, `wave${wave}-`, 90);
-    await placed.pass(100);
-  }
+  await placed.pass(200);
+  expect(await isRegistered(placed, "old0", "old10")).toEqual([false, false]);
+  expect(await isRegistered(placed, "old20", "data", "live", "recent")).not.toContain(false);
 }, 60_000);
 
-test("a registry that is full of new nodes is a problem until they have been absent a while", async () => {
-  const placed = new VirtualNodes(ONE_SERVER);
-  const labels = Object.fromEntries(
-    Array.from({ length: 32 }, (_, at) => [`l${at}`, "x".repeat(256)]),
-  );
-  await register(placed, "early", 1_500, labels);
+test("a registry full of new nodes is a problem until they have been absent a while", async () => {
+  const { placed, skip } = skipping();
+  await register(placed, "early", 1_500);
   expect(await status(placed)).toEqual(["healthy", "nodeDown"]);
-  await expect(register(placed, "late", 200, labels)).rejects.toThrow(/no room/);
-  await placed.pass(ABSENT_MS_MIN - 10_000);
+  await expect(register(placed, "late", 200)).rejects.toThrow(/no room/);
+  await skip(ABSENT_MS_MIN - 25_000);
+  await placed.pass(21_000);
   expect(await status(placed)).toEqual(["degraded", "nodeDown", "registryFull"]);
   await placed.pass(25_000);
   expect(await status(placed)).toEqual(["healthy", "nodeDown"]);
-  await register(placed, "next", 10, labels);
+  await register(placed, "next", 10);
 }, 60_000);

@@ -55,7 +55,8 @@ export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
   if (roll < 94) return updateCommand(prng, shard, keyspaceId);
   if (roll < 95) return { kind: "reportUntrusted", ...holder, ranges };
   if (roll < 97) return reOnboardCommand(prng, shard, ids, nodeId);
-  if (roll < 98) return { kind: "closeSession", ...holder };
+  // This command raises the shard's version, and the first part of a run is meant for version 1.
+  if (roll < 98 && shard.revision > 150) return { kind: "closeSession", ...holder };
   return { kind: "expire" };
 }
 

@@ -121,7 +121,7 @@ const ROWS: readonly Row[] = [
       known: [],
     }),
   ],
-  ["closeSession", own({})],
+  ["closeSession", own(), { rejected: "LEASE_HELD" }],
   ["reportEpochs", own({ marks: [], isLast: true })],
   ["reportLoad", own(LOAD)],
   ["reportReadiness", own({ sequence: 1, keyspaces: [], unready: [], handOvers: [] })],

@@ -68,7 +68,7 @@ class Forgetter {
   /** No node that has left is due before this time. */
   #leftDueMs = Infinity;
   #nextRoundMs = -Infinity;
-  /** Applies while the registry is full: only a round that forgot nothing is followed by a pause. */
+  /** While the registry is full, only a round that forgot nothing is followed by a pause. */
   #nextUrgentRoundMs = -Infinity;
   /** Sessions may have been unable to open since the last round. */
   #wasUnavailable = false;
@@ -161,7 +161,7 @@ class Forgetter {
   }
 }
 
-function isFull({ nodes, registryBytes }: RootState): boolean {
+export function isFull({ nodes, registryBytes }: RootState): boolean {
   return freeShare(nodes.size, registryBytes) < RESERVE_SHARE;
 }
 
