@@ -175,6 +175,9 @@ test.each(["drain", "undrain", "remove"])(
 test("`node run` on an empty disk waits for its id, and says so once", async () => {
   const operator = await clusterOf(["a"]);
   await operator.stopNode("a");
+  // Only a process that did not leave cleanly keeps its session.
+  await operator.startNode("a", "--keep-on-exit");
+  await operator.stopNode("a");
   await operator.startNode("a", "--data-dir", "empty");
   await operator.wait(20_000);
   expect(await operator.owners("kv")).toEqual(["a", "a", "a", "a"]);
