@@ -211,6 +211,13 @@ class SeedSimulation {
     const isClosed = event.kind === "sessionClosed";
     must(!isClosed || this.#world.hasCopies, 18, `${owner.name} is taken for two processes`);
     if (!this.#isSteady) return;
+    // The trials that follow crashes end minutes later, and balancing then goes on (law 44).
+    const isBalanced =
+      event.kind === "ended" &&
+      event.keyspace === AUTO &&
+      event.why === "handedOver" &&
+      this.#world.shardOracle.placement.mayHaveTrials;
+    if (isBalanced) return;
     const isLoss =
       event.kind === "sessionOpened" ||
       ((event.kind === "expired" || event.kind === "ended") &&

@@ -124,7 +124,7 @@ function explainUnowned(
     case "withheld": {
       const { suspects } = verdict;
       if (suspects.isParked) return say("parked", parkedText(suspects));
-      const wait = `${Math.ceil(suspects.patienceMs / 1_000)}s`;
+      const wait = `${Math.ceil(suspects.hostlessMs / 1_000)}s`;
       return say(
         "suspect",
         `${suspicionText(suspects)}, so it waits up to ${wait} for an empty node`,

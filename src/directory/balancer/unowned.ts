@@ -49,8 +49,9 @@ export function isWithheld(
   suspects: Suspects,
 ): boolean {
   if (suspects.parkedMs > 0) return true;
-  const hasHost = isolation?.hosts.get(suspects)?.isEmpty === true;
-  return hasLocalData !== true && !hasHost && suspects.patienceMs > 0;
+  const host = isolation?.hosts.get(suspects);
+  if (hasLocalData === true || host?.isEmpty === true) return false;
+  return (host === undefined ? suspects.hostlessMs : suspects.patienceMs) > 0;
 }
 
 function judgeSuspect(

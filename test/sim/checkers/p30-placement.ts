@@ -10,7 +10,6 @@ import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { must } from "../properties/must.ts";
 import type { RevisionSeen } from "../properties/range-versions.ts";
 
-
 export class PlacementChecker {
   /** Ranges that the planner has granted, or begun to hand over. */
   moveCount = 0;
@@ -57,8 +56,7 @@ export class PlacementChecker {
    */
   awaitsTrial(state: ShardState, keyspaceId: number): boolean {
     const short = this.#shortNodes(state, keyspaceId);
-    const crashed = [...this.#openings.keys()].filter((nodeId) => this.#crashesOf(nodeId) > 0);
-    if (short.length > 0 && crashed.length > 1) return true;
+    if (short.length > 0 && this.#crashCounts().length > 1) return true;
     return short.length > 0 && short.every(({ nodeId }) => this.#lapsed.has(nodeId));
   }
 
@@ -67,6 +65,16 @@ export class PlacementChecker {
     for (const { count, most, nodeId } of this.#shortNodes(state, keyspaceId)) {
       must(false, 30, `${nodeId} rests with ${count} ranges, another with ${most}`);
     }
+  }
+
+  /** Whether the crashes so far can have made a range suspect, or a node blamed. */
+  get mayHaveTrials(): boolean {
+    const counts = this.#crashCounts();
+    return counts.length > 1 || counts.some((count) => count >= BLAME_TUNING.crashCount);
+  }
+
+  #crashCounts(): number[] {
+    return [...this.#openings.keys()].map((id) => this.#crashesOf(id)).filter((count) => count > 0);
   }
 
   /** At most so many. */

@@ -61,7 +61,10 @@ export class Blame {
     const isReleaseSuspect = this.releaseVictimIds.length > 0;
     if (isReleaseSuspect) for (const crash of this.#recent) this.#excused.add(crash);
     const facts = { grantedAtMs, isReleaseSuspect, cleanStopAtMs: this.#cleanStopAtMs };
-    this.cases.review({ ...moment, ...facts, runs: this.#runs });
+    let upSinceMs = nowMs;
+    for (const run of this.#runs.values())
+      if (!run.isOver) upSinceMs = Math.min(upSinceMs, run.startMs);
+    this.cases.review({ ...moment, ...facts, upSinceMs, runs: this.#runs });
   }
 
   /** undefined: the node is not blamed, or its present process has outlasted its crashes. */
@@ -98,7 +101,7 @@ export class Blame {
   }
 
   #ownCrashes(nodeId: string): readonly Crash[] {
-    return this.#records.get(nodeId)?.filter((one) => !this.cases.explained.has(one)) ?? [];
+    return this.#records.get(nodeId)?.filter((one) => !this.cases.explains(one)) ?? [];
   }
 
   #noteCleanStop({ runs }: Ending, nowMs: number): void {
@@ -139,7 +142,7 @@ export class Blame {
 
   /** One range kills one process after another. A release kills several, each on a trail of its own. */
   #judgeRelease(): readonly string[] {
-    const crashes = this.#recent.filter((one) => !this.cases.explained.has(one));
+    const crashes = this.#recent.filter((one) => !this.cases.explains(one));
     const spanMs = (crashes.at(-1)?.atMs ?? 0) - (crashes[0]?.atMs ?? 0);
     if (crashes.length < TUNING.crashCount || spanMs <= TOGETHER_MS) return [];
     const unrelated = new Set(crashes.flatMap(({ isFollowed, name }) => (isFollowed ? [] : name)));

@@ -1,8 +1,8 @@
 /**
  * The evidence that crashes give against ranges (law 44). A case is a set of ranges that were all
- * present at the same crashes. Failover scatters a dead process's ranges, so when another process
- * dies with some of them, those form a smaller case, which explains both crashes. The rest of the
- * old case, and the second process's own ranges, are not blamed.
+ * present at the same crashes, so each crash divides the cases that it touches. Failover scatters a
+ * dead process's ranges, and when another process dies with some of them, those explain both
+ * crashes. A case is not suspect if another was present at all its crashes, and at more.
  *
  * A bad release leaves the same trail by chance. What tells the two apart is a witness: a process
  * that had been serving well, and crashed soon after the ranges arrived.
@@ -16,8 +16,12 @@ import { type Suspects, trialDelayMs, BLAME_TUNING as TUNING } from "./types.ts"
 /** A case is remembered for so long after it has last had a suspect, or else after its crash. */
 const MEMORY_MS = TUNING.killMsMax + 60_000;
 const CRASHES_KEPT = 32;
+/** The most cases that one crash makes suspect. */
+const BLAMED_MAX = 4;
 /** A trial that is due need not wait longer than a hand-over takes. */
 const EVACUATION_MS = 5_000;
+/** A deploy counts as under way for so long after it has stopped a node. */
+const DEPLOY_STEP_MS = 60_000;
 
 export interface Crash {
   /** The first of its nodes' ids, which names the member across its restarts. */
@@ -42,6 +46,8 @@ export interface Sight extends Moment {
   readonly grantedAtMs: (epoch: Revision) => number;
   readonly isReleaseSuspect: boolean;
   readonly cleanStopAtMs: number;
+  /** Since when the longest-running process has been there. */
+  readonly upSinceMs: number;
 }
 
 interface Case {
@@ -52,6 +58,8 @@ interface Case {
   readonly victimIds: readonly string[];
   readonly hasWitness: boolean;
   readonly rangeIds: readonly string[];
+  /** It has one range, which was the only suspect at the last crash. */
+  readonly wasAlone: boolean;
   /** A range that one process has served for so long is cleared. */
   readonly probationMs: number;
   /** When the last process was given the ranges, and when its crash was noticed. */
@@ -65,13 +73,28 @@ interface Case {
   keptUntilMs: number;
 }
 
+/** The ranges of one case, or of none, that a crashed process had. */
+interface Part {
+  readonly last: Case | undefined;
+  readonly rangeIds: string[];
+  /** When the last of them was granted. */
+  triedAtMs: number;
+}
+
+type Waits = Pick<Suspects, "parkedMs" | "patienceMs" | "hostlessMs">;
+
 export class Cases {
   suspects: readonly Suspects[] = [];
-  /** The crashes that a suspect with a witness accounts for. */
-  explained: ReadonlySet<Crash> = new Set();
+  /** The crashes of the suspects that have a witness, and of all that were ever parked with one. */
+  #explained: ReadonlySet<Crash> = new Set();
+  readonly #settled = new WeakSet<Crash>();
   readonly #cases = new Map<number, Case>();
   readonly #byRange = new Map<string, Case>();
   #lastId = 0;
+
+  explains(crash: Crash): boolean {
+    return this.#explained.has(crash) || this.#settled.has(crash);
+  }
 
   of(rangeId: string): Suspects | undefined {
     const known = this.suspects.length === 0 ? undefined : this.#byRange.get(rangeId);
@@ -81,32 +104,37 @@ export class Cases {
   }
 
   note(crash: Crash, present: Present): void {
-    const { earlier, rangeIds } = this.#toBlame(crash, present);
-    if (rangeIds.length === 0) return;
-    if (earlier.length === 0 && this.#byRange.size + rangeIds.length > TUNING.rememberedMax) return;
-    const triedAtMs = rangeIds.reduce((ms, id) => Math.max(ms, present.get(id) ?? ms), -Infinity);
-    const next = nextCase(earlier[0], crash, { caseId: ++this.#lastId, rangeIds, triedAtMs });
-    for (const { crashes, open } of earlier) {
-      open.clear();
-      for (const one of crashes) one.isFollowed = true;
+    const parts = this.#divide(crash, present);
+    const blamed = unexplained(parts, crash);
+    for (const one of blamed[0]?.last?.crashes ?? []) one.isFollowed = true;
+    for (const part of parts) {
+      const { last, rangeIds } = part;
+      if (last === undefined && this.#byRange.size + rangeIds.length > TUNING.rememberedMax)
+        continue;
+      // The crash speaks for the half of the case that was elsewhere.
+      if (blamed.length === 1 && blamed[0] === part) last?.open.clear();
+      for (const rangeId of rangeIds) last?.open.delete(rangeId);
+      const share = blamed.includes(part) ? (blamed.length === 1 ? "all" : "some") : "none";
+      const next = nextCase(++this.#lastId, part, crash, share);
+      if (next.parkMs > 0 && next.hasWitness) for (const c of next.crashes) this.#settled.add(c);
+      this.#cases.set(next.caseId, next);
+      for (const rangeId of rangeIds) this.#byRange.set(rangeId, next);
     }
-    this.#cases.set(next.caseId, next);
-    for (const rangeId of rangeIds) this.#byRange.set(rangeId, next);
   }
 
-  /** The suspects among the ranges, or else those with the most crashes. The worst case is first. */
-  #toBlame(crash: Crash, present: Present): { earlier: Case[]; rangeIds: string[] } {
-    const known = [...present].flatMap(([rangeId, grantedAtMs]) => {
-      const one = this.#byRange.get(rangeId);
-      if (one === undefined || crash.aliveAtMs - grantedAtMs > TUNING.killMsMax) return [];
-      return [{ rangeId, one, rank: one.open.has(rangeId) ? Infinity : one.crashCount }];
-    });
-    if (known.length === 0) return { earlier: [], rangeIds: [...present.keys()] };
-    const top = known.reduce((most, { rank }) => Math.max(most, rank), 0);
-    const blamed = known.filter(({ rank }) => rank === top);
-    const earlier = [...new Set(blamed.map(({ one }) => one))];
-    earlier.sort((a, b) => b.crashCount - a.crashCount);
-    return { earlier, rangeIds: blamed.map(({ rangeId }) => rangeId) };
+  /** The ranges by their cases so far. The case with the most crashes is first. */
+  #divide(crash: Crash, present: Present): Part[] {
+    const parts = new Map<Case | undefined, Part>();
+    for (const [rangeId, grantedAtMs] of present) {
+      const isRecent = crash.aliveAtMs - grantedAtMs <= TUNING.killMsMax;
+      const last = isRecent ? this.#byRange.get(rangeId) : undefined;
+      const part = parts.get(last) ?? { last, rangeIds: [], triedAtMs: grantedAtMs };
+      part.rangeIds.push(rangeId);
+      part.triedAtMs = Math.max(part.triedAtMs, grantedAtMs);
+      parts.set(last, part);
+    }
+    const countOf = ({ last }: Part): number => last?.crashCount ?? 0;
+    return [...parts.values()].toSorted((a, b) => countOf(b) - countOf(a));
   }
 
   /** Clears the ranges that have been served for long enough, and lists the remaining suspects. */
@@ -123,7 +151,7 @@ export class Cases {
       if (sight.nowMs >= one.keptUntilMs) this.#forget(one);
     }
     this.suspects = suspects.toSorted((a, b) => a.caseId - b.caseId);
-    this.explained = explained;
+    this.#explained = explained;
   }
 
   #forget(one: Case): void {
@@ -132,28 +160,52 @@ export class Cases {
   }
 }
 
+/**
+ * The parts whose crashes no other part explains. Ranges that the process had served for their
+ * whole probation are blamed only if it had none with a history that arrived later.
+ */
+function unexplained(parts: readonly Part[], { aliveAtMs }: Crash): Part[] {
+  const known = parts.filter(({ last }) => last !== undefined);
+  const recent = known.filter(
+    ({ last, triedAtMs }) => aliveAtMs - triedAtMs < (last?.probationMs ?? 0),
+  );
+  const blamed: Part[] = [];
+  for (const part of [recent, known, parts].find(({ length }) => length > 0) ?? []) {
+    const own = part.last?.crashes ?? [];
+    const isExplained = blamed.some(({ last }) => own.every((one) => last?.crashes.includes(one)));
+    if (!isExplained && blamed.length < BLAMED_MAX) blamed.push(part);
+  }
+  return blamed;
+}
+
+/** `share` is how much of the blame for the crash falls on these ranges. */
 function nextCase(
-  last: Case | undefined,
+  caseId: number,
+  { last, rangeIds, triedAtMs }: Part,
   crash: Crash,
-  own: Pick<Case, "caseId" | "rangeIds" | "triedAtMs">,
+  share: "all" | "some" | "none",
 ): Case {
-  const { rangeIds, triedAtMs } = own;
   const killMs = last === undefined ? 0 : Math.max(0, crash.aliveAtMs - triedAtMs);
   const beforeMs = triedAtMs - (crash.servingSinceMs ?? triedAtMs);
-  const isWitness = last !== undefined && beforeMs >= Math.max(crash.provingMs, killMs);
+  const isWitness =
+    last !== undefined && share !== "none" && beforeMs >= Math.max(crash.provingMs, killMs);
   const crashCount = (last?.crashCount ?? 0) + 1;
   const victimIds = [...new Set([...(last?.victimIds ?? []), crash.name])].slice(-CRASHES_KEPT);
-  const isSuspect = victimIds.length > 1;
-  const isAlone = isSuspect && rangeIds.length === 1 && crashCount >= TUNING.crashCount;
-  const isSingledOut = isAlone && (isWitness || last?.rangeIds.length === 1);
+  const isSuspect = victimIds.length > 1 && share !== "none";
+  const wasAlone = isSuspect && share === "all" && rangeIds.length === 1;
+  const isSingledOut =
+    wasAlone && crashCount >= TUNING.crashCount && (isWitness || last?.wasAlone === true);
   const parkCount = last?.parkCount ?? 0;
   return {
-    ...own,
+    caseId,
+    rangeIds,
+    triedAtMs,
+    wasAlone,
     crashes: [...(last?.crashes ?? []), crash].slice(-CRASHES_KEPT),
     crashCount,
     victimIds,
     hasWitness: isWitness || last?.hasWitness === true,
-    probationMs: Math.max(last?.probationMs ?? TUNING.provenMs, 2 * killMs),
+    probationMs: Math.max(last?.probationMs ?? TUNING.provenMs, share === "none" ? 0 : 2 * killMs),
     atMs: crash.atMs,
     parkCount: parkCount + Number(isSingledOut),
     parkMs: isSingledOut ? trialDelayMs(parkCount, !isWitness) : 0,
@@ -179,9 +231,10 @@ function halvesOf(one: Case, sight: Sight): Suspects[] {
   }
   const { caseId, crashCount, hasWitness, victimIds } = one;
   const facts = { caseId, crashCount, hasWitness, victimIds, isParked: one.parkMs > 0 };
-  const waits = waitsOf(one, sight);
   const ranges = { rangeIds: [...one.open.keys()], isAlone: one.rangeIds.length === 1 };
-  return [...halves].map(([half, places]) => Object.assign(places, facts, ranges, waits, { half }));
+  return [...halves].map(([half, places]) =>
+    Object.assign(places, facts, ranges, waitsOf(one, half, sight), { half }),
+  );
 }
 
 /** Only renewals prove that the owner has lived, because a dead one keeps its ranges for a lease. */
@@ -192,24 +245,30 @@ function isCleared({ probationMs }: Case, { status }: RangeSlot, sight: Sight): 
   return run.aliveAtMs - Math.max(grantedAtMs, run.startMs) >= probationMs;
 }
 
-function waitsOf(one: Case, sight: Sight): Pick<Suspects, "parkedMs" | "patienceMs"> {
-  const left = (ms: number): number => Math.max(0, one.atMs + ms - sight.nowMs);
+function waitsOf(one: Case, half: number, sight: Sight): Waits {
   // Two crashes in turn happen by chance, and must not delay the failover.
-  if (one.crashCount < TUNING.crashCount) return { parkedMs: 0, patienceMs: 0 };
-  // A clean stop since the last trial is the sign of a deploy, which may have brought the fix.
-  const isDeployed = sight.cleanStopAtMs > one.triedAtMs;
-  const isSure = one.hasWitness && !isDeployed;
-  if (one.parkMs === 0) {
-    // The more nodes they have crashed, the longer those take to restart and to become free.
-    const doublings = isSure ? one.crashCount - TUNING.crashCount : 0;
-    const patienceMs = Math.min(TUNING.trialMsMax, TUNING.patienceMs * 2 ** doublings);
-    return { parkedMs: 0, patienceMs: left(patienceMs) };
-  }
+  if (one.crashCount < TUNING.crashCount) return { parkedMs: 0, patienceMs: 0, hostlessMs: 0 };
+  const { cleanStopAtMs, nowMs, upSinceMs } = sight;
+  const parkedUntilMs = one.atMs + parkMsOf(one, sight);
+  const dueAtMs = Math.max(parkedUntilMs, upSinceMs);
+  // The halves stop waiting one after the other, so that a crash still tells them apart.
+  const patienceMs = one.parkMs > 0 ? EVACUATION_MS : TUNING.patienceMs * (1 + half);
+  // The more nodes they have crashed, the longer those take to restart.
+  const sureMs = TUNING.patienceMs * (1 + half) * 2 ** (one.crashCount - TUNING.crashCount);
+  const isSure = one.hasWitness && cleanStopAtMs < one.triedAtMs;
+  const hostlessMs = isSure ? Math.min(TUNING.trialMsMax, sureMs) : patienceMs;
+  return {
+    parkedMs: Math.max(0, parkedUntilMs - nowMs),
+    patienceMs: Math.max(0, dueAtMs + patienceMs - nowMs),
+    hostlessMs: Math.max(0, dueAtMs + hostlessMs - nowMs),
+  };
+}
+
+function parkMsOf({ parkMs, triedAtMs }: Case, { cleanStopAtMs, shard }: Sight): number {
+  // A clean stop is the sign of a deploy, which may bring the fix, also after the last trial.
+  const isDeploying = cleanStopAtMs > triedAtMs - DEPLOY_STEP_MS;
+  if (isDeploying || parkMs <= TUNING.doubtfulTrialMsMax)
+    return Math.min(parkMs, TUNING.doubtfulTrialMsMax);
   // Every shard sees the same crashes. Trying their suspects at different times tells them apart.
-  const spread = 1 + (((sight.shard.group - 1) * 0.618) % 1) / 2;
-  const isShort = isDeployed || one.parkMs <= TUNING.doubtfulTrialMsMax;
-  const parkMs = isShort ? Math.min(one.parkMs, TUNING.doubtfulTrialMsMax) : one.parkMs * spread;
-  const dueMs = isDeployed ? Math.max(parkMs, sight.cleanStopAtMs - one.atMs) : parkMs;
-  const patienceMs = left(dueMs + (isSure ? TUNING.trialMsMax : EVACUATION_MS));
-  return { parkedMs: left(parkMs), patienceMs };
+  return parkMs * (1 + (((shard.group - 1) * 0.618) % 1) / 2);
 }

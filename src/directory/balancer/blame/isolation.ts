@@ -40,7 +40,7 @@ export function planIsolation(cluster: ClusterView, all: readonly Suspects[]): I
   for (const suspects of due.toSorted((a, b) => Math.sign(b.holders.size - a.holders.size))) {
     const own = keyspaces.filter(({ name }) => suspects.unowned.has(name));
     const able = own.length === 0 ? [] : ableMembers(members, own);
-    const host = chooseHost(suspects, able, taken) ?? otherHalfsHost(suspects, chosen);
+    const host = chooseHost(suspects, able, taken) ?? sharedHost(suspects, able, taken);
     if (host === undefined) continue;
     chosen.set(suspects, host);
     taken.add(host);
@@ -117,13 +117,15 @@ function chooseHost(
   return candidates.toSorted((a, b) => rank(b) - rank(a) || a.otherCount - b.otherCount)[0];
 }
 
-/** Suspects that may not wait yet join the other half. The next crash then spares all others. */
-function otherHalfsHost(
-  { caseId, crashCount, holders }: Suspects,
-  chosen: ReadonlyMap<Suspects, Member>,
+/** Suspects that can wait no longer join others, so that the next crash spares the sound ranges. */
+function sharedHost(
+  { crashCount, holders, patienceMs }: Suspects,
+  able: readonly Member[],
+  taken: ReadonlySet<Member>,
 ): Member | undefined {
-  if (crashCount >= TUNING.crashCount || holders.size > 0) return undefined;
-  return [...chosen].find(([other]) => other.caseId === caseId)?.[1];
+  if (patienceMs > 0 || holders.size > 0) return undefined;
+  const hosts = able.filter((member) => taken.has(member));
+  return hosts.find(({ otherCount }) => otherCount === 0 || crashCount >= TUNING.crashCount);
 }
 
 function isEstablished({ nodes }: Member): boolean {

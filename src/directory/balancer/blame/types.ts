@@ -33,6 +33,8 @@ export interface Suspects {
   readonly parkedMs: number;
   /** How much longer they may stay without an owner, to get a member to themselves. */
   readonly patienceMs: number;
+  /** After that they join other suspects. With none to join, they wait this long in all. */
+  readonly hostlessMs: number;
   /** By node: how many of them it owns. */
   readonly holders: ReadonlyMap<string, number>;
   /** By the name of each of their keyspaces: how many of them have no owner. */

@@ -57,7 +57,7 @@ export function nodeFindings(
     const count = session.held.toValues().reduce((sum, { size }) => sum + size, 0);
     const isSilent =
       (health === "silent" && isOverdue(source, session)) || hasMissedRenewals(source, session);
-    // The session of a node that has left stays open until it expires.
+    // A node of an earlier release leaves its session open until it expires.
     if (count === 0 && (isLeaving === true || (isSilent && isDraining))) continue;
     presentIds.push(subject);
     if (isSilent) {
