@@ -5,8 +5,7 @@
 
 import type { Epoch, Incarnation, Revision } from "../../common/base/brands.ts";
 import type { Label, PlacementPolicy } from "../machine/root/types.ts";
-import type { Isolation } from "./blame/isolation.ts";
-import type { NodeBlame } from "./blame/types.ts";
+import type { NodeBlame, Suspects } from "./blame/types.ts";
 import type { Fitness, RangeReadiness } from "./readiness/types.ts";
 
 export interface NodeView {
@@ -103,6 +102,19 @@ export interface KeyspaceView {
   unreadyOf?(nodeId: string): Iterable<RangeView>;
   /** Without it, every node counts as ready. */
   fitnessOf?(nodeId: string): Fitness;
+}
+
+/** The members on which suspect ranges are kept apart. */
+export interface Isolation {
+  /** The nodes of all hosts. */
+  readonly nodeIds: ReadonlySet<string>;
+  readonly hosts: ReadonlyMap<Suspects, Host>;
+}
+
+export interface Host {
+  readonly nodes: readonly NodeView[];
+  /** It owns no other ranges now. */
+  readonly isEmpty: boolean;
 }
 
 export interface ClusterView {

@@ -76,7 +76,7 @@ function judgeSuspect(
   return node && { kind: "apart", node, suspects };
 }
 
-/** A displaced range goes home if it can. After an outage, it waits for that even if the node left. */
+/** A displaced range goes home if it can. After an outage it waits, even if the node has left. */
 function judgeHome(
   { nodes }: ClusterView,
   keyspace: Rules,

@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { decode, encode } from "../../../src/common/base/codec.ts";
-import { startingHolder } from "../../../src/directory/machine/root/address-claims.ts";
+import { startingHolder } from "../../../src/directory/machine/root/registry/address-claims.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
 import { checkRoot } from "../../../src/directory/machine/root/invariants.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import type { RegisterNode } from "../../../src/directory/machine/root/register-node.ts";
+import type { RegisterNode } from "../../../src/directory/machine/root/registry/register-node.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness } from "./harness.ts";
 

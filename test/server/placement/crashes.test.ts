@@ -108,7 +108,7 @@ test("two crashes in turn delay no failover, and empty no node", async () => {
     expect(world.servedCount).toBe(12);
   }
   await world.pass(8_000);
-  expect([..."cd"].map((id) => world.node(id).ranges().length)).toEqual([6, 6]);
+  expect(["c", "d"].map((id) => world.node(id).ranges().length)).toEqual([6, 6]);
   expect(await world.problems()).toEqual(["nodeDown a", "nodeDown b"]);
 });
 

@@ -80,9 +80,11 @@ export class Blame {
     const failedCount = crashes
       .slice(TUNING.crashCount)
       .filter((one) => one.servingSinceMs !== undefined && !this.#excused.has(one)).length;
-    const trialInMs = run.startMs + Math.max(provingMs, trialDelayMs(failedCount, false)) - nowMs;
+    const trialMs = Math.min(provingMs, TRIAL_MS_MAX);
+    const delayMs = Math.max(provingMs - trialMs, trialDelayMs(failedCount, false));
+    const trialInMs = run.startMs + delayMs - nowMs;
     if (trialInMs > 0) return { state: "sick", crashCount, trialInMs };
-    const hasPassed = servedMs(run) >= Math.min(provingMs, TRIAL_MS_MAX);
+    const hasPassed = servedMs(run) >= trialMs;
     return hasPassed ? undefined : { state: "onTrial", crashCount, trialInMs: undefined };
   }
 
@@ -140,7 +142,7 @@ export class Blame {
     }
   }
 
-  /** One range kills one process after another. A release kills several, each on a trail of its own. */
+  /** A range kills one process after another. A release kills several, on separate trails. */
   #judgeRelease(): readonly string[] {
     const crashes = this.#recent.filter((one) => !this.cases.explains(one));
     const spanMs = (crashes.at(-1)?.atMs ?? 0) - (crashes[0]?.atMs ?? 0);

@@ -223,7 +223,10 @@ function halvesOf(one: Case, sight: Sight): Suspects[] {
       one.open.delete(rangeId);
       continue;
     }
-    const { holders, unowned } = halves.get(half) ?? { holders: new Map(), unowned: new Map() };
+    const { holders, unowned } = halves.get(half) ?? {
+      holders: new Map<string, number>(),
+      unowned: new Map<string, number>(),
+    };
     halves.set(half, { holders, unowned });
     const ownerId = slot.status.owner?.nodeId;
     if (ownerId !== undefined) holders.set(ownerId, (holders.get(ownerId) ?? 0) + 1);
@@ -233,11 +236,11 @@ function halvesOf(one: Case, sight: Sight): Suspects[] {
   const facts = { caseId, crashCount, hasWitness, victimIds, isParked: one.parkMs > 0 };
   const ranges = { rangeIds: [...one.open.keys()], isAlone: one.rangeIds.length === 1 };
   return [...halves].map(([half, places]) =>
-    Object.assign(places, facts, ranges, waitsOf(one, half, sight), { half }),
+    Object.assign(places, { half, ...facts, ...ranges }, waitsOf(one, half, sight)),
   );
 }
 
-/** Only renewals prove that the owner has lived, because a dead one keeps its ranges for a lease. */
+/** Only renewals prove that the owner has lived. A dead one keeps its ranges for a lease. */
 function isCleared({ probationMs }: Case, { status }: RangeSlot, sight: Sight): boolean {
   const run = status.owner && sight.runs.get(status.owner.nodeId);
   if (run === undefined || run.isOver || status.acceptedEpoch !== status.epoch) return false;

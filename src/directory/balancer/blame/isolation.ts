@@ -6,23 +6,11 @@
 
 import { fitnessOf } from "../readiness/rules.ts";
 import { obstacleOf } from "../rules.ts";
-import type { ClusterView, KeyspaceView, NodeView } from "../types.ts";
+import type { ClusterView, Host, Isolation, KeyspaceView, NodeView } from "../types.ts";
 import { type Suspects, BLAME_TUNING as TUNING } from "./types.ts";
 
 /** One in so many members may be emptied for suspects, because the others take its load. */
 const MEMBERS_PER_HOST = 3;
-
-export interface Isolation {
-  /** The nodes of all hosts. */
-  readonly nodeIds: ReadonlySet<string>;
-  readonly hosts: ReadonlyMap<Suspects, Host>;
-}
-
-export interface Host {
-  readonly nodes: readonly NodeView[];
-  /** It owns no other ranges now. */
-  readonly isEmpty: boolean;
-}
 
 interface Member {
   readonly nodes: NodeView[];
@@ -117,15 +105,21 @@ function chooseHost(
   return candidates.toSorted((a, b) => rank(b) - rank(a) || a.otherCount - b.otherCount)[0];
 }
 
-/** Suspects that can wait no longer join others, so that the next crash spares the sound ranges. */
+/**
+ * Suspects that can wait no longer join others, so that the next crash spares the sound ranges.
+ * That crash says less, so a host that has only just restarted is not shared.
+ */
 function sharedHost(
-  { crashCount, holders, patienceMs }: Suspects,
+  { crashCount, half, holders, patienceMs }: Suspects,
   able: readonly Member[],
   taken: ReadonlySet<Member>,
 ): Member | undefined {
   if (patienceMs > 0 || holders.size > 0) return undefined;
-  const hosts = able.filter((member) => taken.has(member));
-  return hosts.find(({ otherCount }) => otherCount === 0 || crashCount >= TUNING.crashCount);
+  const isFit = ({ nodes, otherCount }: Member): boolean =>
+    crashCount < TUNING.crashCount
+      ? otherCount === 0
+      : nodes.some(({ upMs }) => upMs >= TUNING.patienceMs * (1 + half));
+  return able.find((member) => taken.has(member) && isFit(member));
 }
 
 function isEstablished({ nodes }: Member): boolean {

@@ -57,7 +57,8 @@ class Offers {
       isAtRest(range) && !draft.returns.has(range.rangeId);
     const ranges = some(keyspace.rangesOf(nodeId), isFree);
     const hasGuests = (keyspace.homeIds?.length ?? 0) > 0;
-    this.#unread = hasGuests ? guestsFirst([...ranges]) : some(ranges, hasResided);
+    const count = draft.owners.count(keyspace, nodeId);
+    this.#unread = hasGuests ? guestsFirst([...ranges], count) : some(ranges, hasResided);
   }
 
   /** A range that has been put off, or has failed on the target, comes after all the others. */
@@ -74,11 +75,18 @@ class Offers {
   }
 }
 
-/** A node keeps its own ranges while it has any from a node that is away, even ones that must wait. */
-function* guestsFirst(ranges: readonly RangeView[]): Generator<RangeView, undefined> {
+/**
+ * A node keeps its own ranges while it has displaced ones, even if those must wait. `count`
+ * includes the ranges that have yet to arrive, which may be displaced too.
+ */
+function* guestsFirst(
+  ranges: readonly RangeView[],
+  count: number,
+): Generator<RangeView, undefined> {
   const guests = ranges.filter(({ homeIds }) => homeIds !== undefined);
   yield* guests.filter(hasResided);
-  if (guests.every(hasResided))
+  const hasArrivals = ranges.length < count && count < TUNING.looksMax;
+  if (!hasArrivals && guests.every(hasResided))
     yield* ranges.filter((range) => range.homeIds === undefined && hasResided(range));
 }
 

@@ -22,7 +22,7 @@ import { SHARDS } from "./shards.ts";
 import type { RootFeature, RootState } from "./state.ts";
 import { SPLITS } from "./splits.ts";
 import { SHARD_PLACEMENT } from "./shard-placement.ts";
-import { UNUSED_NODES } from "./unused-nodes.ts";
+import { UNUSED_NODES } from "./registry/unused-nodes.ts";
 
 const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
   common: {

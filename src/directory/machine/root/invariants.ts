@@ -12,7 +12,7 @@ import {
   type MemoryPicture,
   pictureOfMemory,
 } from "../common/requests/request-checks.ts";
-import { claimTimesOf } from "./address-claims.ts";
+import { claimTimesOf } from "./registry/address-claims.ts";
 import type { RootResult } from "./commands.ts";
 import { registryBytesOf } from "./nodes.ts";
 import { rebindingsOf } from "./rebinding.ts";

@@ -23,10 +23,10 @@ import {
   claimTimesTable,
   noteClaim,
   startingHolder,
-} from "./address-claims.ts";
+} from "./registry/address-claims.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
-import { REGISTER_NODE_FORMS, type RegisterNode } from "./register-node.ts";
+import { REGISTER_NODE_FORMS, type RegisterNode } from "./registry/register-node.ts";
 import { nodeProfile, type RootFeature, type RootState } from "./state.ts";
 import {
   membersTable,

@@ -8,7 +8,7 @@ import {
   SUSPECT_NAMED,
 } from "../checks/properties.ts";
 import { KEYSPACE } from "../layout.ts";
-import type { FleetRun } from "./fleet-profile.ts";
+import type { FleetEvent, FleetRun } from "./fleet-run.ts";
 import { type Release, SOUND } from "./fleet.ts";
 
 const JUDGED_MS = 600_000;
@@ -16,18 +16,9 @@ const SERVED_SHARE = 0.95;
 const HOME_SHARE = 0.9;
 const RECOVERY_MS = 60_000;
 
-interface FleetEvent {
-  readonly mayReplicate?: boolean;
-  readonly mayBeByLoad?: boolean;
-  /** The keyspace has a reassignment delay. */
-  readonly gathers?: boolean;
-  readonly firstRelease?: (run: FleetRun) => Release;
-  readonly run: (run: FleetRun) => Promise<void>;
-}
-
 type Way = "same names" | "new names" | "surge, same names" | "surge, new names";
 
-const events = {
+export const EVENTS: Readonly<Record<string, FleetEvent>> = {
   "rolling restart": { mayReplicate: true, mayBeByLoad: true, run: restartInTurn("same names") },
   "surging restart": { run: restartInTurn("surge, same names") },
   "rolling deploy": { run: replaceAll("new names") },
@@ -35,7 +26,7 @@ const events = {
   "bad release": { mayBeByLoad: true, run: badRelease },
   "bad canaries": { run: badCanaries },
   "poison range": { mayBeByLoad: true, run: (run) => poison(run, 1, 1) },
-  "poison ranges": { run: (run) => poison(run, 2, 2) },
+  "poison ranges": { nodeCountMin: 6, run: (run) => poison(run, 2, 2) },
   "poison from the start": {
     firstRelease: (run) => crashesWith(run, run.availability.keys.slice(7, 8)),
     run: (run) => outlastPoison(run, run.availability.keys.slice(7, 8), 2),
@@ -43,9 +34,7 @@ const events = {
   "crash loop": { mayReplicate: true, mayBeByLoad: true, run: crashLoop },
   "scaling by ten": { run: scaleByTen },
   "cold start": { gathers: true, run: coldStart },
-} satisfies Record<string, FleetEvent>;
-
-export const EVENTS: Readonly<Record<keyof typeof events, FleetEvent>> = events;
+};
 
 /** Replaces these pods one after the other. It does not wait for a crashing pod to recover. */
 async function deploy(run: FleetRun, way: Way, release: Release, ids = run.fleet.ids) {
@@ -121,7 +110,7 @@ async function badRelease(run: FleetRun): Promise<void> {
   await rollBack(run, run.fleet.ids);
 }
 
-/** The sound half of the fleet serves everything, and no range is parked for the others' crashes. */
+/** The sound half of the fleet serves everything, and no range is parked for the bad half. */
 async function badCanaries(run: FleetRun): Promise<void> {
   const { availability, fleet } = run;
   const ids = await deploy(

@@ -16,7 +16,7 @@ export interface Life {
   readonly upMs: number;
   /** How long it has served any range, and how long the range of this key. -1: it does not. */
   readonly servingMs: number;
-  holdsMs(key: string): number;
+  readonly holdsMs: (key: string) => number;
 }
 
 /** Returns whether the process crashes now. */

@@ -1,7 +1,8 @@
 // One case of the fleet profile for each rule of law 44. `npm run sim -- --fleet` draws them.
 import { expect, test } from "vitest";
 import { DataWorld } from "../world.ts";
-import { type FleetCase, fleetProfile } from "./fleet-profile.ts";
+import { fleetProfile } from "./fleet-profile.ts";
+import type { FleetCase } from "./fleet-run.ts";
 
 const USUAL = {
   nodeCount: 4,

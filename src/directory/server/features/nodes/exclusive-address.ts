@@ -7,8 +7,11 @@ import { list, text, uint } from "../../../../common/base/codec.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
-import { addressHolders, type AddressTaken } from "../../../machine/root/address-claims.ts";
-import type { RegisterNode } from "../../../machine/root/register-node.ts";
+import {
+  addressHolders,
+  type AddressTaken,
+} from "../../../machine/root/registry/address-claims.ts";
+import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";

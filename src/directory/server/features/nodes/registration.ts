@@ -11,7 +11,7 @@ import {
 } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { fitsRegistry } from "../../../machine/root/nodes.ts";
-import type { RegisterNode } from "../../../machine/root/register-node.ts";
+import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
 import { rebindingsOf } from "../../../machine/root/rebinding.ts";
 import type { NodeRecord } from "../../../machine/root/types.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";

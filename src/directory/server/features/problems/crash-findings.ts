@@ -25,7 +25,8 @@ export function* crashFindings(source: ViewSource, cluster: ClusterView): Genera
     // Two crashes in turn happen by chance.
     if (crashCount < BLAME_TUNING.crashCount || keyspace === undefined) continue;
     const which = `${rangeIds.length === 1 ? "range" : "one of"} ${named(rangeIds)}`;
-    const cause = `${which} is ${isParked ? "parked" : "on trial"}, because ${suspicionText(suspects)}`;
+    const state = isParked ? "parked" : "on trial";
+    const cause = `${which} is ${state}, because ${suspicionText(suspects)}`;
     yield { kind: "rangeSuspect", subject: keyspace, keyspace, count: rangeIds.length, cause };
   }
 }

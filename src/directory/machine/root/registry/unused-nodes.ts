@@ -3,13 +3,13 @@
  * before. The root checks in its own log what only it knows: restarts, and an operator's settings.
  */
 
-import type { Incarnation } from "../../../common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../common/base/cluster-version.ts";
-import { brandedUint, list, struct, text } from "../../../common/base/codec.ts";
-import { hasOperatorSetting, NODES, type RemoveNode } from "./nodes.ts";
-import type { RootFeature } from "./state.ts";
+import type { Incarnation } from "../../../../common/base/brands.ts";
+import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import { brandedUint, list, struct, text } from "../../../../common/base/codec.ts";
+import { hasOperatorSetting, NODES, type RemoveNode } from "../nodes.ts";
+import type { RootFeature } from "../state.ts";
 
-declare module "./commands.ts" {
+declare module "../commands.ts" {
   interface RootFeatures {
     unusedNodes: { command: RemoveUnusedNodes; result: never };
   }

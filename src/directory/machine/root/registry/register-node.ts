@@ -2,12 +2,12 @@
  * The command that registers a storage node, and its forms in the log. nodes.ts applies it.
  */
 
-import type { Revision } from "../../../common/base/brands.ts";
+import type { Revision } from "../../../../common/base/brands.ts";
 import {
   COPIES_VERSION,
   GROWTH_VERSION,
   PLACEMENT_VERSION,
-} from "../../../common/base/cluster-version.ts";
+} from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -16,9 +16,9 @@ import {
   struct,
   text,
   uint,
-} from "../../../common/base/codec.ts";
-import type { CommandDeclaration } from "../common/feature.ts";
-import { type Label, labelCodec, type ProcessStart, processStartCodec } from "./types.ts";
+} from "../../../../common/base/codec.ts";
+import type { CommandDeclaration } from "../../common/feature.ts";
+import { type Label, labelCodec, type ProcessStart, processStartCodec } from "../types.ts";
 
 /** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
 export interface RegisterNode {
