@@ -36,6 +36,8 @@ export interface Run {
   readonly startMs: number;
   /** The name that it shares with the other nodes of its process. */
   member: string | undefined;
+  /** The keyspaces that it has named, if any. */
+  keyspaces: readonly string[];
   /** When it first held a range. */
   servingSinceMs: number | undefined;
   /** When its last renewal was seen, and the log time of that renewal. */
@@ -165,6 +167,7 @@ function newRun(moment: Moment, session: Session): Run {
     openedRevision,
     startMs: moment.nowMs,
     member: undefined,
+    keyspaces: [],
     servingSinceMs: undefined,
     aliveAtMs: moment.nowMs,
     renewedAtMs: 0,
@@ -181,10 +184,11 @@ function newRun(moment: Moment, session: Session): Run {
 function readRegistry(run: Run, root: RootState, now: Pick<Moment, "logTimeMs" | "nowMs">): void {
   const registered = root.nodes.get(run.nodeId)?.incarnation ?? 0;
   if (registered > run.incarnation) run.replacedAtMs ??= now.logTimeMs;
-  const { isDrained, isLeaving } = nodeProfile(root, run.nodeId);
+  const { isDrained, isLeaving, keyspaces } = nodeProfile(root, run.nodeId);
   if (isDrained) run.farewellAtMs = now.nowMs;
   if (registered !== run.incarnation) return;
   run.member = root.nodeMembers.get(run.nodeId);
+  run.keyspaces = keyspaces;
   run.isLeaving = isLeaving;
 }
 

@@ -78,7 +78,10 @@ test("a poison range is parked for ever longer, until a deploy brings the fix", 
   const gaps = crashes.slice(1).map((atMs, at) => Math.round((atMs - there(crashes[at])) / 1e4));
   expect(gaps.slice(-2)).toEqual([3, 8]);
   expect(world.servedCount).toBe(11);
-  expect(await world.explain(rangeId)).toMatchObject({ reason: "parked" });
+  expect(await world.explain(rangeId)).toMatchObject({
+    reason: "parked",
+    message: expect.stringContaining(`cadastre grant --range ${rangeId} --to NODE`),
+  });
   expect(await world.problems()).toEqual(["rangeSuspect kv", "rangesUnowned kv"]);
   await world.start("e");
   await world.until(() => world.node("e").ranges().length === 2);
@@ -90,6 +93,66 @@ test("a poison range is parked for ever longer, until a deploy brings the fix", 
   await world.pass(BLAME_TUNING.provenMs + 15_000);
   expect(await world.problems()).toEqual([]);
   expect([...world.nodes.values()].map((node) => node.ranges().length)).toEqual([3, 3, 3, 3]);
+});
+
+test.each([
+  ["another service", ["other"], 2],
+  ["an autoscaler", undefined, 4],
+])("the stops of %s do not end a poison range's back-off", LONG, async (_, keyspaces, most) => {
+  const world = await Deployment.of("abcd");
+  const { rangeId } = there(world.node("a").ranges()[0]);
+  await world.cadastre.ensureKeyspace("other", { partitions: 1, data: "none" });
+  await world.poison(rangeId, 100_000, 300);
+  const poisoned = world.poison(rangeId, 400_000, 300);
+  for (let stop = 0; stop < 10; stop++) {
+    await world.start("x", keyspaces && { keyspaces });
+    await world.pass(1_000);
+    await world.end("x", "leave");
+    await world.pass(39_000);
+  }
+  const crashes = await poisoned;
+  expect(crashes.length).toBeLessThanOrEqual(most);
+  expect(world.servedCount).toBe(11);
+
+  for (const id of "abcd") {
+    await world.end(id, "leave");
+    await world.start(id);
+  }
+  await world.pass(BLAME_TUNING.doubtfulTrialMsMax + 10_000);
+  expect(world.servedCount).toBe(12);
+});
+
+test("the sound nodes of another service do not hide a bad release", LONG, async () => {
+  const world = new Deployment();
+  await world.keyspace({ placement: "auto", partitions: 12 });
+  await world.cadastre.ensureKeyspace("mail", { placement: "auto", partitions: 4, data: "none" });
+  for (const id of "abc") await world.start(id, { keyspaces: ["kv"] });
+  for (const id of "wxyz") await world.start(id, { keyspaces: ["mail"] });
+  await world.pass(BLAME_TUNING.provenMs + 10_000);
+  for (const id of "abcabc") {
+    await world.end(id, "abandon");
+    await world.start(id, { keyspaces: ["kv"] });
+    await world.pass(4_000);
+  }
+  expect(await world.problems()).toContain("releaseSuspect release");
+});
+
+test.each([
+  ["all nodes in turn blame none", "abc", []],
+  ["all nodes but one blame those", "ab", ["nodeCrashing a", "nodeCrashing b"]],
+])("deploys that kill %s", LONG, async (_, ids, blamed) => {
+  const world = await Deployment.of("abc");
+  for (let deploy = 0; deploy < 3; deploy++) {
+    await world.pass(25_000);
+    for (const id of ids) {
+      await world.end(id, "abandon");
+      await world.start(id);
+      await world.pass(5_000);
+    }
+  }
+  expect((await world.problems()).filter((one) => one.startsWith("node"))).toEqual(blamed);
+  // The two ranges that went from a to b were present at both crashes, and are kept apart.
+  expect(world.node("c").ranges()).toHaveLength(blamed.length === 0 ? 4 : 10);
 });
 
 test("a poison range with replicas is found among its copies, and parked", LONG, async () => {

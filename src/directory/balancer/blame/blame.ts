@@ -15,6 +15,7 @@ import type { RangeRecord } from "../../machine/shard/types.ts";
 import { type Ending, type Moment, type Run, servedMs, sessionOf } from "../processes.ts";
 import { Cases, type Crash, type Present } from "./cases.ts";
 import { FailedRanges } from "./failed-ranges.ts";
+import { byService, type Deploy, Services, servicesOf } from "./services.ts";
 import { type NodeBlame, trialDelayMs, BLAME_TUNING as TUNING } from "./types.ts";
 
 /** The crashes within this time are the evidence against a release. */
@@ -37,8 +38,10 @@ export class Blame {
   readonly #records = new Map<string, readonly Crash[]>();
   /** The crashes that happened while the release was the suspect. */
   readonly #excused = new WeakSet<Crash>();
+  /** The crashes after a sound run, when no other node of the service was doing better. */
+  readonly #common = new WeakSet<Crash>();
+  readonly #services: Services;
   #recent: Crash[] = [];
-  #cleanStopAtMs = -Infinity;
 
   constructor(
     runs: ReadonlyMap<string, Run>,
@@ -46,6 +49,7 @@ export class Blame {
   ) {
     this.#runs = runs;
     this.#ageMs = ageMs;
+    this.#services = new Services(runs);
   }
 
   observe(moment: Moment, endings: readonly Ending[]): void {
@@ -57,27 +61,30 @@ export class Blame {
     }
     this.#prune(nowMs);
     this.failures.prune(nowMs);
-    this.releaseVictimIds = this.#judgeRelease();
-    const isReleaseSuspect = this.releaseVictimIds.length > 0;
-    if (isReleaseSuspect) for (const crash of this.#recent) this.#excused.add(crash);
-    const facts = { grantedAtMs, isReleaseSuspect, cleanStopAtMs: this.#cleanStopAtMs };
-    let upSinceMs = nowMs;
-    for (const run of this.#runs.values())
-      if (!run.isOver) upSinceMs = Math.min(upSinceMs, run.startMs);
-    this.cases.review({ ...moment, ...facts, upSinceMs, runs: this.#runs });
+    this.#services.prune(nowMs);
+    const releases = this.#judgeReleases();
+    this.releaseVictimIds = [...new Set([...releases.values()].flat())].toSorted(compareStrings);
+    const isReleaseSuspect = ({ services }: Crash): boolean =>
+      releases.size > 0 && [...services].some((one) => releases.has(one));
+    for (const crash of this.#recent) if (isReleaseSuspect(crash)) this.#excused.add(crash);
+    const deployOf = ({ services }: Crash): Deploy => this.#services.deployOf(services, nowMs);
+    this.cases.review({ ...moment, grantedAtMs, isReleaseSuspect, deployOf, runs: this.#runs });
   }
 
   /** undefined: the node is not blamed, or its present process has outlasted its crashes. */
   ofNode(nodeId: string, nowMs: number): NodeBlame | undefined {
     const crashes = this.#ownCrashes(nodeId);
     const crashCount = crashes.length;
-    if (crashCount < TUNING.crashCount) return undefined;
+    const last = crashes.at(-1);
+    if (last === undefined || crashCount < TUNING.crashCount || this.#common.has(last))
+      return undefined;
     const run = this.#runs.get(nodeId);
     if (run === undefined || run.isOver) return { state: "sick", crashCount, trialInMs: undefined };
     const provingMs = provingMsAfter(crashes);
     if (servedMs(run) >= provingMs) return undefined;
     // A process that crashed without a range has failed no trial. Outlasting it is proof enough.
     const failedCount = crashes
+      .filter((one) => !this.#common.has(one))
       .slice(TUNING.crashCount)
       .filter((one) => one.servingSinceMs !== undefined && !this.#excused.has(one)).length;
     const trialMs = Math.min(provingMs, TRIAL_MS_MAX);
@@ -107,7 +114,7 @@ export class Blame {
   }
 
   #noteCleanStop({ runs }: Ending, nowMs: number): void {
-    this.#cleanStopAtMs = nowMs;
+    this.#services.noteCleanStop(runs, nowMs);
     for (const { nodeId } of runs) this.#records.delete(nodeId);
   }
 
@@ -119,7 +126,8 @@ export class Blame {
     const ranMs = aliveAtMs - (servingSinceMs ?? Math.min(...runs.map((run) => run.startMs)));
     const provingMs = provingMsAfter(this.#ownCrashes(name));
     const times = { atMs: nowMs, aliveAtMs, servingSinceMs, ranMs, provingMs };
-    const crash = { name, ...times, isFollowed: false };
+    const crash = { name, services: servicesOf(runs), ...times, isFollowed: false };
+    if (this.#isCommon(crash)) this.#common.add(crash);
     this.cases.note(crash, present);
     if (ranMs < TUNING.runMs) this.#recent.push(crash);
     for (const { nodeId } of runs) {
@@ -127,6 +135,22 @@ export class Blame {
       if (ranMs < TUNING.runMs) this.#records.set(nodeId, crashes);
       else this.#records.delete(nodeId);
     }
+  }
+
+  /**
+   * A deploy that kills its processes, or a network that fails again and again, ends every node's
+   * runs alike. Blaming those that it reaches first would pile all ranges on the last.
+   */
+  #isCommon({ name, ranMs, services, servingSinceMs }: Crash): boolean {
+    if (servingSinceMs === undefined || ranMs < TUNING.provenMs) return false;
+    const isBetter = (run: Run): boolean =>
+      !run.isOver && servedMs(run) >= TUNING.outlastFactor * ranMs;
+    const isPeers = (other: Crash | undefined): boolean =>
+      other !== undefined &&
+      other.name !== name &&
+      [...services].some((s) => other.services.has(s));
+    if (this.#services.runsOf(services).some(isBetter)) return false;
+    return [...this.#records.values()].some((crashes) => isPeers(crashes.at(-1)));
   }
 
   #prune(nowMs: number): void {
@@ -142,16 +166,27 @@ export class Blame {
     }
   }
 
-  /** A range kills one process after another. A release kills several, on separate trails. */
-  #judgeRelease(): readonly string[] {
+  /** By service: the members that have crashed, if its release is the suspect. */
+  #judgeReleases(): ReadonlyMap<string, readonly string[]> {
+    const releases = new Map<string, readonly string[]>();
     const crashes = this.#recent.filter((one) => !this.cases.explains(one));
+    if (crashes.length < TUNING.crashCount) return releases;
+    const established = [...this.#runs.values()].filter(({ nodeId }) => this.isEstablished(nodeId));
+    const sound = byService(established, (run) => servicesOf([run]));
+    for (const [service, own] of byService(crashes, ({ services }) => services)) {
+      const failing = this.#failingApart(own);
+      const members = new Set(sound.get(service)?.map(({ member, nodeId }) => member ?? nodeId));
+      if (failing.length > Math.max(1, members.size)) releases.set(service, failing);
+    }
+    return releases;
+  }
+
+  /** A range kills one process after another. A release kills several, on separate trails. */
+  #failingApart(crashes: readonly Crash[]): readonly string[] {
     const spanMs = (crashes.at(-1)?.atMs ?? 0) - (crashes[0]?.atMs ?? 0);
     if (crashes.length < TUNING.crashCount || spanMs <= TOGETHER_MS) return [];
     const unrelated = new Set(crashes.flatMap(({ isFollowed, name }) => (isFollowed ? [] : name)));
-    const failing = [...unrelated].filter((id) => this.#records.has(id) && !this.isEstablished(id));
-    const established = [...this.#runs.values()].filter(({ nodeId }) => this.isEstablished(nodeId));
-    const soundCount = new Set(established.map(({ member, nodeId }) => member ?? nodeId)).size;
-    return failing.length > Math.max(1, soundCount) ? failing.toSorted(compareStrings) : [];
+    return [...unrelated].filter((id) => this.#records.has(id) && !this.isEstablished(id));
   }
 }
 

@@ -11,6 +11,7 @@
 import type { Revision } from "../../../common/base/brands.ts";
 import type { RangeSlot } from "../../machine/shard/types.ts";
 import type { Moment, Run } from "../processes.ts";
+import type { Deploy } from "./services.ts";
 import { type Suspects, trialDelayMs, BLAME_TUNING as TUNING } from "./types.ts";
 
 /** A case is remembered for so long after it has last had a suspect, or else after its crash. */
@@ -22,10 +23,13 @@ const BLAMED_MAX = 4;
 const EVACUATION_MS = 5_000;
 /** A deploy counts as under way for so long after it has stopped a node. */
 const DEPLOY_STEP_MS = 60_000;
+/** After so many early trials have failed, stops look less like a deploy than an autoscaler. */
+const EARLY_TRIALS = 2;
 
 export interface Crash {
   /** The first of its nodes' ids, which names the member across its restarts. */
   readonly name: string;
+  readonly services: ReadonlySet<string>;
   readonly atMs: number;
   /** When the process was last known to live. */
   readonly aliveAtMs: number;
@@ -44,10 +48,9 @@ export type Present = ReadonlyMap<string, number>;
 export interface Sight extends Moment {
   readonly runs: ReadonlyMap<string, Run>;
   readonly grantedAtMs: (epoch: Revision) => number;
-  readonly isReleaseSuspect: boolean;
-  readonly cleanStopAtMs: number;
-  /** Since when the longest-running process has been there. */
-  readonly upSinceMs: number;
+  /** Both are about the services of the crashed process. */
+  readonly isReleaseSuspect: (crash: Crash) => boolean;
+  readonly deployOf: (crash: Crash) => Deploy;
 }
 
 interface Case {
@@ -62,12 +65,14 @@ interface Case {
   readonly wasAlone: boolean;
   /** A range that one process has served for so long is cleared. */
   readonly probationMs: number;
-  /** When the last process was given the ranges, and when its crash was noticed. */
+  /** When the last process was given the ranges, and its crash. */
   readonly triedAtMs: number;
-  readonly atMs: number;
+  readonly crash: Crash;
   /** How often its range has been parked, and for how long it is now. */
   readonly parkCount: number;
   readonly parkMs: number;
+  /** How often it has been tried before its time. */
+  readonly earlyCount: number;
   /** By range id: the half of each range that is still a suspect. */
   readonly open: Map<string, number>;
   keptUntilMs: number;
@@ -142,7 +147,7 @@ export class Cases {
     const [suspects, explained] = [[] as Suspects[], new Set<Crash>()];
     let looksLeft: number = TUNING.rangesMax;
     for (const one of [...this.#cases.values()].toReversed()) {
-      const isDoubtful = sight.isReleaseSuspect && !one.hasWitness;
+      const isDoubtful = !one.hasWitness && sight.isReleaseSuspect(one.crash);
       if (isDoubtful || one.open.size > looksLeft) one.open.clear();
       looksLeft -= one.open.size;
       if (one.open.size > 0) suspects.push(...halvesOf(one, sight));
@@ -196,6 +201,10 @@ function nextCase(
   const isSingledOut =
     wasAlone && crashCount >= TUNING.crashCount && (isWitness || last?.wasAlone === true);
   const parkCount = last?.parkCount ?? 0;
+  const isEarly =
+    last !== undefined &&
+    last.parkMs > TUNING.doubtfulTrialMsMax &&
+    triedAtMs < last.crash.atMs + last.parkMs;
   return {
     caseId,
     rangeIds,
@@ -206,9 +215,10 @@ function nextCase(
     victimIds,
     hasWitness: isWitness || last?.hasWitness === true,
     probationMs: Math.max(last?.probationMs ?? TUNING.provenMs, share === "none" ? 0 : 2 * killMs),
-    atMs: crash.atMs,
+    crash,
     parkCount: parkCount + Number(isSingledOut),
     parkMs: isSingledOut ? trialDelayMs(parkCount, !isWitness) : 0,
+    earlyCount: (last?.earlyCount ?? 0) + Number(isEarly),
     open: new Map(isSuspect ? rangeIds.map((rangeId, at) => [rangeId, at % 2]) : []),
     keptUntilMs: crash.atMs + MEMORY_MS,
   };
@@ -251,14 +261,16 @@ function isCleared({ probationMs }: Case, { status }: RangeSlot, sight: Sight): 
 function waitsOf(one: Case, half: number, sight: Sight): Waits {
   // Two crashes in turn happen by chance, and must not delay the failover.
   if (one.crashCount < TUNING.crashCount) return { parkedMs: 0, patienceMs: 0, hostlessMs: 0 };
-  const { cleanStopAtMs, nowMs, upSinceMs } = sight;
-  const parkedUntilMs = one.atMs + parkMsOf(one, sight);
-  const dueAtMs = Math.max(parkedUntilMs, upSinceMs);
+  const { nowMs, shard } = sight;
+  const deploy = sight.deployOf(one.crash);
+  const doublings = deployDoublings(one, deploy);
+  const parkedUntilMs = one.crash.atMs + parkMsOf(one, doublings, shard.group);
+  const dueAtMs = Math.max(parkedUntilMs, deploy.upSinceMs);
   // The halves stop waiting one after the other, so that a crash still tells them apart.
   const patienceMs = one.parkMs > 0 ? EVACUATION_MS : TUNING.patienceMs * (1 + half);
   // The more nodes they have crashed, the longer those take to restart.
   const sureMs = TUNING.patienceMs * (1 + half) * 2 ** (one.crashCount - TUNING.crashCount);
-  const isSure = one.hasWitness && cleanStopAtMs < one.triedAtMs;
+  const isSure = one.hasWitness && (deploy.cleanStopAtMs < one.triedAtMs || doublings > 0);
   const hostlessMs = isSure ? Math.min(TUNING.trialMsMax, sureMs) : patienceMs;
   return {
     parkedMs: Math.max(0, parkedUntilMs - nowMs),
@@ -267,11 +279,19 @@ function waitsOf(one: Case, half: number, sight: Sight): Waits {
   };
 }
 
-function parkMsOf({ parkMs, triedAtMs }: Case, { cleanStopAtMs, shard }: Sight): number {
-  // A clean stop is the sign of a deploy, which may bring the fix, also after the last trial.
-  const isDeploying = cleanStopAtMs > triedAtMs - DEPLOY_STEP_MS;
-  if (isDeploying || parkMs <= TUNING.doubtfulTrialMsMax)
-    return Math.min(parkMs, TUNING.doubtfulTrialMsMax);
+/**
+ * A clean stop is the sign of a deploy, which may bring the fix, also after the last trial. It cuts
+ * the delay to the short one, doubled so many times. Infinity: no node has stopped.
+ */
+function deployDoublings({ earlyCount, triedAtMs }: Case, deploy: Deploy): number {
+  if (deploy.cleanStopAtMs <= triedAtMs - DEPLOY_STEP_MS) return Infinity;
+  const areAllReplaced = Math.min(deploy.cleanStopAtMs, deploy.upSinceMs) > triedAtMs;
+  return areAllReplaced ? 0 : Math.max(0, earlyCount - EARLY_TRIALS + 1);
+}
+
+function parkMsOf({ parkMs }: Case, doublings: number, group: number): number {
+  if (parkMs <= TUNING.doubtfulTrialMsMax) return parkMs;
   // Every shard sees the same crashes. Trying their suspects at different times tells them apart.
-  return parkMs * (1 + (((shard.group - 1) * 0.618) % 1) / 2);
+  const ownMs = parkMs * (1 + (((group - 1) * 0.618) % 1) / 2);
+  return Math.min(ownMs, TUNING.doubtfulTrialMsMax * 2 ** doublings);
 }

@@ -19,15 +19,17 @@ export function releaseText(victimIds: readonly string[]): string {
 /** The evidence, with the range as "it". */
 export function suspicionText({ crashCount, isAlone, rangeIds, victimIds }: Suspects): string {
   const only = isAlone ? "is the only range that" : `is among ${rangeIds.length} that`;
-  return `it ${only} ${isAlone ? "was" : "were"} at ${crashCount} crashes, of ${named(victimIds)}`;
+  const present = `${isAlone ? "was" : "were"} present at ${crashCount} crashes`;
+  return `it ${only} ${present}, on the nodes ${named(victimIds)}`;
 }
 
 export function parkedText(suspects: Suspects): string {
-  const { parkedMs } = suspects;
+  const { parkedMs, rangeIds } = suspects;
+  const grant = `cadastre grant --range ${rangeIds.join()} --to NODE`;
   const next = parkedMs > 0 ? `in ${seconds(parkedMs)}` : "once a node is free for it";
   return (
     `${suspicionText(suspects)}, so it is parked, and is tried again ${next}; find the cause in ` +
-    "their logs and deploy the fix, or end the wait with `cadastre grant`"
+    `their logs and deploy the fix, or end the wait with \`${grant}\``
   );
 }
 

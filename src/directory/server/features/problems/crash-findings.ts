@@ -20,12 +20,12 @@ export function* crashFindings(source: ViewSource, cluster: ClusterView): Genera
     if (blame?.state === "sick") yield { kind: "nodeCrashing", subject, cause: crashesText(blame) };
   }
   for (const suspects of new Map(cases.suspects.map((one) => [one.caseId, one])).values()) {
-    const { crashCount, isParked, rangeIds, unowned } = suspects;
+    const { crashCount, holders, isParked, rangeIds, unowned } = suspects;
     const [keyspace] = unowned.keys();
     // Two crashes in turn happen by chance.
     if (crashCount < BLAME_TUNING.crashCount || keyspace === undefined) continue;
     const which = `${rangeIds.length === 1 ? "range" : "one of"} ${named(rangeIds)}`;
-    const state = isParked ? "parked" : "on trial";
+    const state = isParked && holders.size === 0 ? "parked" : "on trial";
     const cause = `${which} is ${state}, because ${suspicionText(suspects)}`;
     yield { kind: "rangeSuspect", subject: keyspace, keyspace, count: rangeIds.length, cause };
   }
