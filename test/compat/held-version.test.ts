@@ -71,7 +71,7 @@ test("random commands of the root have the same effect", () => {
 
 test("random grants, renewals, splits and imports have the same effect", () => {
   for (let seed = 1; seed <= 5; seed++) {
-    const [run, follow] = [new RandomRun(seed), shardFollower()];
+    const [run, follow] = [new RandomRun(seed, HELD), shardFollower()];
     for (let at = 0; at < 300; at++) {
       const { meta, request } = run.step();
       follow(meta, request && run.shard.machine.encodeRequest(request));

@@ -2,6 +2,7 @@
 
 import type { Epoch, Incarnation, Revision } from "../../../../src/common/base/brands.ts";
 import { bytesEqual, utf8ToBytes } from "../../../../src/common/base/bytes.ts";
+import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";
 import type { Prng } from "../../../../src/common/base/prng.ts";
 import type { ExpectedRange, RangeRecord } from "../../../../src/directory/machine/shard/types.ts";
 import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
@@ -12,7 +13,7 @@ export const NODES = ["a", "b", "c"] as const;
 const KEYS = ["b", "d", "f", "h", "j", "m", "p", "t", "x"] as const;
 
 /** A command that is plausible in the shard's present state, or nearly so. */
-export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
+export function randomCommand(prng: Prng, shard: ShardHarness, version = Infinity): ShardCommand {
   const { state } = shard.machine;
   const nodeId = prng.pick(NODES);
   const session = state.sessions.get(nodeId);
@@ -56,7 +57,8 @@ export function randomCommand(prng: Prng, shard: ShardHarness): ShardCommand {
   if (roll < 95) return { kind: "reportUntrusted", ...holder, ranges };
   if (roll < 97) return reOnboardCommand(prng, shard, ids, nodeId);
   // This command raises the shard's version, and the first part of a run is meant for version 1.
-  if (roll < 98 && shard.revision > 150) return { kind: "closeSession", ...holder };
+  if (roll < 98 && shard.revision > 150 && version >= GROWTH_VERSION)
+    return { kind: "closeSession", ...holder };
   return { kind: "expire" };
 }
 

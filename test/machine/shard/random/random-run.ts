@@ -34,8 +34,11 @@ export class RandomRun {
   readonly prng: Prng;
   readonly shard = new ShardHarness();
   readonly #sequences = new Map<string, number>();
+  readonly #version: number;
 
-  constructor(seed: number) {
+  /** `version` is the cluster version at which the shard is held. */
+  constructor(seed: number, version = Infinity) {
+    this.#version = version;
     this.prng = Prng.fromSeed(seed);
   }
 
@@ -60,7 +63,7 @@ export class RandomRun {
   }
 
   #command(): Pick<RandomEntry, "request" | "answer" | "events"> {
-    const command = randomCommand(this.prng, this.shard);
+    const command = randomCommand(this.prng, this.shard, this.#version);
     const request = { requestId: this.#requestId(command.kind), command };
     const { answer, events } = this.shard.apply(command, request.requestId);
     return { request, answer, events };
