@@ -212,12 +212,10 @@ class SeedSimulation {
     must(!isClosed || this.#world.hasCopies, 18, `${owner.name} is taken for two processes`);
     if (!this.#isSteady) return;
     // The trials that follow crashes end minutes later, and balancing then goes on (law 44).
-    const isBalanced =
-      event.kind === "ended" &&
-      event.keyspace === AUTO &&
-      event.why === "handedOver" &&
-      this.#world.shardOracle.placement.mayHaveTrials;
-    if (isBalanced) return;
+    const isHandOver =
+      event.kind === "handingOver" || (event.kind === "ended" && event.why === "handedOver");
+    if (isHandOver && event.keyspace === AUTO && this.#world.shardOracle.placement.mayHaveTrials)
+      this.#handedOver.add(event.rangeId);
     const isLoss =
       event.kind === "sessionOpened" ||
       ((event.kind === "expired" || event.kind === "ended") &&
