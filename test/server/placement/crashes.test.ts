@@ -78,10 +78,9 @@ test("a poison range is parked for ever longer, until a deploy brings the fix", 
   const gaps = crashes.slice(1).map((atMs, at) => Math.round((atMs - there(crashes[at])) / 1e4));
   expect(gaps.slice(-2)).toEqual([3, 8]);
   expect(world.servedCount).toBe(11);
-  expect(await world.explain(rangeId)).toMatchObject({
-    reason: "parked",
-    message: expect.stringContaining(`cadastre grant --range ${rangeId} --to NODE`),
-  });
+  const { message, reason } = await world.explain(rangeId);
+  expect(reason).toBe("parked");
+  expect(message).toContain(`cadastre grant --range ${rangeId} --to NODE`);
   expect(await world.problems()).toEqual(["rangeSuspect kv", "rangesUnowned kv"]);
   await world.start("e");
   await world.until(() => world.node("e").ranges().length === 2);
