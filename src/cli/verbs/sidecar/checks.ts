@@ -1,47 +1,14 @@
 // The mistakes that a sidecar or gateway reports before it joins: flags that contradict each
 // other, and a keyspace that it could not serve.
 import { mayBeUnder } from "../../../library/proxy/key/path.ts";
-import { keyReader, type KeySource } from "../../../library/proxy/key/reader.ts";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import { isLoopback } from "../../../directory/server/config/complete.ts";
 import { splitAddress } from "../../../directory/server/config/schema.ts";
-import type { TlsMode } from "../../sidecar/port-tls.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import type { CliContext } from "../../context.ts";
-import { tlsOptionsOf } from "../../flags/credentials.ts";
 import { checkLabels } from "../directory/nodes.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
-import type { FrontFlags, SidecarFlags } from "./flags.ts";
-
-export function keySourceOf(flags: FrontFlags): KeySource[] {
-  const { keyPath: path, keyHeader: header, keyQuery: query, keyCookie: cookie } = flags;
-  const [first, second] = Object.entries({ path, header, query, cookie }).filter(
-    ([, value]) => value !== undefined,
-  );
-  if (first === undefined || second !== undefined) {
-    throw usageError(
-      `${first === undefined ? "no" : "more than one"} flag says where a request has its key`,
-      "give one of --key-path, --key-header, --key-query and --key-cookie",
-    );
-  }
-  const [kind, texts = []] = first;
-  const sources = texts.map((text) => ({ [kind]: text }) as KeySource);
-  try {
-    keyReader(sources);
-  } catch (error) {
-    throw error instanceof TypeError ? usageError(`--key-${kind}: ${error.message}`) : error;
-  }
-  return sources;
-}
-
-export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMode | undefined {
-  if (listenTls === "off") return undefined;
-  if (tlsOptionsOf(context)?.cert !== undefined) return listenTls ?? "optional";
-  if (listenTls === undefined) return undefined;
-  const remedy = "give --tls-ca, --tls-cert and --tls-key";
-  throw usageError(`--listen-tls ${listenTls} needs a certificate`, remedy);
-}
+import type { SidecarFlags } from "./flags.ts";
 
 export function checkSidecarFlags(flags: SidecarFlags): void {
   const { advertise, hooksPath, http, label = {}, listen, upstream } = flags;

@@ -11,18 +11,15 @@ import type { TlsMode } from "../../sidecar/port-tls.ts";
 import { parseAddress, parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import { parseName } from "../directory/options.ts";
 import { parseSize } from "../move/sizes.ts";
+import { addKeyFlags, type KeyFlags } from "./key-flags.ts";
 
 const DURATION_MS_MAX = 24 * 3_600_000;
 const COUNT_MAX = 1_000_000;
 const REPLAY_BYTES_MAX = 128 * 2 ** 20;
 
-export interface FrontFlags {
+export interface FrontFlags extends KeyFlags {
   readonly keyspace: string;
   readonly listen: string;
-  readonly keyPath?: readonly string[];
-  readonly keyHeader?: readonly string[];
-  readonly keyQuery?: readonly string[];
-  readonly keyCookie?: readonly string[];
   readonly listenTls?: TlsMode | "off";
   readonly http?: string;
   readonly allowedHosts?: string;
@@ -51,17 +48,10 @@ export interface SidecarFlags extends FrontFlags {
 }
 
 export function addRoutingFlags(command: Command): Command {
-  return command
+  command
     .requiredOption("--keyspace <name>", "keyspace of the requests' keys", parseName)
-    .requiredOption("--listen <host:port>", "address to listen on for requests", parseHttpAddress)
-    .option(
-      "--key-path <pattern>",
-      "read the key from the path, as in /tenants/:key; repeatable",
-      gather,
-    )
-    .option("--key-header <name>", "read the key from this header; repeatable", gather)
-    .option("--key-query <name>", "read the key from this query parameter; repeatable", gather)
-    .option("--key-cookie <name>", "read the key from this cookie; repeatable", gather);
+    .requiredOption("--listen <host:port>", "address to listen on for requests", parseHttpAddress);
+  return addKeyFlags(command);
 }
 
 export function addPortFlags(command: Command): Command {
@@ -116,8 +106,4 @@ function parseReplay(text: string): number {
   const bytes = parseSize(text);
   if (bytes >= 1 && bytes <= REPLAY_BYTES_MAX) return bytes;
   throw new InvalidArgumentError("Give a size from 1B to 128MiB.");
-}
-
-function gather(text: string, before: readonly string[] = []): readonly string[] {
-  return [...before, text];
 }

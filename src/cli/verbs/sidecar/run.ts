@@ -4,13 +4,12 @@ import path from "node:path";
 import { ListenError } from "../../../directory/admin/listen-error.ts";
 import { keyspacesByName } from "../../../library/client/shards/keyspace-list.ts";
 import { untilAvailable } from "../../../library/client/until-available.ts";
-import { type Cadastre, connect, type Logger, type ShardingOptions } from "../../../index.ts";
+import { connect, type Logger } from "../../../index.ts";
 import { loadHttp } from "../../../directory/server/config/load.ts";
 import { createServerLog, type ServerLog } from "../../../directory/server/process/logging.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
-import { type Backend, type FrontOptions, runFront } from "../../sidecar/process.ts";
+import { type Backend, runFront } from "../../sidecar/process.ts";
 import { ServiceNode } from "../../sidecar/service-node.ts";
-import { tlsFilesOf } from "../../../common/tls/tls-files.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { CliContext } from "../../context.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
@@ -19,14 +18,12 @@ import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { whenReplaced } from "./replaced-cluster.ts";
 import { tuneEngine } from "../../process/engine.ts";
-import { checkServable, keySourceOf, missingKeyspace, tlsModeOf } from "./checks.ts";
+import { checkServable, missingKeyspace } from "./checks.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
-
-interface Parts extends Pick<FrontOptions, "logger" | "signal" | "tls"> {
-  readonly cadastre: Cadastre;
-  readonly start: NodeStart;
-  readonly routing: ShardingOptions;
-}
+import { joinSidecar } from "./join.ts";
+import { keySourceOf } from "./key-source.ts";
+import type { Parts } from "./parts.ts";
+import { portTlsOf, tlsModeOf } from "./port-security.ts";
 
 export function runGateway(
   world: VerbWorld,
@@ -48,7 +45,7 @@ export function runSidecar(
   flags: SidecarFlags & { readonly id: string },
 ): Promise<void> {
   return run(world, context, flags, (parts) => {
-    const { cadastre, signal, start, tls } = parts;
+    const { tls } = parts;
     const node = {
       address: `${tls === undefined ? "" : "https://"}${flags.advertise ?? flags.listen}`,
       dataDir: path.resolve(context.cwd, flags.dataDir ?? `.cadastre-node-${flags.id}`),
@@ -65,7 +62,7 @@ export function runSidecar(
       drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
       check: () => readKeyspace(parts).then((record) => record && checkServable(record)),
-      join: (own) => start.register(signal, (wait) => cadastre.join({ ...node, ...own, ...wait })),
+      join: (own) => joinSidecar(parts, { ...node, ...own }),
     });
   });
 }
@@ -93,7 +90,7 @@ async function run(
     const interrupt = world.catchInterrupt();
     try {
       const { signal } = interrupt;
-      const shared = { logger, signal, tls: mode && tls && { mode, files: tlsFilesOf(tls) } };
+      const shared = { logger, signal, tls: portTlsOf({ mode, tls, cadastre }) };
       tuneEngine();
       await runFront({ ...ports, ...shared }, backendOf({ ...shared, cadastre, start, routing }));
     } catch (error) {
