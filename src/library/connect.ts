@@ -7,6 +7,8 @@ import cluster from "node:cluster";
 import { randomUUID } from "node:crypto";
 import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
+import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
+import type { RevocationFeed } from "./client/revocation-feed.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { openNodeData } from "./fence/stores/node-data.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
@@ -15,6 +17,7 @@ import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
+import type { Host } from "./host.ts";
 import { NodeAgent } from "./http/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
@@ -72,19 +75,48 @@ export function connect(
   if (files !== undefined && log !== undefined) {
     files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
   }
-  return new Cadastre({
+  const client = connectClient(servers, { defaultDeadlineMs: timeoutMs, tls, warningLog: log });
+  const revocations =
+    files &&
+    openRevocationFeed(client, (fields) => log?.write("warn", "revocations unavailable", fields));
+  const host: Host = {
     log,
-    client: connectClient(servers, { defaultDeadlineMs: timeoutMs, tls, warningLog: log }),
+    client,
     clock,
     timers: processTimers,
-    agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files),
+    agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files, {
+      log,
+      revocations,
+    }),
     tls: files,
     member: randomUUID(),
     sharesPorts: cluster.isWorker,
     openNodeData,
-    openTransfer: (address, serve, ...rest) => openTransfer(address, serve, files, ...rest),
+    openTransfer: (address, serve, bound, checkPass) =>
+      openTransfer(address, serve, files, bound, checkPass, revocations),
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},
-  });
+  };
+  return revocations === undefined ? new Cadastre(host) : new SecuredCadastre(host, revocations);
+}
+
+/** A handle with TLS, which also follows the cluster's revocation list. */
+export class SecuredCadastre extends Cadastre {
+  readonly #revocations: RevocationFeed;
+  #closing: Promise<void> | undefined;
+
+  constructor(host: Host, revocations: RevocationFeed) {
+    super(host);
+    this.#revocations = revocations;
+  }
+
+  /** For the ports of a sidecar or gateway. Undefined if the handle has no TLS. */
+  static revocationsOf(cadastre: Cadastre): RevocationFeed | undefined {
+    return #revocations in cadastre ? cadastre.#revocations : undefined;
+  }
+
+  override close(): Promise<void> {
+    return (this.#closing ??= super.close().finally(() => this.#revocations.close()));
+  }
 }

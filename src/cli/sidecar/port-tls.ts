@@ -1,6 +1,7 @@
 /**
  * TLS for the ports of a sidecar or gateway. They present the certificate with which the process
- * calls the cluster, and its files are read again every second.
+ * calls the cluster, and its files are read again every second. With `mutual`, they apply the
+ * cluster's revocation list, and serve nothing but probes until they have it.
  */
 
 import { createServer, type Server } from "node:http";
@@ -9,19 +10,28 @@ import { TLSSocket } from "node:tls";
 import type { HttpGuard } from "../../directory/admin/server.ts";
 import { defined } from "../../common/base/assert.ts";
 import { TlsAcceptor } from "../../common/tls/acceptor.ts";
-import { Revocations } from "../../common/tls/revocations.ts";
+import type { Credential } from "../../common/tls/presented.ts";
+import type { RevocationSource } from "../../common/tls/revoked-peer.ts";
 import type { TlsFiles, TlsMaterial } from "../../common/tls/tls-files.ts";
-import { Trust, type TrustOptions } from "../../common/tls/trust.ts";
+import { Trust } from "../../common/tls/trust.ts";
+import type { LogLimit } from "../../directory/net/log-limit.ts";
 import { refuse } from "./refuse.ts";
 
 const RELOAD_EVERY_MS = 1_000;
+const NO_LIST = "the cluster's revocation list has not arrived yet; try again";
+const NO_HTTP2 = {
+  problem: "a client offered only HTTP/2, as gRPC does, and HTTP/2 is not supported",
+  remedy: "use HTTP/1.1, or route gRPC with the library's routes.grpc",
+};
 
 export type TlsMode = "optional" | "required" | "mutual";
 
-export interface PortTlsOptions extends Pick<TrustOptions, "onClosed"> {
+export interface PortTlsOptions {
   readonly files: TlsFiles;
   readonly mode: TlsMode;
   readonly keyspace: string;
+  readonly revocations: RevocationSource;
+  readonly log: Pick<LogLimit, "warn">;
 }
 
 export class PortTls {
@@ -31,10 +41,14 @@ export class PortTls {
   readonly #sockets = new Set<Socket>();
   /** Why a connection may ask for nothing but probes. */
   readonly #denials = new WeakMap<Socket, string>();
+  readonly #credentials = new WeakMap<Socket, Credential>();
 
   constructor(options: PortTlsOptions) {
     this.#options = options;
-    this.#trust = new Trust({ ...options, revocations: new Revocations(), wallMs: Date.now });
+    const onClosed = (identity: string, why: string): void =>
+      options.log.warn("connectionClosed", identity, { identity, why });
+    this.#trust = new Trust({ ...options, onClosed, wallMs: Date.now });
+    if (options.mode === "mutual") void options.revocations.whenTried();
     let reloading: Promise<unknown> | undefined;
     this.#timer = setInterval(() => {
       reloading ??= options.files.refresh().then(() => (reloading = undefined));
@@ -46,25 +60,36 @@ export class PortTls {
   readonly guard: HttpGuard = {
     createServer: (handler) => this.secure(createServer(handler), { hasProbes: true }),
     denialOf: ({ socket }, _route, role) =>
-      Promise.resolve(role === "anyone" ? undefined : this.#denials.get(socket)),
+      Promise.resolve(role === "anyone" ? undefined : this.#denialNow(socket)),
     metricsText: () => "",
   };
 
   /** Makes a new server's parser get each connection only after the handshake and the checks. */
   secure(server: Server, { hasProbes }: { readonly hasProbes: boolean }): Server {
     const [parse] = server.listeners("connection") as ((socket: Socket) => void)[];
-    const acceptor = new TlsAcceptor(this.#options.files, "http/1.1");
+    const { files, log, mode, revocations } = this.#options;
+    const acceptor = new TlsAcceptor(files, "http/1.1", () =>
+      log.warn("http2NotSupported", "", NO_HTTP2),
+    );
     return server.removeAllListeners("connection").on("connection", (raw: Socket) => {
       this.#sockets.add(raw.once("close", () => this.#sockets.delete(raw)));
-      acceptor.accept(raw, (socket, material) => {
+      const onReady = (socket: Socket, material: TlsMaterial): void => {
         const message = this.#denialOf(socket, material);
         if (message !== undefined) {
           const mayProbe = hasProbes && socket instanceof TLSSocket;
-          if (!mayProbe) return refuse(socket, 403, { reason: "DENIED", message });
+          if (!mayProbe) {
+            log.warn("callerDenied", message, { remote: raw.remoteAddress, problem: message });
+            return refuse(socket, 403, { reason: "DENIED", message });
+          }
           this.#denials.set(socket, message);
         }
         defined(parse, "an HTTP server listens for its connections").call(server, socket);
-      });
+      };
+      if (hasProbes || mode !== "mutual" || revocations.isKnown)
+        return acceptor.accept(raw, onReady);
+      // The port opens when the cluster has answered, so its list is about to arrive.
+      raw.on("error", () => {});
+      void revocations.whenKnown().then(() => raw.destroyed || acceptor.accept(raw, onReady));
     });
   }
 
@@ -72,6 +97,13 @@ export class PortTls {
   close(): void {
     clearInterval(this.#timer);
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** A connection to the probes' port may be older than the revocation list. */
+  #denialNow(socket: Socket): string | undefined {
+    const credential = this.#credentials.get(socket);
+    if (credential === undefined || this.#denials.has(socket)) return this.#denials.get(socket);
+    return this.#options.revocations.isKnown ? this.#trust.lapseOf(credential)?.message : NO_LIST;
   }
 
   #denialOf(socket: Socket, material: TlsMaterial): string | undefined {
@@ -84,6 +116,7 @@ export class PortTls {
       if (presented.cause !== "noCredential") return presented.message;
       return "this port requires a client certificate; give one from the cluster's CA";
     }
+    this.#credentials.set(socket, presented);
     if (presented.identity.keyspaces?.includes(keyspace) !== false) return undefined;
     return `the certificate is limited to other keyspaces; use one that covers ${keyspace}`;
   }

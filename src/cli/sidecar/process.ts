@@ -24,7 +24,7 @@ export interface FrontOptions extends ListenerOptions {
   /** host:port of probes and metrics. */
   readonly http?: string | undefined;
   readonly allowedHosts?: readonly string[] | undefined;
-  readonly tls?: Pick<PortTlsOptions, "files" | "mode"> | undefined;
+  readonly tls?: Pick<PortTlsOptions, "files" | "mode" | "revocations"> | undefined;
   readonly logger: Logger;
   /** Asks for a graceful stop. */
   readonly signal: AbortSignal;
@@ -44,9 +44,7 @@ export interface Backend {
 export async function runFront(options: FrontOptions, backend: Backend): Promise<void> {
   const { keyspace, listen, logger, signal } = options;
   const log = new LogLimit(logger, systemClock);
-  const onClosed = (identity: string, why: string): void =>
-    log.warn("connectionClosed", identity, { identity, why });
-  const tls = options.tls && new PortTls({ ...options.tls, keyspace, onClosed });
+  const tls = options.tls && new PortTls({ ...options.tls, keyspace, log });
   let listener: Listener | undefined;
   let admin: Pick<AdminServer, "close"> | undefined;
   let failure: Error | undefined;
@@ -64,13 +62,11 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     if (proxy === undefined) return;
     listener = new Listener(proxy, options, tls);
     await listener.open((why) => log.warn("connectionRefused", why, { why }));
-    for (const warning of openPortWarnings(options, options.tls?.mode)) {
-      logger.warn("configWarning", { warning });
-    }
-    if (options.tls?.files.current.certificate?.keyUsage?.includes(SERVER_AUTH) === false) {
-      const warning = "TLS callers will reject this certificate; issue one with --host";
-      logger.warn("configWarning", { warning });
-    }
+    const warnings = [
+      ...openPortWarnings(options, options.tls?.mode),
+      ...certificateWarnings(options),
+    ];
+    for (const warning of warnings) logger.warn("configWarning", { warning });
     logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });
     failure = await untilStop(signal, backend);
     logger.info("stopping");
@@ -113,6 +109,22 @@ export function openPortWarnings(
   return [listen, http]
     .filter((address) => address !== undefined && !isLoopback(splitAddress(address).host))
     .map((address) => `${address}: open to the network without TLS; ${remedy}`);
+}
+
+function certificateWarnings({ tls }: FrontOptions): string[] {
+  if (tls === undefined) return [];
+  const { certificate, identity } = tls.files.current;
+  const warnings: string[] = [];
+  if (certificate?.keyUsage?.includes(SERVER_AUTH) === false) {
+    warnings.push("TLS callers will reject this certificate; issue one with --host");
+  }
+  if (tls.mode === "mutual" && identity === undefined) {
+    warnings.push(
+      "ports with --listen-tls mutual will deny what this process forwards, because its " +
+        "certificate has no identity; add a URI name such as cadastre://reader/NAME to it",
+    );
+  }
+  return warnings;
 }
 
 function untilStop(signal: AbortSignal, { failed }: Backend): Promise<Error | undefined> {

@@ -15,10 +15,13 @@ const TLS_HANDSHAKE_RECORD = 0x16;
 export class TlsAcceptor {
   readonly #files: TlsFiles;
   readonly #protocol: "h2" | "http/1.1";
+  readonly #onOtherProtocol: (() => void) | undefined;
   readonly #handshakes = new Map<string, (socket: TLSSocket, material: TlsMaterial) => void>();
   #server: { readonly material: TlsMaterial; readonly tls: Server } | undefined;
 
-  constructor(files: TlsFiles, protocol: "h2" | "http/1.1") {
+  /** `onOtherProtocol` is called when a client offers only other protocols by ALPN. */
+  constructor(files: TlsFiles, protocol: "h2" | "http/1.1", onOtherProtocol?: () => void) {
+    this.#onOtherProtocol = onOtherProtocol;
     this.#files = files;
     this.#protocol = protocol;
   }
@@ -69,6 +72,9 @@ export class TlsAcceptor {
       const done = this.#handshakes.get(keyOf(socket));
       if (done === undefined) socket.destroy();
       else done(socket, material);
+    });
+    tls.on("tlsClientError", ({ code }: NodeJS.ErrnoException) => {
+      if (code === "ERR_SSL_NO_APPLICATION_PROTOCOL") this.#onOtherProtocol?.();
     });
     // Node's server drops `allowPartialTrustChain` and has no option that takes a context. If Node
     // renames this field, intermediate authorities are rejected, and test/tls/chains.test.ts fails.

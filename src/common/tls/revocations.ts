@@ -4,6 +4,8 @@
  * token, or `subject SUB` for a subject in any role. `#` starts a comment.
  */
 
+import { createHash } from "node:crypto";
+import { compareStrings } from "../base/collections/ordered-map.ts";
 import { type Identity, identityText, ROLES, SUBJECT, toIdentity } from "./identity.ts";
 
 import { TlsError } from "./read-text.ts";
@@ -11,7 +13,22 @@ import { TlsError } from "./read-text.ts";
 /** What may follow `ROLE/`. Other punctuation is likelier a slip, which would revoke nobody. */
 const PLAIN_SUBJECT = /^(?![/#])[\p{L}\p{N}_.@:|+/#=~%-]+(?<!\/)$/u;
 
+/** No identity, subject or serial number is longer, so a longer entry revokes nothing. */
+const ENTRY_CHARS_MAX = 1_024;
+
+/** A workload's certificate may have no identity, and is then revoked by its serial number. */
+export interface Revocable {
+  readonly identity: Identity | undefined;
+  readonly serial: string | undefined;
+}
+
+export interface PublishedList {
+  readonly digest: string;
+  readonly entries: readonly string[];
+}
+
 export class Revocations {
+  #published: PublishedList | undefined;
   #entries: ReadonlySet<string> = new Set();
 
   /** Throws a TlsError for a bad line, and then keeps the previous entries. */
@@ -30,15 +47,38 @@ export class Revocations {
       throw new TlsError(`${path}:${at + 1}: write ${forms}`);
     });
     this.#entries = new Set(entries);
+    this.#published = undefined;
   }
 
-  includes({ identity, serial }: { identity: Identity; serial: string | undefined }): boolean {
+  includes(credential: Revocable): boolean {
     if (this.#entries.size === 0) return false;
-    const { role, name, subject = name } = identity;
-    if (this.#entries.has(`subject ${subject}`)) return true;
-    if (this.#entries.has(`${role}/${subject}`)) return true;
-    return this.#entries.has(identityText(identity)) || this.#entries.has(serial ?? "");
+    return revokingEntries(credential).some((entry) => this.#entries.has(entry));
   }
+
+  /** What other processes get. Only servers and routers take tokens, so those are left out. */
+  get published(): PublishedList {
+    if (this.#published !== undefined) return this.#published;
+    const entries = [...this.#entries].filter(isPublished).toSorted(compareStrings);
+    const digest = createHash("sha256").update(entries.join("\n")).digest("hex").slice(0, 32);
+    return (this.#published = { digest, entries });
+  }
+}
+
+/** The entries of which any one revokes the credential. */
+export function revokingEntries({ identity, serial }: Revocable): readonly string[] {
+  const own = serial === undefined ? [] : [serial];
+  if (identity === undefined) return own;
+  const { role, name, subject = name } = identity;
+  return [...own, `subject ${subject}`, `${role}/${subject}`, identityText(identity)];
+}
+
+/** Leaves the entries out for a caller that has them already. */
+export function unlessKnown(list: PublishedList, knownDigests: readonly string[]): PublishedList {
+  return { digest: list.digest, entries: knownDigests.includes(list.digest) ? [] : list.entries };
+}
+
+function isPublished(entry: string): boolean {
+  return !entry.startsWith("token ") && entry.length <= ENTRY_CHARS_MAX;
 }
 
 /** Accepts the spellings of `openssl x509 -serial` and `-text`. */

@@ -17,7 +17,7 @@ const UNPROVED_MS_MAX = 2_000;
 
 export interface TrustOptions {
   readonly files: TlsFiles;
-  readonly revocations: Revocations;
+  readonly revocations: Pick<Revocations, "includes">;
   readonly wallMs: () => number;
   readonly onClosed: (identity: string, why: string) => void;
 }
@@ -32,6 +32,7 @@ export class Trust {
   readonly files: TlsFiles;
   readonly #options: TrustOptions;
   readonly #connections = new Map<Socket, Tracked>();
+  readonly #withTokens = new WeakSet<Presented>();
 
   constructor(options: TrustOptions) {
     this.files = options.files;
@@ -54,6 +55,16 @@ export class Trust {
     return presented;
   }
 
+  /**
+   * Notes that a connection has carried a verified token. If its certificate is only a workload's,
+   * which names nobody to this cluster, then it stays open like one without a certificate.
+   */
+  noteToken(connection: Presented): void {
+    if ("cause" in connection && ["noIdentity", "untrusted"].includes(connection.cause)) {
+      this.#withTokens.add(connection);
+    }
+  }
+
   /** Why a credential that was once verified is no longer valid; undefined if it still is. */
   lapseOf(credential: Credential): Unproved | undefined {
     if (this.#options.wallMs() > credential.expiresAtMs) {
@@ -71,7 +82,8 @@ export class Trust {
       if ("cause" in presented) {
         // A connection without a certificate may carry tokens, which are checked call by call.
         const isOver = this.#options.wallMs() - sinceMs > UNPROVED_MS_MAX;
-        if (isOver && presented.cause !== "noCredential") socket.destroy();
+        const mayStay = presented.cause === "noCredential" || this.#withTokens.has(presented);
+        if (isOver && !mayStay) socket.destroy();
         continue;
       }
       if (!verdicts.has(material)) {

@@ -23,6 +23,7 @@ export type * from "./rpcs/cluster/problems.ts";
 export type * from "./rpcs/readiness.ts";
 export type * from "./rpcs/reads.ts";
 export type * from "./rpcs/records.ts";
+export type * from "./rpcs/cluster/revocations.ts";
 export type * from "./rpcs/cluster/shard-map.ts";
 export type * from "./rpcs/cluster/shards.ts";
 export type * from "./rpcs/cluster/status.ts";

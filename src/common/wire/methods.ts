@@ -20,6 +20,7 @@ import * as lookups from "./rpcs/lookups.ts";
 import * as members from "./rpcs/cluster/members.ts";
 import * as nodes from "./rpcs/nodes.ts";
 import * as problems from "./rpcs/cluster/problems.ts";
+import * as revocations from "./rpcs/cluster/revocations.ts";
 import * as shardMap from "./rpcs/cluster/shard-map.ts";
 import * as shards from "./rpcs/cluster/shards.ts";
 import * as status from "./rpcs/cluster/status.ts";
@@ -43,6 +44,7 @@ type Exports = typeof backups &
   typeof moves &
   typeof copies &
   typeof nodes &
+  typeof revocations &
   typeof shardMap &
   typeof shards &
   typeof status &
@@ -67,6 +69,7 @@ const EXPORTS: Exports = {
   ...moves,
   ...copies,
   ...nodes,
+  ...revocations,
   ...shardMap,
   ...shards,
   ...status,

@@ -5,6 +5,8 @@
 
 import { type AdminServer, serveSurface } from "../admin/server.ts";
 import type { Client } from "../../library/client/client.ts";
+import { openRevocationFeed } from "../../library/client/grpc/process-revocations.ts";
+import type { RevocationFeed } from "../../library/client/revocation-feed.ts";
 import { linkAborts } from "../../library/client/wait.ts";
 import type { Logger } from "../replica/ports.ts";
 import { httpGuard } from "../server/transport/auth/http-guard.ts";
@@ -59,7 +61,8 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     bug ??= error;
     stop.abort();
   };
-  const services = routerServices(shards.reads, shards.watch, systemClock);
+  const revocations = followRevocations(options);
+  const services = routerServices(shards.reads, shards.watch, systemClock, revocations);
   const port = await startGrpcServer({
     services,
     health,
@@ -97,9 +100,25 @@ export async function runRouter(options: RouterOptions): Promise<void> {
     clearInterval(looking);
     stop.abort();
     stop.release();
+    revocations?.close();
     await port.close(GRACE_MS);
     await admin?.close();
     endHttpLimit?.();
   }
   if (bug !== undefined) throw bug;
+}
+
+/** Without TLS there are no credentials to revoke. */
+function followRevocations({
+  client,
+  logger,
+  security,
+}: RouterOptions): RevocationFeed | undefined {
+  if (security === undefined) return undefined;
+  const feed = openRevocationFeed(client, (fields) =>
+    logger.warn("revocationsUnavailable", fields),
+  );
+  security.inherited = feed;
+  void feed.whenTried();
+  return feed;
 }

@@ -3,18 +3,23 @@
  * the cluster's status are refused, so that its clients stay with the routers that they were given.
  */
 
-import { failed } from "../../common/base/result.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
+import { unlessKnown } from "../../common/tls/revocations.ts";
+import type { Refusal, RevocationsAnswer } from "../../common/wire/api.ts";
+import type { RevocationFeed } from "../../library/client/revocation-feed.ts";
 import type { Clock } from "../../library/client/ports.ts";
 import { countdown } from "../server/peers/countdown.ts";
 import type { ApiServices, CallContext, DirectoryService } from "../../common/wire/api-services.ts";
 import { byMethod } from "../../common/wire/methods.ts";
 import { refusal } from "../../common/wire/refusal.ts";
 import type { Reads } from "./reads.ts";
+import { notHeard, relayedHeader } from "./upstream.ts";
 
 export function routerServices(
   reads: Reads,
   watch: DirectoryService["watch"],
   clock: Clock,
+  revocations?: RevocationFeed,
 ): ApiServices {
   const refusing = refusingServices();
   const timed = (context: CallContext): CallContext => countdown({ clock }, context);
@@ -34,7 +39,27 @@ export function routerServices(
       ...refusing.keyspaces,
       listKeyspaces: (request, context) => reads.listKeyspaces(request, timed(context)),
     },
+    cluster: {
+      ...refusing.cluster,
+      ...(revocations && {
+        getRevocations: ({ knownDigests }) => relayedRevocations(revocations, knownDigests),
+      }),
+    },
   };
+}
+
+/** The router answers from its copy, so that its clients cost the servers nothing. */
+async function relayedRevocations(
+  feed: RevocationFeed,
+  knownDigests: readonly string[],
+): Promise<Result<RevocationsAnswer, Refusal>> {
+  await feed.whenTried();
+  const { isUnsupported, latest } = feed;
+  if (latest !== undefined) {
+    return ok({ header: relayedHeader(latest.header), ...unlessKnown(latest, knownDigests) });
+  }
+  const message = "this router's servers publish no revocation list; upgrade them";
+  return failed(isUnsupported ? refusal("INVALID", message) : notHeard());
 }
 
 function refusingServices(): ApiServices {

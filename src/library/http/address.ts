@@ -2,8 +2,12 @@
  * Node addresses with TLS. Users write `https://host:port`, and the cluster records
  * `https:host:port`. Clients of release 0.2 put `http://` before an address, so with slashes they
  * would send the request in plain text to a host named "https". Without them, they reject it.
+ *
+ * A node that shares its certificate with others appends `#NAME`, the name on that certificate.
+ * Clients of release 0.3 take that for a URL's fragment, and ignore it.
  */
 
+import { WORKLOAD_NAME } from "../../common/tls/workload-name.ts";
 import { isAddress } from "../claim.ts";
 
 /** `https:80` is port 80 of a host named "https". */
@@ -16,7 +20,12 @@ export function hasTls(address: string): boolean {
 
 /** The `host:port` of an address with or without TLS. */
 export function withoutScheme(address: string): string {
-  return address.replace(TLS_PREFIX, "");
+  return hasTls(address) ? address.replace(TLS_PREFIX, "").replace(/#.*/s, "") : address;
+}
+
+/** The name on the certificate that the node shares; undefined if it has its own. */
+export function workloadOf(address: string): string | undefined {
+  return hasTls(address) ? /#(.*)/s.exec(address)?.[1] : undefined;
 }
 
 export function registeredAddress(address: string): string {
@@ -25,5 +34,7 @@ export function registeredAddress(address: string): string {
 
 export function isNodeAddress(text: unknown): text is string {
   if (typeof text !== "string") return false;
+  const workload = workloadOf(text);
+  if (workload !== undefined && !WORKLOAD_NAME.test(workload)) return false;
   return isAddress(withoutScheme(text)) && (!hasTls(text) || URL.canParse(text));
 }

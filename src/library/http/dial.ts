@@ -12,7 +12,7 @@ import {
 } from "node:http";
 import { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
-import { hasTls } from "./address.ts";
+import { hasTls, workloadOf } from "./address.ts";
 import { NodeAgent, type NodeRequestArgs } from "./node-agent.ts";
 
 export interface NodeAddress {
@@ -20,7 +20,10 @@ export interface NodeAddress {
   readonly nodeId?: string | undefined;
 }
 
-type Endpoint = Pick<RequestOptions, "auth" | "host" | "port"> & { readonly isTls: boolean };
+type Endpoint = Pick<RequestOptions, "auth" | "host" | "port"> & {
+  readonly isTls: boolean;
+  readonly workload: string | undefined;
+};
 
 export const RESPONSE_HEADER_BYTES_MAX: number = Math.max(64 * 1024, processHeaderBytes);
 /** Parsed addresses. The cache is emptied when it is full. */
@@ -47,12 +50,12 @@ export function requestNode(
 ): ClientRequest | undefined {
   const endpoint = ENDPOINTS.get(address) ?? parseEndpoint(address);
   if (endpoint === undefined) return undefined;
-  const { auth, host, isTls, port } = endpoint;
+  const { auth, host, isTls, port, workload } = endpoint;
   // A proxy adds a few headers to those of its service.
   const maxHeaderSize = RESPONSE_HEADER_BYTES_MAX + 1_024;
   const options = { agent, auth, headers, host, method, path, port, maxHeaderSize };
   if (!isTls) return openRequest(options);
-  const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId };
+  const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId, workload };
   return agent instanceof NodeAgent ? openRequest(secure) : undefined;
 }
 
@@ -74,7 +77,7 @@ function parseEndpoint(address: string): Endpoint | undefined {
   const url = isTls ? address : `http://${address}`;
   if (!URL.canParse(url)) return undefined;
   const { auth, hostname: host, port } = urlToHttpOptions(new URL(url));
-  const endpoint = { auth, host, isTls, port };
+  const endpoint = { auth, host, isTls, port, workload: workloadOf(address) };
   if (ENDPOINTS.size >= ENDPOINTS_MAX) ENDPOINTS.clear();
   ENDPOINTS.set(address, endpoint);
   return endpoint;

@@ -7,16 +7,25 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { hasTls, isNodeAddress, registeredAddress } from "../../../src/library/http/address.ts";
+import {
+  hasTls,
+  isNodeAddress,
+  registeredAddress,
+  withoutScheme,
+} from "../../../src/library/http/address.ts";
 import { requestNode, whenConnected } from "../../../src/library/http/dial.ts";
 import { sendRequest } from "../../../src/library/http/fetch.ts";
 import { prepareRequest } from "../../../src/library/http/prepare.ts";
 import { toRoutedResponse as present } from "../../../src/library/http/received.ts";
 import { httpForwarder } from "../../../src/library/http/forward.ts";
-import { NodeAgent } from "../../../src/library/http/node-agent.ts";
+import { NodeAgent, type NodeAgentParts } from "../../../src/library/http/node-agent.ts";
 import { transferAddressesOf } from "../../../src/library/node/moving/transfer-port.ts";
 import { callTarget, type GrpcTarget } from "../../../src/library/routes.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
+import { advertisedAddress } from "../../../src/cli/verbs/sidecar/port-security.ts";
+import { openLog } from "../../../src/library/observe/log.ts";
+import { VirtualClock } from "../../../src/testing/index.ts";
+import { Publisher } from "../../tls/published.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
@@ -46,8 +55,8 @@ async function serve(files: CertificateFiles, maxVersion: "TLSv1.2" | "TLSv1.3" 
   return { address: await listen(server), seen, server };
 }
 
-function agentOf(tls?: TlsOptions): NodeAgent {
-  const agent = new NodeAgent({ keepAlive: true }, tls && new TlsFiles(tls));
+function agentOf(tls?: TlsOptions, parts?: NodeAgentParts): NodeAgent {
+  const agent = new NodeAgent({ keepAlive: true }, tls && new TlsFiles(tls), parts);
   onTestFinished(() => agent.destroy());
   return agent;
 }
@@ -123,6 +132,75 @@ test.each([
     await once(server.close(), "close");
     expect(seen).toEqual({ connections: 1, requests: 0 });
   }
+});
+
+/** The address that the sidecar `pod-1` registers if it has these files. */
+function registeredBy(files: CertificateFiles, address: string): string {
+  const tls = { files: new TlsFiles(files), mode: "required", revocations: new Publisher().feed };
+  const given = advertisedAddress(tls as never, "pod-1", withoutScheme(address));
+  expect(isNodeAddress(given)).toBe(true);
+  return registeredAddress(given);
+}
+
+test.each([
+  ["tenants.test", () => pki.issueForHost("tenants.test")],
+  ["*.tenants.test", () => pki.issueForHost("*.tenants.test")],
+  ["reader/tenants", () => pki.issue("reader/tenants?keyspace=t", { hosts: ["tenants.test"] })],
+  ["node/tenants", () => pki.issue("node/tenants")],
+])("a node is reached under the shared name %s, also after a renewal", async (name, issue) => {
+  const { address } = await serve(await issue());
+  const [agent, named] = [agentOf({ ca: pki.ca }), registeredBy(await issue(), address)];
+  expect(named).toBe(`${address}#${name}`);
+  expect(await post(agent, named, "pod-1")).toMatch(/^sent/);
+  expect(await post(agent, address, "pod-1")).toMatch(/^unsent/);
+});
+
+test("a node that older callers can verify registers no name", async () => {
+  expect(registeredBy(await pki.issue("node/pod-1"), "https:b:1")).toBe("https:b:1");
+  expect(registeredBy(await pki.issueForHost("b.test"), "https:b.test:1")).toBe("https:b.test:1");
+  expect(["https://a:1#", "https://a:1#a b", "a:1#b"].filter(isNodeAddress)).toEqual([]);
+});
+
+test.each([
+  ["tenants.test", () => pki.issueForHost("orders.test"), "if nodes share one"],
+  ["tenants.test", () => pki.issue("node/b", { hosts: ["tenants.test"] }), "for node/a"],
+  ["tenants.test", () => foreign.issueForHost("tenants.test"), "CA file"],
+  ["reader/tenants", () => pki.issue("reader/orders"), "for node/a"],
+  ["reader/tenants", () => pki.issueForHost("reader/tenants"), "for node/a"],
+  ["reader/tenants", () => pki.issue("reader/tenants", { forMs: -60_000 }), "renew"],
+])(
+  "the name %s admits no other certificate, and the log says why (%#)",
+  async (name, issue, remedy) => {
+    const [clock, warn] = [new VirtualClock(), vi.fn<(fields: object, message: string) => void>()];
+    const log = openLog({ debug: warn, info: warn, warn, error: warn }, clock, clock);
+    const agent = agentOf({ ca: pki.ca }, { log });
+    const { address, server } = await serve(await issue());
+    expect(await post(agent, `${address}#${name}`)).toMatch(/^unsent/);
+    await once(server.close(), "close");
+    expect(await post(agent, address)).toContain("ECONNREFUSED");
+    const fields = { nodeId: "a", remedy: expect.stringContaining(remedy) as string };
+    expect(warn.mock.calls).toMatchObject([[fields, "node certificate rejected"]]);
+  },
+);
+
+test.each([
+  ["its identity", () => pki.issue("reader/tenants"), "reader/tenants"],
+  ["its node id", () => pki.issue("reader/tenants"), "node/pod-1"],
+  ["its serial number", () => pki.issueForHost("tenants.test"), undefined],
+])("a node that is revoked by %s gets no more requests", async (_, issue, line) => {
+  const [files, servers] = [await issue(), new Publisher()];
+  const { address, seen, server } = await serve(files);
+  const agent = agentOf({ ca: pki.ca }, { revocations: servers.feed });
+  const named = registeredBy(files, address);
+  await servers.publish("node/pod-2");
+  expect(await post(agent, named, "pod-1")).toMatch(/^sent/);
+  server.removeAllListeners("request");
+  const unanswered = post(agent, named, "pod-1");
+  await once(server, "request");
+  await servers.publish(line ?? `serial ${new TlsFiles(files).current.certificate?.serialNumber}`);
+  expect(await unanswered).toMatch(/^sent: .*was revoked/);
+  expect(await post(agent, named, "pod-1")).toMatch(/^unsent: .*was revoked/);
+  expect(seen.requests).toBe(1);
 });
 
 test("without TLS files a private CA is not trusted, and a plain agent sends nothing", async () => {

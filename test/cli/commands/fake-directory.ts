@@ -260,6 +260,7 @@ export class FakeDirectory {
         recover: noted("recover", () => NOT_HERE),
         getRestoreStatus: noted("getRestoreStatus", () => NOT_HERE),
         resumeGrants: noted("resumeGrants", () => NOT_HERE),
+        getRevocations: noted("getRevocations", () => NOT_HERE),
         listWatches: noted("listWatches", () => NOT_HERE),
       },
     };

@@ -10,6 +10,9 @@ import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts"
 import type { ServeTransfer, TransferEndpoint } from "../../../src/library/replication/ports.ts";
 import type { Role } from "../../../src/common/tls/identity.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
+import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts";
+import { Pki } from "../../tls/pki.ts";
+import { Publisher } from "../../tls/published.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
@@ -41,4 +44,28 @@ test("only nodes of the same cluster exchange frames, and each knows the other",
   }
   expect(callers).toEqual(["a"]);
   await expect(open(await filesOf(ours, "o", "operator"))).rejects.toThrow("the role node");
+});
+
+test("nothing is sent to a revoked node, on an open connection or on a new one", async () => {
+  const [pki, servers] = [await Pki.create(), new Publisher()];
+  onTestFinished(() => pki.remove());
+  let count = 0;
+  const serve: ServeTransfer = async () => ({ ...FRAME, crc32c: ++count });
+  const open = async (id: string, feed?: Publisher["feed"]) => {
+    const [at, files] = ["127.0.0.1:0", new TlsFiles(await pki.issue(`node/${id}`))];
+    return openTransfer(at, serve, files, at, async () => ({}) as never, feed);
+  };
+  const [b, ...senders] = [
+    await open("b"),
+    await open("a", servers.feed),
+    dialOwners(pki.ca, servers.feed),
+  ];
+  for (const endpoint of [b, ...senders]) onTestFinished(() => endpoint.close());
+  const toB = { nodeId: "b", address: b.address };
+  for (const sender of senders) await sender.send(toB, FRAME, 20_000);
+  await servers.publish("node/b");
+  for (const sender of senders) {
+    await expect.poll(() => sender.send(toB, FRAME, 20_000).catch(String)).toContain("was revoked");
+  }
+  expect(count).toBe(2);
 });

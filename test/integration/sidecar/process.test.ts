@@ -15,6 +15,7 @@ import { createTestCluster } from "../../../src/testing/index.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
+import { Publisher } from "../../tls/published.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 
@@ -202,7 +203,7 @@ test.each([
 ] as const)("TLS that is %s admits the callers that it should", async (mode, expected) => {
   const pki = await createPki();
   const files = new TlsFiles(await pki.issue("node/a"));
-  const { http, listen } = await setUp({ tls: { mode, files } });
+  const { http, listen } = await setUp({ tls: { mode, files, revocations: new Publisher().feed } });
   const callers = [
     undefined,
     { ca: pki.ca },
@@ -217,10 +218,46 @@ test.each([
   expect(await status(dial(http, { ca: pki.ca }), "/livez")).toBe(200);
 });
 
+test("a mutual port serves only probes until it has the revocation list", async () => {
+  const [pki, servers] = [await createPki(), new Publisher()];
+  servers.trouble = "unavailable";
+  const files = new TlsFiles(await pki.issue("node/a"));
+  const tls = { mode: "mutual", files, revocations: servers.feed } as const;
+  const { events, http, listen } = await setUp({ tls });
+  const [sound, gone] = [await pki.issue("reader/sound"), await pki.issue("reader/gone")];
+  const waiting = [sound, gone].map((caller) => status(dial(listen, caller), "/t/k"));
+  expect(await get(dial(http, sound), "/metrics")).toContain("has not arrived yet");
+  expect(await status(dial(http, sound), "/livez")).toBe(200);
+  servers.trouble = undefined;
+  await servers.publish("reader/gone");
+  expect(await Promise.all(waiting)).toEqual([200, 403]);
+  expect(events).toContain("callerDenied");
+});
+
+test("a mutual port warns of a certificate with which it cannot forward", async () => {
+  const files = new TlsFiles(await (await createPki()).issueForHost("tenants.test"));
+  const tls = { mode: "mutual", files, revocations: new Publisher().feed } as const;
+  expect((await setUp({ tls })).events).toContain("configWarning");
+});
+
+test("clients that offer only HTTP/2 are logged once, and those that offer both are served", async () => {
+  const pki = await createPki();
+  const files = new TlsFiles(await pki.issue("node/a"));
+  const tls = { mode: "required", files, revocations: new Publisher().feed } as const;
+  const { events, listen } = await setUp({ tls });
+  const offer = (...ALPNProtocols: string[]) =>
+    connectTls({ ...splitAddress(listen), ca: readFileSync(pki.ca), ALPNProtocols });
+  expect(await status(offer("h2", "http/1.1"), "/")).toBe(200);
+  expect(events).not.toContain("http2NotSupported");
+  await Promise.all([offer("h2"), offer("grpc-exp", "h2")].map((one) => once(one, "error")));
+  expect(events.filter((event) => event === "http2NotSupported")).toHaveLength(1);
+});
+
 test("optional TLS passes a large plain upload, and takes a new certificate", async () => {
   const [pki, next] = [await createPki(), await createPki()];
   const over = await pki.issue("node/a");
-  const { listen } = await setUp({ tls: { mode: "optional", files: new TlsFiles(over) } });
+  const [files, revocations] = [new TlsFiles(over), new Publisher().feed];
+  const { listen } = await setUp({ tls: { mode: "optional", files, revocations } });
   const upload = dial(listen);
   const answer = get(upload, "/", "connection: close\r\ncontent-length: 4000000\r\n");
   upload.write("x".repeat(4e6));

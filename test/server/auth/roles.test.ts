@@ -251,6 +251,7 @@ test.each(["reader", "node", "operator"])(
           "getVerdict",
           "listEvents",
           "getMove",
+          "getRevocations",
           "getStatus",
           "listKeyspaces",
           "listNodes",

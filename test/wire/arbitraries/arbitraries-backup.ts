@@ -27,6 +27,10 @@ export function backupSamples({ header, name }: Words) {
       request: fc.record({ ...atNode, ...terms }),
       answer: fc.record({ header, pass: name, address: name, validMs: whole() }),
     },
+    getRevocations: {
+      request: fc.record({ knownDigests: few(name) }),
+      answer: fc.record({ header, digest: name, entries: few(name) }),
+    },
     checkDataPass: {
       request: fc.record({ ...atNode, pass: name }),
       answer: fc.record({ header, ...terms, validMs: whole() }),

@@ -12,6 +12,7 @@ import {
   type ArchiveFault,
   checkRunning,
 } from "../../archive/ports.ts";
+import { openRevocationFeed } from "../../../library/client/grpc/process-revocations.ts";
 import { dialOwners } from "../../../library/replication/grpc/dial-owners.ts";
 import { systemClock, systemTimers } from "../../../directory/server/transport/system.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
@@ -99,7 +100,9 @@ function run<T>(
   if (dir === "") throw usageError("the folder has no name", "give a path");
   return withConnection(world, context, async ({ client, tls }, call) => {
     const keyspace = await findKeyspace(client, name, call);
-    const endpoint = dialOwners(tls?.ca);
+    // Servers that publish no revocation list issue no passes either, which the command reports.
+    const revocations = tls && openRevocationFeed(client, () => {});
+    const endpoint = dialOwners(tls?.ca, revocations);
     const interrupt = world.catchInterrupt();
     try {
       return await work({
@@ -122,6 +125,7 @@ function run<T>(
       throw new CliError({ message, remedy, exit: EXITS[fault], cause: error });
     } finally {
       context.showProgress("");
+      revocations?.close();
       interrupt.dispose();
       await endpoint.close();
     }

@@ -1,5 +1,10 @@
 // Turns the TLS flags into the settings of a sidecar's or gateway's own ports.
+import { isIP } from "node:net";
+import { defined } from "../../../common/base/assert.ts";
 import { tlsFilesOf } from "../../../common/tls/tls-files.ts";
+import { workloadNames } from "../../../common/tls/workload-name.ts";
+import { splitAddress } from "../../../directory/server/config/schema.ts";
+import { SecuredCadastre } from "../../../library/connect.ts";
 import type { Cadastre, ConnectOptions } from "../../../index.ts";
 import type { CliContext } from "../../context.ts";
 import { tlsOptionsOf } from "../../flags/credentials.ts";
@@ -22,6 +27,28 @@ export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMo
   throw usageError(`--listen-tls ${listenTls} needs a certificate`, remedy);
 }
 
-export function portTlsOf({ mode, tls }: PortSecurityParts): FrontOptions["tls"] {
-  return mode && tls && { mode, files: tlsFilesOf(tls) };
+export function portTlsOf({ cadastre, mode, tls }: PortSecurityParts): FrontOptions["tls"] {
+  if (mode === undefined || tls === undefined) return undefined;
+  const revocations = defined(SecuredCadastre.revocationsOf(cadastre), "the handle has TLS");
+  return { mode, files: tlsFilesOf(tls), revocations };
+}
+
+/**
+ * The address that a sidecar registers. If its certificate names neither the node nor the host, as
+ * one that all pods of a Deployment share, the address tells callers which name to expect.
+ */
+export function advertisedAddress(
+  tls: FrontOptions["tls"],
+  nodeId: string,
+  address: string,
+): string {
+  if (tls === undefined) return address;
+  const { certificate, identity } = tls.files.current;
+  const { host } = splitAddress(address);
+  const isOwn =
+    identity === undefined
+      ? (isIP(host) === 0 ? certificate?.checkHost(host) : certificate?.checkIP(host)) !== undefined
+      : identity.role === "node" && identity.name === nodeId;
+  const [name] = isOwn ? [] : workloadNames(certificate?.subjectAltName);
+  return `https://${address}${name === undefined ? "" : `#${name}`}`;
 }

@@ -10,6 +10,7 @@ import * as backups from "./backups/backups.ts";
 import * as dataPasses from "./backups/data-passes.ts";
 import { reportEpochs } from "./backups/epoch-reports.ts";
 import * as members from "./cluster/members.ts";
+import { getRevocations } from "./cluster/revocations.ts";
 import * as status from "./cluster/status.ts";
 import * as transferLeader from "./cluster/transfer-leader.ts";
 import * as directory from "./directory/directory.ts";
@@ -48,6 +49,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...dataPasses,
   reportEpochs,
   ...members,
+  getRevocations,
   ...status,
   ...transferLeader,
   ...directory,

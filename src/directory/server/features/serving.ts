@@ -4,6 +4,7 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
+import type { Revocations } from "../../../common/tls/revocations.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { Served } from "../../../common/wire/api-services.ts";
 import type * as api from "../../../common/wire/api.ts";
@@ -21,6 +22,7 @@ export interface Serving extends CallHost {
   readonly backups: BackupDuties;
   /** By their secret, oldest first. */
   readonly dataPasses: Map<string, api.IssueDataPassRequest & { readonly untilMs: number }>;
+  readonly revocations: Pick<Revocations, "published">;
   readonly routes: RouteMemo;
   readonly watches: Watches;
   readonly facts: ClusterFacts;

@@ -28,6 +28,7 @@ import type { GroupsOptions, ServerGroups } from "../groups/groups.ts";
 import { LeaderSpreader } from "../features/cluster/leader-spreader.ts";
 import { slowLeaderDuty } from "../features/cluster/slow-leader.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
+import { Revocations } from "../../../common/tls/revocations.ts";
 import { startMeasured } from "./measured-groups.ts";
 import { REMOVED } from "./participation.ts";
 import { placements } from "../features/placement/placements.ts";
@@ -62,6 +63,8 @@ export interface ServerCoreOptions extends Omit<
   readonly spreadsLeaders?: () => boolean;
   /** By default the server cannot be recovered, and halts if its state diverges. */
   readonly backupPorts?: BackupPorts;
+  /** By default nothing is revoked. */
+  readonly revocations?: Serving["revocations"] | undefined;
 }
 
 export interface ServerCore extends ServerGroups {
@@ -109,6 +112,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     renewals,
     backups,
     dataPasses: new Map(),
+    revocations: options.revocations ?? new Revocations(),
     watches: startWatches(groups, options),
     facts: clusterFacts,
     pace,

@@ -6,11 +6,19 @@
 import { type MethodDefinition, Metadata, status } from "@grpc/grpc-js";
 import { RedialingConnection } from "../../../common/channel/redialing-connection.ts";
 import { channelCredentials } from "../../../common/tls/dial.ts";
+import type { RevocationSource } from "../../../common/tls/revoked-peer.ts";
 import { TlsFiles } from "../../../common/tls/tls-files.ts";
 import { OldPeer } from "../exchange.ts";
 import type { Frame } from "../messages.ts";
 import type { Peer, TransferEndpoint } from "../ports.ts";
-import { CONNECT_TIMEOUT_MS, expectedNode, loadService, OPTIONS, PASS_HEADER } from "./transfer.ts";
+import {
+  CONNECT_TIMEOUT_MS,
+  expectedNode,
+  loadService,
+  OPTIONS,
+  PASS_HEADER,
+  whyRevoked,
+} from "./transfer.ts";
 
 /** One may be a node that was just stopping. */
 const HANG_UPS_MAX = 3;
@@ -22,7 +30,10 @@ interface Line {
 }
 
 /** `ca` is the path of the CA's file, or undefined without TLS. */
-export function dialOwners(ca: string | undefined): TransferEndpoint {
+export function dialOwners(
+  ca: string | undefined,
+  revocations?: RevocationSource,
+): TransferEndpoint {
   const method = loadService()["ExchangeWithPass"] as MethodDefinition<Frame, Frame>;
   const { path, requestSerialize: write, responseDeserialize: read } = method;
   const files = ca === undefined ? undefined : new TlsFiles({ ca });
@@ -31,13 +42,14 @@ export function dialOwners(ca: string | undefined): TransferEndpoint {
     const known = lines.get(peer.nodeId);
     if (known?.connection.target.address === peer.address) return known;
     known?.connection.close();
-    const line = openLine(peer, files);
+    const line = openLine(peer, files, revocations);
     lines.set(peer.nodeId, line);
     return line;
   };
   return {
     address: "",
     send: async (peer, frame, timeoutMs) => {
+      await revocations?.whenTried();
       const line = lineTo(peer);
       return await line.connection.call(
         (client) =>
@@ -59,7 +71,11 @@ export function dialOwners(ca: string | undefined): TransferEndpoint {
   };
 }
 
-function openLine({ address, nodeId }: Peer, files: TlsFiles | undefined): Line {
+function openLine(
+  { address, nodeId }: Peer,
+  files: TlsFiles | undefined,
+  revocations: RevocationSource | undefined,
+): Line {
   const credentials =
     files &&
     channelCredentials({
@@ -67,6 +83,8 @@ function openLine({ address, nodeId }: Peer, files: TlsFiles | undefined): Line 
       address,
       expected: expectedNode(nodeId),
       onConnected: (socket) => {
+        const revoked = whyRevoked(revocations, socket);
+        if (revoked !== undefined) return revoked;
         socket.once("close", () => (line.hangUps = socket.bytesRead === 0 ? line.hangUps + 1 : 0));
         return undefined;
       },

@@ -7,6 +7,7 @@
 
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import {
   type handleClientStreamingCall,
   type handleUnaryCall,
@@ -23,6 +24,7 @@ import { TlsAcceptor } from "../../../common/tls/acceptor.ts";
 import { channelCredentials, type Expected } from "../../../common/tls/dial.ts";
 import { type Identity, identityInNames } from "../../../common/tls/identity.ts";
 import { presentedOn } from "../../../common/tls/presented.ts";
+import { type RevocationSource, watchPeer } from "../../../common/tls/revoked-peer.ts";
 import type { TlsFiles, TlsMaterial } from "../../../common/tls/tls-files.ts";
 import type { Frame } from "../messages.ts";
 import type { CheckPass, Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
@@ -45,7 +47,7 @@ export const OPTIONS: ChannelOptions = {
 };
 /** The old address of a restarted pod may drop packets. A new channel resolves the name again. */
 export const CONNECT_TIMEOUT_MS = 3_000;
-/** Certificates are checked in the handshake only, so connections are renewed. */
+/** Expiry is checked in the handshake only, so connections are renewed. */
 const CONNECTION_AGE_MS = 3_600_000;
 
 type Exchange = MethodDefinition<Frame, Frame>;
@@ -58,6 +60,7 @@ export async function openTransfer(
   tls: TlsFiles | undefined,
   bound: string = address,
   checkPass: CheckPass = () => Promise.reject(new Error("this port takes no passes")),
+  revocations?: RevocationSource,
 ): Promise<TransferEndpoint> {
   if (tls !== undefined && tls.current.identity?.role !== "node") {
     throw new TypeError("with TLS, a node that moves data needs a certificate with the role node");
@@ -77,7 +80,7 @@ export async function openTransfer(
   );
   const guests = new Server({ ...SIZES, "grpc.max_concurrent_streams": GUEST_CALLS_MAX });
   guests.addService({ ExchangeWithPass }, { ExchangeWithPass: withPass });
-  const admit = admitter(tls, injectorOf(server), fewAtOnce(injectorOf(guests)));
+  const admit = admitter(tls, revocations, injectorOf(server), fewAtOnce(injectorOf(guests)));
   const shutDown = (): void => [server, guests].forEach((one) => one.forceShutdown());
   const sockets = new Set<Socket>();
   const listener = createServer({ noDelay: true }, (socket) => {
@@ -94,7 +97,7 @@ export async function openTransfer(
       throw error;
     },
   );
-  const channels = new Channels(service["Exchange"] as Exchange, tls);
+  const channels = new Channels(service["Exchange"] as Exchange, tls, revocations);
   return {
     address: address.replace(/:0+$/, `:${(listener.address() as AddressInfo).port}`),
     send: (peer, frame, timeoutMs) => channels.send(peer, frame, timeoutMs),
@@ -150,16 +153,36 @@ function fewAtOnce(admit: Admit): Admit {
   };
 }
 
-function admitter(tls: TlsFiles | undefined, onAdmitted: Admit, onGuest: Admit): Admit {
+function admitter(
+  tls: TlsFiles | undefined,
+  revocations: RevocationSource | undefined,
+  onAdmitted: Admit,
+  onGuest: Admit,
+): Admit {
   if (tls === undefined) return onAdmitted;
   const acceptor = new TlsAcceptor(tls, "h2");
   const check = (socket: Socket, material: TlsMaterial): void => {
     const presented = presentedOn(socket, material, Date.now());
-    if ("identity" in presented && presented.identity.role === "node") onAdmitted(socket);
+    const isNode = "identity" in presented && presented.identity.role === "node";
+    if (isNode && whyRevoked(revocations, socket as TLSSocket) === undefined) onAdmitted(socket);
     else if ("cause" in presented && presented.cause === "noCredential") onGuest(socket);
     else socket.destroy();
   };
-  return (raw) => void tls.refresh().then(() => acceptor.accept(raw, check));
+  // A node cannot join without the cluster, so waiting for the cluster's list delays nobody.
+  const known = revocations?.whenKnown();
+  return (raw) => {
+    void Promise.all([tls.refresh(), known]).then(
+      () => raw.destroyed || acceptor.accept(raw, check),
+    );
+  };
+}
+
+/** If it returns undefined, the socket is closed as soon as its other side is revoked. */
+export function whyRevoked(
+  revocations: RevocationSource | undefined,
+  socket: TLSSocket,
+): string | undefined {
+  return watchPeer(revocations, { socket, certificate: socket.getPeerCertificate() })?.message;
 }
 
 /** "" matches no node. */
@@ -172,9 +195,11 @@ function nameIn(subjectAltNames: string | undefined): string {
 class Channels {
   readonly #method: Exchange;
   readonly #tls: TlsFiles | undefined;
+  readonly #revocations: RevocationSource | undefined;
   readonly #connections = new Map<string, RedialingConnection>();
 
-  constructor(method: Exchange, tls: TlsFiles | undefined) {
+  constructor(method: Exchange, tls: TlsFiles | undefined, revocations?: RevocationSource) {
+    this.#revocations = revocations;
     this.#method = method;
     this.#tls = tls;
   }
@@ -205,7 +230,9 @@ class Channels {
     known?.close();
     const expected = expectedNode(nodeId);
     const files = this.#tls;
-    const credentials = files && channelCredentials({ files, address, expected });
+    const onConnected = (socket: TLSSocket): string | undefined =>
+      whyRevoked(this.#revocations, socket);
+    const credentials = files && channelCredentials({ files, address, expected, onConnected });
     const connection = new RedialingConnection(
       { address, credentials, options: OPTIONS },
       CONNECT_TIMEOUT_MS,

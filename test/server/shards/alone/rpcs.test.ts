@@ -74,6 +74,7 @@ const ROWS: readonly Row[] = [
   ["watch", { keyspace: "wide", span: { startKey: key } }],
   ["watchShardMap", {}],
   ["listWatches", {}],
+  ["getRevocations", { knownDigests: [] }],
   ["getVerdict", {}],
   ["getStatus", {}],
   ["listShards", {}],

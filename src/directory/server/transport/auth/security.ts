@@ -42,9 +42,12 @@ export interface SecurityMetrics {
 export class Security {
   readonly trust: Trust;
   readonly logger: Logger;
+  /** Those of the file. */
+  readonly revocations: Revocations = new Revocations();
+  /** A router also applies those of its servers. */
+  inherited: Pick<Revocations, "includes"> | undefined;
   readonly #settings: SecuritySettings;
   readonly #limitedLog: LogLimit;
-  readonly #revocations = new Revocations();
   readonly #texts = new Map<string, string>();
   readonly #onRefresh = new Set<() => void>();
   readonly #denials: Record<string, number> = { noCredential: 0, expired: 0, role: 0 };
@@ -60,7 +63,9 @@ export class Security {
     this.#limitedLog = new LogLimit(logger, systemClock);
     this.trust = new Trust({
       files: new TlsFiles(settings.tls, (material) => checkOwn(material, own, settings.tls.cert)),
-      revocations: this.#revocations,
+      revocations: {
+        includes: (one) => this.revocations.includes(one) || this.inherited?.includes(one) === true,
+      },
       wallMs: () => Date.now(),
       onClosed: (identity, why) =>
         this.#limitedLog.warn("connectionClosed", identity, { identity, why }),
@@ -97,8 +102,11 @@ export class Security {
     if (header.slice(0, 7).toLowerCase() !== "bearer ") return NO_BEARER;
     const token = header.slice(7);
     const cached = tokens.cached(token);
-    if (cached !== undefined) return this.#stillValid(cached);
-    return tokens.verify(token, Date.now()).then((presented) => this.#stillValid(presented));
+    const judge = (presented: Presented): Presented => {
+      if (!("cause" in presented)) this.trust.noteToken(connection);
+      return this.#stillValid(presented);
+    };
+    return cached === undefined ? tokens.verify(token, Date.now()).then(judge) : judge(cached);
   }
 
   /** Calls `check` after every reload. */
@@ -166,7 +174,7 @@ export class Security {
 
   #reloadRevocations(): Promise<void> {
     const { revoked } = this.#settings.auth;
-    return this.#ifChanged(revoked, (text, path) => this.#revocations.replace(text, path));
+    return this.#ifChanged(revoked, (text, path) => this.revocations.replace(text, path));
   }
 
   async #ifChanged(
