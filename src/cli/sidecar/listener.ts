@@ -8,6 +8,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { Server as NetServer, type Socket } from "node:net";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { listenErrorOf } from "../../directory/admin/listen-error.ts";
+import { openCallsOf } from "../../library/proxy/listeners.ts";
 import { ProxyRequest } from "../../library/proxy/upgrade.ts";
 import type { ProxyListener } from "../../index.ts";
 import { splitAddress } from "../../directory/server/config/schema.ts";
@@ -25,6 +26,11 @@ import { refuse } from "./refuse.ts";
 /** After so long without a request, callers are taken to have moved on. */
 const QUIET_MS = 1_000;
 const LOOK_MS = 20;
+/**
+ * Requests that another instance serves get so many drain times. By default that is a minute, which
+ * load balancers commonly allow for a response, so long polls are made shorter than that.
+ */
+const RELAY_DRAINS = 6;
 /** Node's default listen backlog. */
 const BACKLOG = 511;
 const TOO_LARGE = {
@@ -115,6 +121,7 @@ export class Listener {
     const untilMs = performance.now() + drainMs;
     await this.#untilQuiet(untilMs, () => this.#sockets.size === 0);
     await within(Math.max(0, untilMs - performance.now()), this.proxy.drain());
+    await this.#untilRelayed(untilMs + (RELAY_DRAINS - 1) * drainMs);
     const { open } = this.proxy.stats();
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -134,6 +141,17 @@ export class Listener {
       const count = this.#requestCount;
       await delay(LOOK_MS);
       quietMs = count === this.#requestCount ? quietMs + LOOK_MS : 0;
+    }
+  }
+
+  /** These requests hold up no hand-over. One may be between two owners for a moment. */
+  async #untilRelayed(untilMs: number): Promise<void> {
+    const calls = openCallsOf(this.proxy);
+    this.#server.closeIdleConnections();
+    for (let quietMs = 0; quietMs < QUIET_MS && performance.now() < untilMs;) {
+      if (calls?.all.isEmpty !== false) return;
+      quietMs = calls.isRelaying ? 0 : quietMs + LOOK_MS;
+      await delay(LOOK_MS);
     }
   }
 

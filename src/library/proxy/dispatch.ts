@@ -22,7 +22,7 @@ import { CERTIFICATE_HEADER } from "../http/caller.ts";
 import { requestNode } from "../http/dial.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
-import type { Call } from "./caller/call.ts";
+import { type Call, MOVED } from "./caller/call.ts";
 import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeLeg } from "./node-leg.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
@@ -89,6 +89,7 @@ export class Dispatcher {
     const route = this.#routes?.peek(key);
     if (this.#owner !== undefined && route?.nodeId === this.#owner.nodeId) {
       const claim = { keyspace, key, epoch: route.epoch, operationId, operationAgeMs };
+      call.noteEpoch(route.epoch);
       // A call waits only in the loop below, where the deadline and `maxWaiting` apply.
       const served = await this.#owner.serve(call, claim, undefined, false);
       if (served.ok) return undefined;
@@ -118,6 +119,8 @@ export class Dispatcher {
       }
       restMs = endMs - clock.nowMs();
       if ((await accepted?.outcome)?.ok === true) return undefined;
+      // A long poll may be moved any number of times, and waits anew for each owner.
+      if (accepted && call.failure?.refusal.metadata["cause"] === MOVED) restMs = deadlineMs;
     }
     return causeOf(call);
   }
@@ -156,6 +159,8 @@ export class Dispatcher {
 
   async #send(call: Call, to: Target, waiter: Waiter): Promise<Sent> {
     const { address, claim, nodeId, timeoutMs } = to;
+    call.noteEpoch(claim.epoch);
+    if (call.failure && call.isDeadly) return failed(call.failure);
     if (nodeId === this.#owner?.nodeId && this.#owner.service.canTake(call)) {
       const served = await this.#owner.serve(call, claim, waiter);
       return served.ok
@@ -195,7 +200,8 @@ export class Dispatcher {
 }
 
 /** Outside callers are not told the nodes' addresses, which are in the log. */
-function causeOf({ failure, ownerId }: Call): Refusal {
+function causeOf({ failure, isDeadly, ownerId }: Call): Refusal {
+  if (isDeadly) return localRefusal("UNCERTAIN", "two instances died while they ran the request");
   if (failure === undefined) return localRefusal("TRANSIENT", "no route to the key is known");
   const { message, reason } = failure.refusal;
   if (reason === "EXPIRED_ID") return failure.refusal;

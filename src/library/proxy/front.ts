@@ -15,7 +15,7 @@ import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import type { Host } from "../host.ts";
 import { outsideCaller, routedCaller } from "../http/caller.ts";
-import { type Call, type Incoming, urlOf } from "./caller/call.ts";
+import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
 import { CHOSEN_HEADER, REPEAT_HEADER } from "./headers.ts";
@@ -149,7 +149,7 @@ export class Front {
     const refusal = await this.#dispatcher.deliver({ call, key, operationId, operationAgeMs });
     if (refusal !== undefined) return this.#refuse(call, refusal, operationId);
     this.#totals[call.ownerId === this.#owner?.nodeId ? "local" : "forwarded"]++;
-    if (call.mayHaveRun) this.#totals.repeated++;
+    if (call.mayHaveRun || call.wasMoved) this.#totals.repeated++;
   }
 
   /** Throws for a mistake in the application, even if this node owns the key, so that it shows. */
@@ -211,18 +211,26 @@ export class Front {
       );
     }
     this.#totals.keyless++;
-    let outcome = await service.send(call, {}).outcome;
-    // The service may have closed an idle connection just as we used it.
-    if (!outcome.ok && call.mayHaveRun && call.maySend)
-      outcome = await service.send(call, {}).outcome;
-    if (!outcome.ok) this.#refuse(call, outcome.error.refusal);
+    for (;;) {
+      const hadFailed = call.mayHaveRun;
+      const outcome = await service.send(call, {}).outcome;
+      if (outcome.ok) return;
+      const { refusal } = outcome.error;
+      // The service may have closed an idle connection just as we used it.
+      const isRepeated = (call.mayHaveRun && !hadFailed) || refusal.metadata["cause"] === MOVED;
+      if (!isRepeated || !call.maySend) return this.#refuse(call, refusal);
+    }
   }
 
   #refuse(call: Call, refusal: Refusal, operationId?: string): void {
     const { isClosed, passRejection, reply } = call;
     if (isClosed) return;
     const { message, reason } = refusal;
-    const mayHaveRun = call.mayHaveRun || call.hasMetEarlier || reason === "EXPIRED_ID";
+    const mayHaveRun =
+      call.mayHaveRun ||
+      call.hasMetEarlier ||
+      (call.wasMoved && call.isIdChosen) ||
+      reason === "EXPIRED_ID";
     call.passRejection = undefined;
     this.#totals[mayHaveRun ? "unknown" : "refused"]++;
     const [cause, status] = [message.split(";")[0], STATUSES[reason]];

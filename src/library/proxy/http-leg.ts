@@ -27,6 +27,7 @@ export class HttpLeg extends Leg {
   readonly #onError: HttpLegOptions["onError"];
   #incoming: IncomingMessage | undefined;
   #tunnel: Tunnel | undefined;
+  #hasEvents = false;
 
   /** Nothing must have been written to `outgoing`. */
   constructor(call: Call, outgoing: ClientRequest, options: HttpLegOptions) {
@@ -90,6 +91,8 @@ export class HttpLeg extends Leg {
   protected onResponse(incoming: IncomingMessage): void {
     const { reply } = this.call;
     this.#incoming = incoming;
+    this.#hasEvents = isEndless(incoming);
+    this.endPoll();
     incoming.on("data", (chunk: Buffer) => {
       // Ending with the last chunk saves a system call.
       if (incoming.complete && incoming.readableLength === 0) this.#finish(incoming, chunk);
@@ -98,7 +101,7 @@ export class HttpLeg extends Leg {
     incoming.on("close", () => this.#onBroken());
     incoming.on("end", () => this.#finish(incoming));
     reply.writers.on("drain", () => incoming.resume());
-    if (isEndless(incoming)) this.#pass(incoming, EMPTY_BYTES);
+    if (this.#hasEvents) this.#pass(incoming, EMPTY_BYTES);
   }
 
   protected onUpgrade(incoming: IncomingMessage, near: Duplex, far: Duplex): void {
@@ -147,7 +150,7 @@ export class HttpLeg extends Leg {
     const { response, writers } = this.call.reply;
     if (!writers.write(chunk)) incoming.pause();
     // Compressing middleware adds this method, and holds events back until it is called.
-    if (this.isStream) (response as { flush?: () => void }).flush?.();
+    if (this.#hasEvents) (response as { flush?: () => void }).flush?.();
   }
 
   #finish(incoming: IncomingMessage, last?: Uint8Array): void {
@@ -171,7 +174,7 @@ export class HttpLeg extends Leg {
       this.cut(`the response cannot be passed on (${toError(error).message})`);
       return false;
     }
-    this.commit(isEndless(incoming));
+    this.commit(this.#hasEvents);
     return true;
   }
 

@@ -12,9 +12,9 @@ import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Signal } from "../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
-import type { RunningRequest } from "../node/life/running-requests.ts";
+import type { CutCause, RunningRequest } from "../node/life/running-requests.ts";
 import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
-import type { Call, OpenLeg } from "./caller/call.ts";
+import { BROKEN, type Call, MOVED, type OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
 
 /**
@@ -37,6 +37,7 @@ export interface LegOptions {
 export abstract class Leg implements OpenLeg {
   /** Resolves when the leg is committed, or has failed before that. */
   readonly outcome: Promise<Outcome>;
+  /** It is a WebSocket or a read's event stream, and so may be closed at any planned moment. */
   isStream = false;
   protected readonly call: Call;
   protected isReached = false;
@@ -56,7 +57,9 @@ export abstract class Leg implements OpenLeg {
     this.outcome = new Promise((resolve) => (this.#resolve = resolve));
     call.leg = this;
     call.passRejection = undefined;
-    if (options.admitted) options.admitted.onCut = (isPlanned) => this.cut(LEFT, isPlanned);
+    if (options.admitted === undefined) return;
+    options.admitted.isMovable = call.isMovable;
+    options.admitted.onCut = (cause) => this.#onCut(cause);
   }
 
   look(): void {
@@ -73,9 +76,11 @@ export abstract class Leg implements OpenLeg {
     else this.cut("the caller has left");
   }
 
+  /** After a planned cut, a read without a response is sent again, and nothing has failed. */
   cut(why: string, isPlanned = false): void {
     if (this.isOver) return;
-    if (!this.isCommitted) return this.fail(this.signalOf(why));
+    if (!this.isCommitted)
+      return this.fail(isPlanned && this.isReached ? this.#plannedSignal(why) : this.signalOf(why));
     this.isOver = true;
     this.abort();
     this.closeResponse(isPlanned);
@@ -98,7 +103,7 @@ export abstract class Leg implements OpenLeg {
 
   protected signalOf(why: string): Signal {
     const refusal = this.isReached
-      ? localRefusal("UNCERTAIN", why)
+      ? localRefusal("UNCERTAIN", why, { metadata: { cause: BROKEN } })
       : localRefusal("TRANSIENT", why, {
           retryAfterMs: DOWN_RETRY_MS,
           metadata: { cause: "unready" },
@@ -127,13 +132,20 @@ export abstract class Leg implements OpenLeg {
     this.#options.onAccepted?.();
   }
 
-  protected commit(isStream: boolean): void {
+  /** The receiver has begun to answer, so a hand-over waits for the rest. */
+  protected endPoll(): void {
+    this.#options.admitted?.endPoll();
+  }
+
+  /** Events that answer a write are its result, which no reconnect could fetch again. */
+  protected commit(isOpenEnded: boolean): void {
     this.isCommitted = true;
-    this.isStream = isStream;
+    this.isStream = isOpenEnded && isReadMethod(this.call.method);
+    this.endPoll();
     if (this.#options.operation) this.#options.operation.isAnswered = true;
     this.accept();
     this.call.body?.forget();
-    if (isStream) this.#options.admitted?.yieldToHandOver();
+    if (this.isStream) this.#options.admitted?.yieldToHandOver();
     this.#resolve?.(ok(undefined));
   }
 
@@ -154,6 +166,19 @@ export abstract class Leg implements OpenLeg {
   /** The caller may repeat the request, and only the connection shows when the service is done. */
   get #isWatched(): boolean {
     return this.call.isIdChosen && this.#options.operation?.handler === undefined;
+  }
+
+  /** The request may be what has made the service sick, so it is not passed on without a limit. */
+  #onCut(cause: CutCause): void {
+    this.cut(LEFT, cause === "planned" || (cause === "sick" && this.isStream));
+  }
+
+  /** Proxies and clients of every release repeat after TRANSIENT, and count no failure. */
+  #plannedSignal(why: string): Signal {
+    const refusal = this.call.isMovable
+      ? localRefusal("TRANSIENT", why, { retryAfterMs: 1, metadata: { cause: MOVED } })
+      : localRefusal("UNCERTAIN", why);
+    return { refusal, isAnswered: true };
   }
 
   #lookAtOrphan(): void {

@@ -12,6 +12,13 @@ import type { Middleware, ProxyControls, ProxyListener } from "./options.ts";
 import { endIfAbandoned } from "./service/fastify-replies.ts";
 import { responseOn } from "./upgrade.ts";
 
+const FRONTS = new WeakMap<ProxyListener, Front>();
+
+/** For the port of a sidecar or gateway, which needs more than the public controls to stop. */
+export function openCallsOf(listener: ProxyListener): Front["calls"] | undefined {
+  return FRONTS.get(listener)?.calls;
+}
+
 export function proxyListener(front: Front, onAttach?: (server: Server) => void): ProxyListener {
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
     if (front.calls.isDraining) response.shouldKeepAlive = false;
@@ -24,7 +31,9 @@ export function proxyListener(front: Front, onAttach?: (server: Server) => void)
     });
     onAttach?.(server);
   };
-  return Object.assign(listener, controlsOf(front, attach));
+  const proxy = Object.assign(listener, controlsOf(front, attach));
+  FRONTS.set(proxy, front);
+  return proxy;
 }
 
 export function middleware(front: Front, onAttach: (server: Server) => void): Middleware {

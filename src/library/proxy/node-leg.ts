@@ -49,6 +49,11 @@ export class NodeLeg extends HttpLeg {
     });
   }
 
+  get isServedElsewhere(): boolean {
+    // `node.http` sends no status 102, so a node that has not objected in time counts too.
+    return this.isAccepted || (this.isReached && this.ageMs >= ACCEPT_WAIT_MS);
+  }
+
   override look(): void {
     super.look();
     if (this.isOver || !this.isReached || this.ageMs % QUIET_MS !== 0) return;

@@ -8,8 +8,9 @@ import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { Pool } from "../../../src/library/http/pool.ts";
 import { ProxyRequest } from "../../../src/library/proxy/upgrade.ts";
-import type { Middleware, ProxyOptions } from "../../../src/index.ts";
+import type { KeyspaceOptions, Middleware, ProxyOptions } from "../../../src/index.ts";
 import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
+import { LEASE_MS } from "../../kit/virtual/world.ts";
 import { Application } from "../application.ts";
 
 export type Handler = (
@@ -17,6 +18,8 @@ export type Handler = (
   response: http.ServerResponse,
   id: string,
 ) => unknown;
+/** With `partitions`, the keyspace is hashed and the planner shares it between the nodes. */
+type Settings = Partial<ProxyOptions> & { drainMs?: number; leaseMs?: number; partitions?: number };
 type Port = { address: string };
 type Sending = http.RequestOptions & { body?: unknown };
 
@@ -53,9 +56,9 @@ export function withSockets<Made>(make: () => Made) {
   return made;
 }
 
-export async function realWorld() {
+export async function realWorld(keyspace: KeyspaceOptions = {}) {
   const world = withSockets(() => new Application());
-  await world.keyspace();
+  await world.keyspace({ kind: "range", ...keyspace });
   return world;
 }
 
@@ -63,14 +66,16 @@ export async function realWorld() {
 export async function fleet(
   face: (typeof FACES)[number],
   handle: Handler = (_request, response, id) => response.end(id),
-  options: Partial<ProxyOptions> = {},
+  { drainMs = 1_000, leaseMs = LEASE_MS, partitions, ...options }: Settings = {},
 ) {
-  const world = await realWorld();
+  const placed = partitions && ({ kind: "hash", placement: "auto", partitions } as const);
+  const world = await realWorld({ leaseMs, ...placed });
   const seen: { id: string; request: http.IncomingMessage; response: http.ServerResponse }[] = [];
   const warnings: string[] = [];
   const start = async (id: string) => {
     const port = await listen(http.createServer({ IncomingMessage: ProxyRequest }));
-    const node = await world.join(id, { address: port.address, drainMs: 1_000 });
+    let isSick = false;
+    const node = await world.join(id, { address: port.address, drainMs, isHealthy: () => !isSick });
     node.on("warning", ({ message }) => warnings.push(message));
     const app: http.RequestListener = (request, response) => {
       seen.push({ id, request, response });
@@ -88,11 +93,12 @@ export async function fleet(
     );
     const rooms = new WebSocketServer({ server: service.server });
     rooms.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
-    return { ...port, node, front, service, rooms };
+    return { ...port, node, front, service, rooms, sicken: () => void (isSick = true) };
   };
   const [a, b] = [await start("a"), await start("b")];
-  await world.grant(a.node);
-  return { world, a, b, seen, warnings };
+  if (partitions === undefined) await world.grant(a.node);
+  else await world.until(() => [a, b].every(({ node }) => node.ranges().length === partitions / 2));
+  return { world, a, b, seen, start, warnings };
 }
 
 /** Resolves with the response's head. */

@@ -174,7 +174,7 @@ export class RangeLife implements RangeUsers {
       return { kind: "refused", why: "one of the ranges is still being prepared; try it again" };
     }
     if (right.epoch === epoch) return decision;
-    const drain = new Drain(this.#parts, sides);
+    const drain = new Drain({ ...this.#parts, polls: this.ranges.polls }, sides);
     drain.stallMs = Infinity;
     if (await drain.untilIdle(stopped)) {
       void sleep(timers, MERGE_MS, stopped).then(() => drain.end());

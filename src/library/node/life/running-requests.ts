@@ -4,7 +4,8 @@
  * whether waiting is worth a pause (law 40).
  *
  * A request whose response is streamed is in the same list. It is cut when its range leaves, and
- * once it has become an open-ended stream, a hand-over no longer waits for it.
+ * once it has become an open-ended stream, a hand-over no longer waits for it. A proxied read that
+ * has no response yet may be a long poll, so a hand-over can have it repeated at the next owner.
  */
 
 import type { Epoch } from "../../../common/base/brands.ts";
@@ -17,11 +18,17 @@ import type { Writer } from "../writer.ts";
 
 /** For so long the slowest request stands for those to come. */
 const MEMORY_MS = 60_000;
+/** A read that has had no response for so long is taken for a long poll. */
+export const POLL_MS = 2_000;
+
+/** Why a proxied request is cut. "sick": the lease holds, but the range fails its health check. */
+export type CutCause = "planned" | "sick" | "leaseLost";
 
 export class RunningRequest implements Writer {
   readonly admission: JointAdmission;
   readonly caller: string | undefined;
-  readonly startMs: number;
+  /** When it was admitted or, for a long poll, when its response began. */
+  startMs: number;
   /** The admitter adds a context and a signal for each key. */
   readonly contexts = [] as unknown as Some<RequestContext> & RequestContext[];
   /** The signals of the leases. A handler may replace those in its contexts. */
@@ -37,6 +44,8 @@ export class RunningRequest implements Writer {
   isParted = false;
   /** A hand-over waits for this request. */
   isAwaited = true;
+  /** It is a proxied read without a response so far, which the proxy can repeat elsewhere. */
+  isMovable = false;
   /** The application has begun to release the range, so the result may miss its last flush. */
   isCutOff = false;
   /** The handler has read its signal, so it may have returned early because of it. */
@@ -45,8 +54,8 @@ export class RunningRequest implements Writer {
   areRangesOpen: (() => boolean) | undefined;
   /** While a response is streamed: the list of the range that contains its key, and may cut it. */
   streamOwner: RunningRequests | undefined;
-  /** Called when a streamed response's range leaves. `isPlanned`: the lease still holds. */
-  onCut: ((isPlanned: boolean) => void) | undefined;
+  /** Called when a streamed response's range leaves. */
+  onCut: ((cause: CutCause) => void) | undefined;
   readonly #clock: Clock;
 
   constructor(admission: JointAdmission, caller: string | undefined, clock: Clock) {
@@ -72,15 +81,25 @@ export class RunningRequest implements Writer {
   }
 
   /** This may run inside a step of the seat, so the proxy hears of it afterwards. */
-  cutStream(): void {
+  cutStream(isSick: boolean): void {
     this.streamOwner = undefined;
-    queueMicrotask(() => this.onCut?.(this.admission.assertStillHeld().ok));
+    const cause = isSick ? "sick" : "planned";
+    queueMicrotask(() => this.onCut?.(this.admission.assertStillHeld().ok ? cause : "leaseLost"));
+  }
+
+  /** The time that a long poll has waited says nothing about how long other requests take. */
+  endPoll(): void {
+    if (!this.isMovable) return;
+    this.isMovable = false;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.startMs >= POLL_MS) this.startMs = nowMs;
   }
 
   /** From now on a hand-over does not wait for the request, and cuts its stream (law 40). */
   yieldToHandOver(): void {
     if (!this.isAwaited) return;
     this.isAwaited = false;
+    this.endPoll();
     for (const { list } of this.places) list.noteEnd(this, this.#clock.nowMs());
     this.admission.finish();
   }
@@ -96,7 +115,6 @@ export class RunningRequest implements Writer {
 export class RunningRequests {
   /** Called whenever the last awaited request ends. */
   readonly onIdle: Set<() => void> = new Set();
-  /** Oldest first. */
   readonly #running = new LinkedList<RunningRequest>();
   #awaitedCount = 0;
   #longestMs = 0;
@@ -105,7 +123,7 @@ export class RunningRequests {
   /** Takes over the requests of the ranges that this one, which covers `span`, continues. */
   adopt(earlier: readonly RunningRequests[], span: Span): void {
     const running = earlier.flatMap((list) => list.#running.toArray());
-    for (const request of running.toSorted((a, b) => a.startMs - b.startMs)) {
+    for (const request of running) {
       if (request.streamOwner !== undefined && spanContains(span, request.contexts[0].position))
         request.streamOwner = this;
       if (request.isAwaited || request.streamOwner === this) this.add(request);
@@ -121,9 +139,9 @@ export class RunningRequests {
     return this.#running.toArray().some(({ streamOwner }) => streamOwner === this);
   }
 
-  /** The age of the oldest awaited request, or 0. */
-  oldestMs(nowMs: number): number {
-    return nowMs - (this.#running.toArray().find(({ isAwaited }) => isAwaited)?.startMs ?? nowMs);
+  /** The requests that a hand-over would wait for. */
+  awaited(): RunningRequest[] {
+    return this.#running.toArray().filter(({ isAwaited }) => isAwaited);
   }
 
   /** The time of the slowest request that has ended recently, or 0. */
@@ -151,7 +169,7 @@ export class RunningRequests {
     for (const request of this.#running.toArray()) request.isCutOff = true;
   }
 
-  cutStreams(): void {
-    for (const one of this.#running.toArray()) if (one.streamOwner === this) one.cutStream();
+  cutStreams(isSick: boolean): void {
+    for (const one of this.#running.toArray()) if (one.streamOwner === this) one.cutStream(isSick);
   }
 }

@@ -82,7 +82,7 @@ export class RangeEntry implements ParticipantEntry {
   }
 
   cutStreams(): void {
-    this.#requests?.cutStreams();
+    this.#requests?.cutStreams(this.status.sickness !== undefined);
   }
 
   loseLease(): void {

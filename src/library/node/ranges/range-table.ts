@@ -14,6 +14,7 @@ import type { LeaseEvent } from "../../fence/leases/lease-steps.ts";
 import type { RangeParticipant } from "../../fence/participant.ts";
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { KnownKeyspaces } from "../known-keyspaces.ts";
+import type { PollMemory } from "./drain.ts";
 import { FlushPace } from "./flush-pace.ts";
 import { HandOver, type HandOverParts } from "./hand-over.ts";
 import { LeasedRange } from "./leased-range.ts";
@@ -34,7 +35,7 @@ const RELOAD_AGAIN_MS = 2_000;
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
-export interface RangeTableParts extends Omit<HandOverParts, "pace"> {
+export interface RangeTableParts extends Omit<HandOverParts, "pace" | "polls"> {
   /** How long `releasing` listeners get. */
   readonly releaseMs: number;
   readonly flushConcurrency?: number | undefined;
@@ -48,6 +49,7 @@ export interface RangeTableParts extends Omit<HandOverParts, "pace"> {
 
 export class RangeTable extends RangeIndex implements RangeEntries {
   readonly pace: FlushPace;
+  readonly polls: PollMemory = { heldUpAtMs: -Infinity };
   /** The ids of the granted ranges that are not ready or have failed, each with the time since. */
   readonly unsettled: Map<string, number> = new Map();
   /** The node is releasing its last ranges, and acquires no new ones. */
@@ -64,7 +66,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     this.#parts = parts;
     this.pace = new FlushPace(parts, parts.releaseMs);
     this.pace.atOnce = parts.flushConcurrency;
-    this.#handOverParts = { ...parts, pace: this.pace };
+    this.#handOverParts = { ...parts, pace: this.pace, polls: this.polls };
   }
 
   add(participant: RangeParticipant): void {

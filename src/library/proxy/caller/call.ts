@@ -15,8 +15,13 @@ import { hasBody, OWNER_HEADER } from "../headers.ts";
 import { ReplayBody, type ReplayBudget } from "./replay-body.ts";
 import { Reply } from "./reply.ts";
 
-/** A request that makes its service crash must not be carried to every owner in turn. */
 export const REPEATS_MAX = 3;
+/** A request that makes its service crash must not be carried to every owner in turn (law 44). */
+const DEATHS_MAX = 2;
+/** The `cause` with which an owner sends a read back unanswered, for a planned change. */
+export const MOVED = "moved";
+/** The `cause` with which an owner reports a request that was cut without a plan. */
+export const BROKEN = "broken";
 /** RFC 9110 §9.2.2. */
 const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
   "GET",
@@ -39,6 +44,8 @@ export interface Incoming {
 /** What a call and its proxy can ask of the leg that is under way. */
 export interface OpenLeg {
   readonly isStream: boolean;
+  /** Another node has taken the request. */
+  readonly isServedElsewhere?: boolean;
   /** Called ten times a second, in place of a timer for each request. */
   look(): void;
   onCallerGone(): void;
@@ -75,11 +82,18 @@ export class Call {
   isClosed = false;
   /** A leg has failed after it may have reached a service. */
   mayHaveRun = false;
+  /** A service has had the request, and a planned change has taken it away unanswered. */
+  wasMoved = false;
   failure: Signal | undefined;
   /** Sends the rejection with which middleware in front of the owner has answered the last leg. */
   passRejection: (() => void) | undefined;
   readonly #onEnded: () => void;
   #brokenRuns = 0;
+  #deaths = 0;
+  /** The last run broke off, and it is not known yet whether its instance has died. */
+  #isSuspect = false;
+  /** The epoch under which the last leg was sent. */
+  #epoch = 0;
   /** How often the owner of this epoch has answered without a node's mark. */
   #strays: { readonly epoch: number; readonly count: number } | undefined;
   #hopeless: AbortController | undefined;
@@ -110,8 +124,18 @@ export class Call {
     return this.isIdChosen || !isReadMethod(this.method);
   }
 
+  /** Whether a planned change may have it repeated. An owner cannot tell if a body was kept. */
+  get isMovable(): boolean {
+    return this.body === undefined && isReadMethod(this.method);
+  }
+
+  /** It was running at two deaths, and so may be their cause. */
+  get isDeadly(): boolean {
+    return this.#deaths >= DEATHS_MAX;
+  }
+
   get maySend(): boolean {
-    if (this.isClosed || this.body?.isReplayable === false) return false;
+    if (this.isClosed || this.isDeadly || this.body?.isReplayable === false) return false;
     return !this.mayHaveRun || (this.isIdempotent && this.#brokenRuns <= REPEATS_MAX);
   }
 
@@ -132,8 +156,17 @@ export class Call {
     return headers;
   }
 
+  /** To be called before each leg with a key. It may show that no further leg is allowed. */
+  noteEpoch(epoch: number): void {
+    if (epoch > this.#epoch) this.#noteInstanceGone();
+    this.#epoch = epoch;
+  }
+
   noteRefusal(signal: Signal): Signal {
-    this.hasMetEarlier ||= signal.refusal.metadata["cause"] === STILL_RUNNING;
+    const { cause, connected } = signal.refusal.metadata;
+    this.hasMetEarlier ||= cause === STILL_RUNNING;
+    if (cause === MOVED) [this.wasMoved, this.#isSuspect] = [true, false];
+    else if (cause === "unready" || connected === "false") this.#noteInstanceGone();
     return (this.failure = signal);
   }
 
@@ -142,7 +175,10 @@ export class Call {
     this.noteRefusal(signal);
     if (reasonRow(signal.refusal.reason).outcome === "unknown") {
       // An owner announces only repeats at once, so the first failure always counts.
-      if (signal.isAnswered || wasAccepted || !this.mayHaveRun) this.#brokenRuns++;
+      if (signal.isAnswered || wasAccepted || !this.mayHaveRun) {
+        this.#brokenRuns++;
+        this.#isSuspect = !signal.isAnswered || signal.refusal.metadata["cause"] === BROKEN;
+      }
       this.mayHaveRun = true;
     }
     if (!this.maySend) this.#hopeless?.abort();
@@ -174,6 +210,16 @@ export class Call {
     if (this.leg === undefined) this.#end();
     else this.leg.onCallerGone();
     this.#hopeless?.abort();
+  }
+
+  /**
+   * A crash looks like a keep-alive connection that was closed as we used it. So a broken run
+   * counts as a death only when its instance then cannot be reached, or has lost the key.
+   */
+  #noteInstanceGone(): void {
+    if (!this.#isSuspect) return;
+    this.#isSuspect = false;
+    if (++this.#deaths >= DEATHS_MAX) this.#hopeless?.abort();
   }
 
   #end(): void {

@@ -23,6 +23,11 @@ export class OpenCalls {
     this.#budget = { bodyBytesMax, usedBytes: 0 };
   }
 
+  /** Whether some call only passes through, to a node that is serving it. */
+  get isRelaying(): boolean {
+    return this.all.toArray().some(({ leg }) => leg?.isServedElsewhere === true);
+  }
+
   open(incoming: Incoming): Call {
     const call = new Call(incoming, this.#budget, () => {
       link.remove();
