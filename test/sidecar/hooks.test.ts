@@ -33,7 +33,7 @@ async function setUp(hookTimeoutMs = 60_000) {
       drainMs: 10_000,
       id: "a",
       keyspace: "t",
-      upstream: service.address,
+      upstream: service,
       hooksPath: "/hooks",
       hookTimeoutMs,
       health: { onAnswer: () => {}, onError: () => {} },

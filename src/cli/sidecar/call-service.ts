@@ -7,14 +7,20 @@ import { type IncomingMessage, request, type RequestOptions } from "node:http";
 import { finished } from "node:stream/promises";
 import { splitAddress } from "../../directory/server/config/schema.ts";
 
+/** Where the service listens. One that the sidecar runs may have another port after a restart. */
+export interface Upstream {
+  /** host:port. */
+  readonly address: string;
+}
+
 /** Resolves when the whole response has arrived, and discards its body. */
 export function callService(
-  upstream: string,
+  { address }: Upstream,
   options: Pick<RequestOptions, "method" | "path" | "headers" | "signal">,
   body?: string,
 ): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    request({ ...splitAddress(upstream), ...options, agent: false }, (response) => {
+    request({ ...splitAddress(address), ...options, agent: false }, (response) => {
       finished(response.resume()).then(() => resolve(response), reject);
     })
       .on("error", reject)

@@ -17,7 +17,7 @@ import type {
   Reshaped,
 } from "../../library/fence/participant.ts";
 import { systemTimers } from "../../directory/server/transport/system.ts";
-import { callService } from "./call-service.ts";
+import { callService, type Upstream } from "./call-service.ts";
 import { HOOKS_AT_ONCE } from "./limits.ts";
 import type { ServiceHealth, ServiceState } from "./service-health.ts";
 import { SpanQueue } from "./span-queue.ts";
@@ -47,7 +47,7 @@ const EVERYTHING: RangeFields = { rangeId: "", span: WHOLE_SPAN, epoch: 0, epoch
 export interface HooksOptions {
   readonly id: string;
   readonly keyspace: string;
-  readonly upstream: string;
+  readonly upstream: Upstream;
   readonly hooksPath: string;
   readonly hookTimeoutMs: number;
   readonly drainMs: number;

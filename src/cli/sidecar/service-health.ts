@@ -10,7 +10,7 @@ import { toError } from "../../library/errors.ts";
 import { limited, linkAborts, sleep, Waker } from "../../library/client/wait.ts";
 import { splitAddress } from "../../directory/server/config/schema.ts";
 import { systemTimers } from "../../directory/server/transport/system.ts";
-import { callService } from "./call-service.ts";
+import { callService, type Upstream } from "./call-service.ts";
 
 const PROBE_EVERY_MS = 1_000;
 const PROBE_UNREADY_EVERY_MS = 250;
@@ -23,7 +23,7 @@ const ABSENT: readonly unknown[] = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH
 export type ServiceState = "ready" | "unready" | "silent" | "gone";
 
 export interface ServiceHealthOptions {
-  readonly upstream: string;
+  readonly upstream: Upstream;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
   /** A longer timeout for the moment. A single-threaded service is silent while it flushes. */
@@ -33,16 +33,27 @@ export interface ServiceHealthOptions {
   readonly signal: AbortSignal;
 }
 
-export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] }> {
+interface HealthEvents {
+  change: [state: ServiceState];
+  /** `hang` has changed. */
+  hang: [];
+}
+
+export class ServiceHealth extends EventEmitter<HealthEvents> {
   /** Undefined until the first probe has ended. */
   state: ServiceState | undefined;
   /** Undefined while the service is ready. */
   problem: string | undefined = "the service has not answered yet";
+  /** Without a health path: why the service looks hung. It may only be busy, so it stays ready. */
+  hang: string | undefined;
   readonly #options: ServiceHealthOptions;
   readonly #portWaker = new Waker();
   readonly #pathWaker = new Waker();
   #answeredAtMs = 0;
   #instance: string | undefined;
+  /** Some servers never close a connection that has brought no request. */
+  #closesProbes = false;
+  #isAbsent = false;
 
   constructor(options: ServiceHealthOptions) {
     super();
@@ -64,7 +75,23 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
   /** The service has answered a request or a hook. */
   readonly onAnswer = (): void => {
     this.#answeredAtMs = performance.now();
+    if (this.hang !== undefined) this.#noteHang(undefined);
   };
+
+  /** The sidecar's own child is not listening, so whatever answers at its address is not it. */
+  onAbsent(problem: string): void {
+    this.#isAbsent = false;
+    this.#become("gone", problem);
+    this.#isAbsent = true;
+    this.#instance = undefined;
+  }
+
+  /** The child has opened its port. */
+  onPresent(): void {
+    this.#isAbsent = false;
+    if (this.#options.healthPath === undefined) this.#become("ready");
+    this.#pathWaker.wake();
+  }
 
   /** A request or a hook has failed. One broken connection proves nothing, so probes decide. */
   readonly onError = (error: unknown): void => {
@@ -76,7 +103,7 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
   async #repeat(waker: Waker, everyMs: number, probe: () => Promise<void>): Promise<void> {
     const { signal } = this.#options;
     while (!signal.aborted) {
-      await probe();
+      if (!this.#isAbsent) await probe();
       await sleep(systemTimers, PROBE_GAP_MS, signal);
       const delayMs = this.state === "ready" ? everyMs : Math.min(everyMs, PROBE_UNREADY_EVERY_MS);
       await waker.pause(systemTimers, delayMs, signal);
@@ -86,14 +113,28 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
   /** Waits for the service to close too, so that probes do not fill a busy service's backlog. */
   async #probePort(): Promise<void> {
     const { healthPath, signal, upstream } = this.#options;
-    const socket = connect(splitAddress(upstream), () => {
+    const startMs = performance.now();
+    const socket = connect(splitAddress(upstream.address), () => {
       socket.resume().end();
       if (healthPath === undefined) this.#become("ready");
     });
     socket.on("error", (error) => this.#noteAbsence(error));
     const closed = new Promise((resolve) => socket.once("close", resolve));
-    await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
+    const { kind } = await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
+    this.#closesProbes ||= socket.readableEnded;
     socket.destroy();
+    if (kind === "answered") return this.#noteHang(undefined);
+    // A stall of this process would pass for the service's silence.
+    const isOnTime = performance.now() - startMs < PORT_PATIENCE_MS + PROBE_EVERY_MS;
+    const isSilent = kind === "timedOut" && isOnTime && this.#answeredAtMs < startMs;
+    if (isSilent && this.#closesProbes && healthPath === undefined && this.state === "ready")
+      this.#noteHang(`the service has read no connection for ${PORT_PATIENCE_MS} ms or more`);
+  }
+
+  #noteHang(hang: string | undefined): void {
+    if (hang === this.hang) return;
+    this.hang = hang;
+    this.emit("hang");
   }
 
   async #probePath(path: string): Promise<void> {
@@ -140,12 +181,12 @@ export class ServiceHealth extends EventEmitter<{ change: [state: ServiceState] 
     const codes = errors.map((one) => (one as NodeJS.ErrnoException).code);
     const code = codes.find((one) => ABSENT.includes(one));
     if (code === undefined) return false;
-    this.#become("gone", `nothing listens at ${this.#options.upstream} (${code})`);
+    this.#become("gone", `nothing listens at ${this.#options.upstream.address} (${code})`);
     return true;
   }
 
   #become(state: ServiceState, problem?: string): void {
-    if (this.#options.signal.aborted) return;
+    if (this.#options.signal.aborted || this.#isAbsent) return;
     this.problem = problem;
     if (state === this.state) return;
     this.state = state;

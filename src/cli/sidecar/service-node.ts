@@ -1,25 +1,37 @@
 /**
- * A storage node on behalf of an HTTP service. It joins once the service answers, and a range is
- * healthy while the service is ready and knows of that range.
+ * A storage node on behalf of an HTTP service, which it may also run. It joins once the service
+ * answers, and a range is healthy while the service is ready and knows of that range.
  */
 
 import { once } from "node:events";
 import { toError } from "../../library/errors.ts";
 import { LEAVE_MS } from "../../library/node/join-options.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
+import { OWN_SERVICE, upstreamSender } from "../../library/proxy/service/upstream.ts";
 import type { JoinOptions, ProxyListener, ShardingOptions } from "../../index.ts";
 import { LogLimit } from "../../directory/net/log-limit.ts";
 import type { Logger } from "../../directory/replica/ports.ts";
-import { systemClock } from "../../directory/server/transport/system.ts";
+import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
+import type { Upstream } from "./call-service.ts";
+import type { Command } from "./child/process-group.ts";
+import { Supervisor } from "./child/supervisor.ts";
 import { Hooks } from "./hooks.ts";
+import { MemoryGuard } from "./memory/memory-guard.ts";
+import { MEMORY_RULES, type MemoryMode, memoryModeOf } from "./memory/modes.ts";
 import type { Backend } from "./process.ts";
-import { ServiceHealth } from "./service-health.ts";
+import { ServiceHealth, type ServiceState } from "./service-health.ts";
 import type { ServiceFacts } from "./surface.ts";
+
+/** A planned restart counts as a fault after this time, and three times that of the first start. */
+const RESTART_MS = 30_000;
 
 export interface ServiceNodeOptions {
   readonly id: string;
   readonly routing: ShardingOptions;
-  readonly upstream: string;
+  /** host:port. It is needed unless there is a command. */
+  readonly upstream?: string | undefined;
+  readonly command?: Command | undefined;
+  readonly keepMemory?: boolean | undefined;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
   readonly hooksPath?: string | undefined;
@@ -29,7 +41,10 @@ export interface ServiceNodeOptions {
   readonly logger: Logger;
   /** Ends the wait for the service. */
   readonly signal: AbortSignal;
-  /** Runs first, so that a wrong keyspace is reported even while the service is down. */
+  /**
+   * Runs first, so that a wrong keyspace is reported even while the service is down. Resolves to
+   * true if it has created the keyspace.
+   */
   readonly check: () => Promise<unknown>;
   /** Resolves to undefined if the signal came first. */
   readonly join: (options: Omit<JoinOptions, "address">) => Promise<StorageNode | undefined>;
@@ -39,76 +54,96 @@ export class ServiceNode implements Backend {
   readonly failed: Promise<Error>;
   readonly #options: ServiceNodeOptions;
   readonly #left = new AbortController();
+  readonly #mode: MemoryMode;
+  readonly #supervisor: Supervisor | undefined;
+  readonly #upstream: Upstream;
   readonly #health: ServiceHealth;
+  readonly #guard: MemoryGuard;
   #hooks: Hooks | undefined;
   #node: StorageNode | undefined;
+  /** Why the service that this sidecar runs is down, from its crash until it is ready again. */
+  #crash: string | undefined;
+  #firstStartMs = 0;
+  #restartTimer: NodeJS.Timeout | undefined;
   #fail: (error: Error) => void = () => {};
 
   constructor(options: ServiceNodeOptions) {
-    const { hooksPath, logger, upstream } = options;
-    const watchesRestarts = hooksPath !== undefined;
-    const patienceMs = (): number => (this.#hooks?.flushCount ? options.drainMs : 0);
-    const health = new ServiceHealth({
-      ...options,
-      patienceMs,
-      watchesRestarts,
-      signal: this.#left.signal,
-    });
+    const { command, drainMs, hooksPath, logger } = options;
     this.failed = new Promise((resolve) => (this.#fail = resolve));
     this.#options = options;
-    this.#health = health;
-    health.on("change", (state) => {
-      if (state === "ready") logger.info("serviceReady", { upstream });
-      else logger.warn("waitingForService", { problem: health.problem });
-      if (this.#node === undefined) return;
-      this.#hooks?.onService(state);
-      this.#node.checkHealth();
+    this.#mode = memoryModeOf(options);
+    this.#supervisor =
+      command &&
+      new Supervisor({
+        command,
+        upstream: options.upstream,
+        stopMs: drainMs,
+        logger,
+        onListening: () => health.onPresent(),
+        onDown: (crash) => this.#onDown(crash),
+        onCrashEnded: () => this.#onCrashEnded(),
+      });
+    const upstream = (this.#upstream = this.#supervisor ?? { address: options.upstream ?? "" });
+    const health: ServiceHealth = (this.#health = new ServiceHealth({
+      ...options,
+      upstream,
+      patienceMs: () => (this.#hooks?.flushCount ? drainMs : 0),
+      watchesRestarts: hooksPath !== undefined,
+      signal: this.#left.signal,
+    }));
+    this.#guard = new MemoryGuard({
+      ...options,
+      upstream,
+      mode: this.#mode,
+      timers: systemTimers,
+      send: upstreamSender({
+        onUpstreamError: health.onError,
+        onUpstreamResponse: health.onAnswer,
+      }),
+      restart: () => this.#restart(),
     });
+    if (command !== undefined) health.onAbsent("the service is starting");
+    health.on("change", (state) => this.#onHealth(state)).on("hang", () => this.#onHang());
   }
 
   async start(): Promise<ProxyListener | undefined> {
-    const { check, hooksPath, id, join, routing, signal, upstream } = this.#options;
-    const health = this.#health;
-    await check();
+    const { check, hooksPath, id, join, logger, routing, signal } = this.#options;
+    const [health, guard] = [this.#health, this.#guard];
+    const isCreated = (await check()) === true;
+    if (signal.aborted) return undefined;
+    logger.info("starting", { memory: this.#mode, rule: MEMORY_RULES[this.#mode] });
+    if (isCreated) logger.info("keyspaceCreated", { keyspace: routing.keyspace });
+    const startMs = performance.now();
+    await this.#supervisor?.start();
     void health.run();
     while (health.state !== "ready" && !signal.aborted) {
       await once(health, "change", { signal }).catch(() => {});
     }
     if (signal.aborted) return undefined;
+    this.#firstStartMs = performance.now() - startMs;
     const node = await join({
       id,
       keyspaces: [routing.keyspace],
       leaveOnSignals: false,
       leaveTimeoutMs: Math.max(LEAVE_MS, 2 * this.#options.drainMs),
       isHealthy: ({ rangeId }) =>
-        health.state === "ready" && this.#hooks?.isUnheard(rangeId) !== true,
+        this.#problem === undefined && this.#hooks?.isUnheard(rangeId) !== true,
     });
     if (node === undefined) return undefined;
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
+    this.#report();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
     if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
-    return node.proxy({
-      ...routing,
-      upstream,
-      privatePath: hooksPath,
-      onUpstreamError: health.onError,
-      onUpstreamResponse: health.onAnswer,
-    });
-  }
-
-  #addHooks(node: StorageNode, hooksPath: string): void {
-    const { logger, routing } = this.#options;
-    const [health, log] = [this.#health, new LogLimit(logger, systemClock)];
-    const warn = (error: unknown): void =>
-      log.warn("hookFailed", "", { problem: toError(error).message });
-    const options = { ...this.#options, keyspace: routing.keyspace, hooksPath, health, warn };
-    StorageNode.add(node, (ranges) => (this.#hooks = new Hooks(options, ranges)));
-    this.#hooks?.onService(health.state ?? "gone");
+    else if (this.#mode !== "keep") StorageNode.add(node, () => guard);
+    const own = { upstream: this.#upstream.address, [OWN_SERVICE]: guard.requests };
+    return node.proxy({ ...routing, ...own, privatePath: hooksPath });
   }
 
   facts(): ServiceFacts {
     return {
-      problem: this.#health.problem,
+      problem: this.#problem,
+      isHung: this.#health.hang !== undefined,
+      restarts: { crash: this.#supervisor?.crashCount ?? 0, return: this.#guard.restartCount },
       ranges: () => this.#node?.ranges() ?? [],
       hooks: this.#hooks?.counts ?? { ok: 0, failed: 0 },
     };
@@ -116,7 +151,85 @@ export class ServiceNode implements Backend {
 
   async leave(): Promise<void> {
     await this.#node?.leave();
-    this.#left.abort();
     this.#hooks?.onService("gone");
+  }
+
+  /** Stops the service. Until the port has closed, requests without a key still need it. */
+  async close(): Promise<void> {
+    this.#left.abort();
+    clearTimeout(this.#restartTimer);
+    await this.#supervisor?.stop();
+  }
+
+  /** If a planned restart were a fault, ranges would leave, and restart their next owner too. */
+  get #problem(): string | undefined {
+    return this.#guard.isReplacing ? undefined : this.#health.problem;
+  }
+
+  #addHooks(node: StorageNode, hooksPath: string): void {
+    const { logger, routing } = this.#options;
+    const [health, log] = [this.#health, new LogLimit(logger, systemClock)];
+    const warn = (error: unknown): void =>
+      log.warn("hookFailed", "", { problem: toError(error).message });
+    const own = { keyspace: routing.keyspace, upstream: this.#upstream, hooksPath, health, warn };
+    const options = { ...this.#options, ...own };
+    StorageNode.add(node, (ranges) => (this.#hooks = new Hooks(options, ranges)));
+    this.#hooks?.onService(health.state ?? "gone");
+  }
+
+  #restart(): void {
+    const { drainMs, logger } = this.#options;
+    const limitMs = drainMs + Math.max(RESTART_MS, 3 * this.#firstStartMs);
+    this.#supervisor?.restart();
+    this.#restartTimer = setTimeout(() => {
+      if (!this.#guard.isReplacing) return;
+      logger.warn("waitingForService", { problem: this.#health.problem });
+      this.#guard.onDown();
+      this.#node?.checkHealth();
+    }, limitMs).unref();
+  }
+
+  #onDown(crash: string | undefined): void {
+    if (crash !== undefined) {
+      this.#crash = crash;
+      this.#guard.onDown();
+      this.#report();
+    }
+    this.#health.onAbsent(crash ?? "the service is restarting");
+    this.#node?.checkHealth();
+  }
+
+  #onCrashEnded(): void {
+    const node = this.#node;
+    if (node !== undefined) StorageNode.faults(node).onEnded((ids) => node.seat.release(ids));
+  }
+
+  #onHealth(state: ServiceState): void {
+    const { logger } = this.#options;
+    if (state === "ready") {
+      logger.info("serviceReady", { upstream: this.#upstream.address });
+      clearTimeout(this.#restartTimer);
+      this.#crash = undefined;
+      this.#guard.onReady();
+      this.#report();
+    } else if (this.#crash === undefined && !this.#guard.isReplacing)
+      logger.warn("waitingForService", { problem: this.#health.problem });
+    if (this.#node === undefined) return;
+    this.#hooks?.onService(state);
+    this.#node.checkHealth();
+  }
+
+  #onHang(): void {
+    const [{ logger }, problem] = [this.#options, this.#health.hang];
+    const remedy = "give --health-path, so that the ranges of a hung service go to another";
+    if (problem === undefined) logger.info("serviceAnswers");
+    else logger.warn("serviceHung", { problem, remedy });
+    this.#report();
+  }
+
+  #report(): void {
+    const why = this.#crash ?? this.#health.hang;
+    const fault = why === undefined ? undefined : { why, isCrash: this.#crash !== undefined };
+    if (this.#node !== undefined) StorageNode.faults(this.#node).set(fault);
   }
 }

@@ -12,6 +12,8 @@ import { type RangeFields, rangeToJson } from "./hooks.ts";
 
 export interface ServiceFacts {
   readonly problem: string | undefined;
+  readonly isHung: boolean;
+  readonly restarts: Readonly<Record<"crash" | "return", number>>;
   readonly ranges: () => readonly RangeFields[];
   readonly hooks: Readonly<Record<"ok" | "failed", number>>;
 }
@@ -86,6 +88,17 @@ const SIDECAR_SERIES: readonly Series<ServiceFacts>[] = [
   single("sidecar_service_ready", "1 while the service passes its health check.", ({ problem }) =>
     Number(problem === undefined),
   ),
+  single(
+    "sidecar_service_hung",
+    "1 while a service without a health path reads no connections.",
+    ({ isHung }) => Number(isHung),
+  ),
+  {
+    name: "cadastre_sidecar_restarts_total",
+    type: "counter",
+    help: "Ends of the service that the sidecar runs, by a crash or because keys came back (return).",
+    samples: ({ restarts }) => byLabel("cause", restarts, {}),
+  },
   single("sidecar_ranges", "Ranges that the sidecar owns.", ({ ranges }) => ranges().length),
   {
     name: "cadastre_sidecar_hooks_total",

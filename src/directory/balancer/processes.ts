@@ -1,7 +1,8 @@
 /**
  * The runs of storage nodes' processes, as one shard sees them. A run begins with a session, and
  * ends cleanly or by a crash. A process that loses its leases and then renews again begins a new
- * run: to its ranges, a long pause is the same as a crash.
+ * run: to its ranges, a long pause is the same as a crash. So is the crash of a service that runs
+ * in another process than its node, of which only the leader hears.
  */
 
 import type { Incarnation, Revision } from "../../common/base/brands.ts";
@@ -49,6 +50,8 @@ export interface Run {
   farewellAtMs: number;
   /** The log time at which a newer process of its node was found registered. */
   replacedAtMs: number | undefined;
+  /** Set if its service has crashed. The next run begins at this time, unless a report defers it. */
+  downUntilMs: number | undefined;
   isOver: boolean;
 }
 
@@ -71,6 +74,18 @@ export class Processes {
     return run?.incarnation === incarnation && hasSaidFarewell(run);
   }
 
+  /** A report says that the node's service is down, which holds for `forMs`, or that it is up. */
+  noteService(
+    { incarnation, nodeId }: Pick<Run, "incarnation" | "nodeId">,
+    forMs: number | undefined,
+    nowMs: number,
+  ): void {
+    const run = this.runs.get(nodeId);
+    if (run?.incarnation !== incarnation || (forMs ?? run.downUntilMs) === undefined) return;
+    if (run.downUntilMs === undefined) run.aliveAtMs = nowMs;
+    run.downUntilMs = nowMs + (forMs ?? 0);
+  }
+
   /** The first of two steps. `events` are those since the last call. */
   noteEvents({ logTimeMs, nowMs, root }: Moment, events: readonly ShardEvent[]): void {
     const lagMs = nowMs - logTimeMs;
@@ -90,14 +105,18 @@ export class Processes {
     const { nowMs, shard } = moment;
     for (const run of this.runs.values()) {
       const session = sessionOf(shard, run);
-      if (session !== undefined && readSession(run, session, nowMs) && run.isOver)
-        this.runs.delete(run.nodeId);
+      if (session === undefined) continue;
+      const { downUntilMs } = run;
+      const isAlive =
+        downUntilMs === undefined ? readSession(run, session, nowMs) : nowMs >= downUntilMs;
+      if (isAlive && run.isOver) this.runs.delete(run.nodeId);
     }
     const losses = this.#losses(moment, events);
     const endings: Ending[] = [];
     for (const run of this.runs.values()) {
-      if (run.isOver || (sessionOf(shard, run) !== undefined && !losses.has(run))) continue;
-      const isClean = hasSaidFarewell(run) || wasClosed(moment, run);
+      const isDown = run.downUntilMs !== undefined;
+      if (run.isOver || (sessionOf(shard, run) && !losses.has(run) && !isDown)) continue;
+      const isClean = !isDown && (hasSaidFarewell(run) || wasClosed(moment, run));
       const runs = isClean ? [run] : this.#dyingWith(moment, run);
       for (const one of runs) one.isOver = true;
       endings.push({ runs, isClean, losses: runs.flatMap((one) => losses.get(one) ?? []) });
@@ -116,13 +135,15 @@ export class Processes {
     const losses = new Map<Run, ShardEvent[]>();
     for (const event of events) {
       const { cause, changes, keyspaceId } = event;
-      const [first] = cause === "expired" || cause === "restarted" ? changes : [];
+      const isRelease = cause === "released";
+      const [first] = cause === "expired" || cause === "restarted" || isRelease ? changes : [];
       const owner = first?.before?.owner;
       const run = owner && this.runs.get(owner.nodeId);
-      if (!run || run.incarnation !== owner.incarnation || changes.nodeIds === undefined) continue;
+      if (!run || run.incarnation !== owner.incarnation) continue;
+      if (isRelease ? run.downUntilMs === undefined : changes.nodeIds === undefined) continue;
       const leaseMs = shard.keyspaces.get(keyspaceId)?.terms.leaseDurationMs ?? Infinity;
       const isSilent = shard.timeMs - run.renewedAtMs >= leaseMs;
-      if (isSilent || sessionOf(shard, run) === undefined)
+      if (isRelease || isSilent || sessionOf(shard, run) === undefined)
         losses.set(run, [...(losses.get(run) ?? []), event]);
     }
     return losses;
@@ -174,6 +195,7 @@ function newRun(moment: Moment, session: Session): Run {
     isLeaving: false,
     farewellAtMs: -Infinity,
     replacedAtMs: undefined,
+    downUntilMs: undefined,
     isOver: false,
   };
   readRegistry(run, moment.root, moment);

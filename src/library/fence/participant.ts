@@ -6,6 +6,7 @@
 import type { Epoch } from "../../common/base/brands.ts";
 import type { Bytes } from "../../common/base/bytes.ts";
 import type { Span } from "../../common/base/span.ts";
+import type { RangeRecord } from "../../common/wire/api.ts";
 import type { FenceToken } from "./guard/admission.ts";
 
 /** A range that a storage node or a worker owns. */
@@ -48,6 +49,8 @@ export type Reshaped<T> = Readonly<Record<"before" | "after", T[]>>;
 export interface RangeParticipant {
   // These run inside a step of the seat, so they must neither throw nor call the seat.
 
+  /** The range has been granted. This node has yet to accept it. */
+  onGranted?(record: RangeRecord): void;
   /** The range has been accepted, or its lease has begun or ended here. */
   onLease?(entry: ParticipantEntry, lease: "accepted" | "held" | "lapsed"): void;
   /** A split or merge has put the entries `after` in the place of those `before`. */

@@ -44,6 +44,7 @@ import type {
 } from "../proxy/options.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
+import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
 import type { NodeEvents } from "./ranges/participants.ts";
@@ -130,6 +131,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   /** Adds a participant. It is static, because applications never see the class. */
   static add(node: StorageNode, participant: (ranges: RangeTable) => RangeParticipant): void {
     node.#parts.life.ranges.add(participant(node.#parts.life.ranges));
+  }
+
+  /** For a sidecar, whose service can fail without it. */
+  static faults(node: StorageNode): ServiceFaults {
+    return node.#parts.life.faults;
   }
 
   /**

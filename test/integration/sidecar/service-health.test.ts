@@ -9,7 +9,7 @@ import {
 } from "../../../src/cli/sidecar/service-health.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 
-function watch({ address: upstream }: Service, options: Partial<ServiceHealthOptions> = {}) {
+function watch(upstream: Service, options: Partial<ServiceHealthOptions> = {}) {
   const stop = new AbortController();
   const defaults = { upstream, healthTimeoutMs: 60_000, watchesRestarts: true };
   const health = new ServiceHealth({ ...defaults, ...options, signal: stop.signal });

@@ -34,6 +34,7 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         ),
         unready: few(fc.record({ ...held, why: name, isSlow: flag })),
         handOvers: few(fc.record({ askId: count, state })),
+        serviceFault: fc.option(fc.record({ why: name, isCrash: flag }), { nil: undefined }),
       }),
       answer: fc.record({
         header,

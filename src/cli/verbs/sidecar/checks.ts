@@ -10,8 +10,31 @@ import { checkLabels } from "../directory/nodes.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import type { SidecarFlags } from "./flags.ts";
 
-export function checkSidecarFlags(flags: SidecarFlags): void {
+/** A stray word, as from a flag with a space in its value, must not be run as a program. */
+export function checkCommand(command: readonly string[], argv: readonly string[]): void {
+  const [program] = command;
+  if (program === undefined) return;
+  if (!argv.includes("--") || command.length > argv.length - argv.indexOf("--") - 1) {
+    throw usageError(
+      `too many arguments for 'sidecar': ${JSON.stringify(program.slice(0, 60))}`,
+      "put the service's command last, after --",
+    );
+  }
+  if (program === "") throw usageError("the service's command is empty", "give a program after --");
+  if (process.platform === "win32") {
+    const remedy = "start the service yourself, and give --upstream";
+    throw usageError("a sidecar cannot run its service on Windows", remedy);
+  }
+}
+
+export function checkSidecarFlags(flags: SidecarFlags, hasCommand: boolean): void {
   const { advertise, hooksPath, http, label = {}, listen, upstream } = flags;
+  if (upstream === undefined && !hasCommand) {
+    throw usageError(
+      "the sidecar has no service",
+      "give its command after --, or the address of a running one with --upstream",
+    );
+  }
   if (isWildcard(advertise ?? listen)) {
     throw usageError(
       `other sidecars cannot dial ${advertise ?? listen}`,
@@ -19,7 +42,7 @@ export function checkSidecarFlags(flags: SidecarFlags): void {
     );
   }
   for (const [name, own] of Object.entries({ listen, advertise, http })) {
-    if (own === undefined || !reaches(upstream, own)) continue;
+    if (own === undefined || upstream === undefined || !reaches(upstream, own)) continue;
     throw usageError(
       `--upstream ${upstream} is the sidecar's own --${name}`,
       "give the service and the sidecar different ports",
@@ -37,9 +60,9 @@ export function checkSidecarFlags(flags: SidecarFlags): void {
   checkLabels(label, "--label");
 }
 
-export function missingKeyspace(name: string): CliError {
+export function missingKeyspace(name: string, isDenied = false): CliError {
   return new CliError({
-    message: `keyspace ${name} does not exist`,
+    message: `keyspace ${name} does not exist${isDenied ? ", and a node may not create it" : ""}`,
     remedy: `create it with ${createCommand(name)}`,
     exit: EXIT.notFound,
   });

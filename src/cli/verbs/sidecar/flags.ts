@@ -33,7 +33,8 @@ export interface FrontFlags extends KeyFlags {
 }
 
 export interface SidecarFlags extends FrontFlags {
-  readonly upstream: string;
+  readonly upstream?: string;
+  readonly keepMemory?: boolean;
   readonly advertise?: string;
   readonly dataDir?: string;
   readonly healthPath?: string;

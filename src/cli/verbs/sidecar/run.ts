@@ -2,15 +2,11 @@
 // the stop signals and a connection to the cluster, for which it waits.
 import path from "node:path";
 import { ListenError } from "../../../directory/admin/listen-error.ts";
-import { keyspacesByName } from "../../../library/client/shards/keyspace-list.ts";
-import { untilAvailable } from "../../../library/client/until-available.ts";
 import { connect, type Logger } from "../../../index.ts";
 import { loadHttp } from "../../../directory/server/config/load.ts";
 import { createServerLog, type ServerLog } from "../../../directory/server/process/logging.ts";
-import { systemTimers } from "../../../directory/server/transport/system.ts";
 import { type Backend, runFront } from "../../sidecar/process.ts";
 import { ServiceNode } from "../../sidecar/service-node.ts";
-import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { CliContext } from "../../context.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { NodeStart } from "../node/node-start.ts";
@@ -18,12 +14,16 @@ import { dataFailure } from "../node/run-node.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 import { whenReplaced } from "./replaced-cluster.ts";
 import { tuneEngine } from "../../process/engine.ts";
-import { checkServable, missingKeyspace } from "./checks.ts";
+import { checkServable } from "./checks.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
 import { joinSidecar } from "./join.ts";
 import { keySourceOf } from "./key-source.ts";
+import { readKeyspace } from "./keyspace.ts";
 import type { Parts } from "./parts.ts";
 import { portTlsOf, tlsModeOf } from "./port-security.ts";
+
+/** `close` comes last, when the port has closed and no request is left for the service. */
+type ClosingBackend = Backend & { close?(): Promise<void> };
 
 export function runGateway(
   world: VerbWorld,
@@ -42,8 +42,10 @@ export function runGateway(
 export function runSidecar(
   world: VerbWorld,
   context: CliContext,
-  flags: SidecarFlags & { readonly id: string },
+  flags: SidecarFlags & { readonly id: string; readonly command: readonly string[] },
 ): Promise<void> {
+  const [program, ...args] = flags.command;
+  const { cwd, env } = context;
   return run(world, context, flags, (parts) => {
     const { tls } = parts;
     const node = {
@@ -61,7 +63,12 @@ export function runSidecar(
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
-      check: () => readKeyspace(parts).then((record) => record && checkServable(record)),
+      command: program === undefined ? undefined : { program, args, cwd, env },
+      check: async () => {
+        const found = await readKeyspace(parts, program !== undefined);
+        if (found !== undefined) checkServable(found.record);
+        return found?.isCreated === true;
+      },
       join: (own) => joinSidecar(parts, { ...node, ...own }),
     });
   });
@@ -71,7 +78,7 @@ async function run(
   world: VerbWorld,
   context: CliContext,
   flags: FrontFlags & { readonly id: string },
-  backendOf: (parts: Parts) => Backend,
+  backendOf: (parts: Parts) => ClosingBackend,
 ): Promise<void> {
   const { deadline: deadlineMs, keyspace, maxReplay: maxReplayBytes, maxWaiting } = flags;
   const { drain: drainMs, headerTimeout: headerTimeoutMs, keepAlive: keepAliveMs } = flags;
@@ -92,27 +99,14 @@ async function run(
       const { signal } = interrupt;
       const shared = { logger, signal, tls: portTlsOf({ mode, tls, cadastre }) };
       tuneEngine();
-      await runFront({ ...ports, ...shared }, backendOf({ ...shared, cadastre, start, routing }));
+      const backend = backendOf({ ...shared, cadastre, start, routing });
+      await runFront({ ...ports, ...shared }, backend).finally(() => backend.close?.());
     } catch (error) {
       throw error instanceof ListenError ? new CliError(error) : (dataFailure(error) ?? error);
     } finally {
       await cadastre.close();
       interrupt.dispose();
     }
-  });
-}
-
-/** Waits for the cluster. Resolves to undefined if the process was asked to stop first. */
-function readKeyspace(parts: Parts): Promise<KeyspaceRecord | undefined> {
-  const { cadastre, routing, signal, start } = parts;
-  return start.register(signal, async (waiting) => {
-    const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
-      ...waiting,
-      timers: systemTimers,
-    });
-    const record = records.get(routing.keyspace);
-    if (record === undefined) throw missingKeyspace(routing.keyspace);
-    return record;
   });
 }
 

@@ -24,27 +24,29 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
         .command("sidecar")
         .description("Shard an HTTP service in any language, with a sidecar beside each instance.")
         .argument("<id>", "node id, different for each sidecar", parseName)
+        .argument("[command...]", "after --: the service, which the sidecar then runs")
         .hook("preAction", async (verb) => {
-          const { checkSidecarFlags } = await import("./checks.ts");
-          checkSidecarFlags(verb.opts<SidecarFlags>());
+          const { checkCommand, checkSidecarFlags } = await import("./checks.ts");
+          checkCommand(verb.args.slice(1), Reflect.get(program, "rawArgs") as string[]);
+          checkSidecarFlags(verb.opts<SidecarFlags>(), verb.args.length > 1);
         })
-        .action(async (id: string, flags: SidecarFlags) => {
+        .action(async (id: string, command: string[], flags: SidecarFlags) => {
           const { runSidecar } = await import("./run.ts");
-          await runSidecar(world, context, { ...flags, id });
+          await runSidecar(world, context, { ...flags, id, command });
         });
       addPortFlags(addNodeFlags(addRoutingFlags(sidecar)));
       addExamples(sidecar, [
         {
           run:
             "npx cadastre sidecar a --keyspace tenants --key-path /tenants/:key " +
-            "--listen 127.0.0.1:8001 --upstream 127.0.0.1:3001",
-          does: "by path",
+            "--listen 127.0.0.1:8001 -- python3 app.py",
+          does: "run a service on $PORT, and shard it by path",
         },
         {
           run:
             "npx cadastre sidecar b --keyspace tenants --key-header x-tenant " +
             "--listen 127.0.0.1:8002 --upstream 127.0.0.1:3002",
-          does: "by header",
+          does: "shard a running service by header",
         },
       ]);
     },
@@ -53,7 +55,12 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
 
 function addNodeFlags(sidecar: Command): Command {
   return sidecar
-    .requiredOption("--upstream <host:port>", "address of the service", parseHttpAddress)
+    .option(
+      "--upstream <host:port>",
+      "address of the service (default with a command: a free port, given as $PORT)",
+      parseHttpAddress,
+    )
+    .option("--keep-memory", "do not restart the service when keys come back from another instance")
     .option("--advertise <host:port>", "address for others (default: --listen)", parseHttpAddress)
     .option("--data-dir <dir>", "directory for identity and epochs (default: .cadastre-node-ID)")
     .option("--health-path <path>", "the service's health check (default: its port)", parsePath)

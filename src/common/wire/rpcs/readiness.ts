@@ -6,6 +6,7 @@
 import type { Epoch, GroupId } from "../../base/brands.ts";
 import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
+import { optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, boolOrTrue, enumOf, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
@@ -32,6 +33,13 @@ export interface HandOverProgress {
   readonly state: "waiting" | "ready" | "putOff";
 }
 
+/** A fault of a whole service that runs in another process than its node. */
+export interface ServiceFault {
+  readonly why: string;
+  /** False: it looks hung, but may only be busy. Its ranges are not moved. */
+  readonly isCrash: boolean;
+}
+
 export interface ReportReadinessRequest {
   readonly owner: Owner;
   readonly group: GroupId;
@@ -39,6 +47,7 @@ export interface ReportReadinessRequest {
   readonly keyspaces: readonly KeyspaceReadiness[];
   readonly unready: readonly UnreadyRange[];
   readonly handOvers: readonly HandOverProgress[];
+  readonly serviceFault?: ServiceFault | undefined;
 }
 
 export interface HandOverAsk {
@@ -91,6 +100,7 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
         }),
         { max: ITEMS_MAX },
       ),
+      serviceFault: optional(message({ why: text({ max: WHY_CHARS_MAX }), isCrash: bool })),
     }),
     answer: message({
       header,

@@ -24,6 +24,7 @@ import {
   type RangeReadiness,
   READINESS_TUNING as TUNING,
   type Report,
+  type ServiceFault,
 } from "./types.ts";
 
 const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
@@ -42,6 +43,7 @@ interface Process {
   /** By keyspace id. */
   readonly conditions: Map<number, Condition>;
   lastReport?: { readonly sequence: number; readonly atMs: number };
+  fault?: (ServiceFault & { readonly sinceMs: number }) | undefined;
 }
 
 export class Readiness {
@@ -118,11 +120,10 @@ export class Readiness {
     process.lastReport = { sequence: report.sequence, atMs: nowMs };
     const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     const unready = report.unready.map((one) => ({
-      // The text goes to operators' terminals.
-      one: { ...one, why: one.why.replace(/[\p{Cc}\p{Cf}]/gu, " ") },
+      one: { ...one, why: forTerminals(one.why) },
       record: ownedRecord(shard, session, one),
     }));
-    let hasNews = isFirst;
+    let hasNews = this.#noteFault(source, process, report) || isFirst;
     this.#follow(source, session);
     for (const [keyspaceId, condition] of process.conditions) {
       const named = unready.filter(({ record }) => record?.keyspaceId === keyspaceId);
@@ -144,6 +145,17 @@ export class Readiness {
     }
     const hasAnswers = this.asks.noteReport(report, nowMs);
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
+  }
+
+  /** Returns whether the service has crashed or come back. */
+  #noteFault({ nowMs, observations, shard }: Source, process: Process, report: Report): boolean {
+    const [before, fault] = [process.fault, report.serviceFault];
+    const sinceMs = before?.sinceMs ?? nowMs;
+    process.fault = fault && { ...fault, why: forTerminals(fault.why), sinceMs };
+    const isDown = fault?.isCrash === true;
+    const forMs = isDown ? muteAfterMs(shard.sessions.size) : undefined;
+    observations.processes.noteService(report.owner, forMs, nowMs);
+    return isDown !== (before?.isCrash === true);
   }
 
   /** Brings everything up to date with the shard's state. */
@@ -213,6 +225,11 @@ export class Readiness {
     const fitness = condition.fitness(incomingCount, isListening, source.nowMs);
     if (!this.isReporter(source, nodeId)) return { ...fitness, reportAgeMs: 0 };
     const reportAgeMs = source.nowMs - (process?.lastReport?.atMs ?? -Infinity);
+    const fault = process?.fault;
+    if (fault !== undefined && (fault.isCrash || fitness.state !== "sick")) {
+      const state = fault.isCrash ? "sick" : "slow";
+      return { state, room: 0, isServing: false, reportAgeMs, why: fault.why };
+    }
     if (!isListening || reportAgeMs < Infinity) return { ...fitness, reportAgeMs };
     const state = fitness.state === "ready" ? "unheard" : fitness.state;
     return { ...fitness, reportAgeMs, state, room: 0 };
@@ -251,6 +268,10 @@ export class Readiness {
     conditions.set(keyspaceId, condition);
     return condition;
   }
+}
+
+function forTerminals(text: string): string {
+  return text.replace(/[\p{Cc}\p{Cf}]/gu, " ");
 }
 
 function heldCount({ held }: Session, keyspaceId: number): number {

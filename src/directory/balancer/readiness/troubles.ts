@@ -21,7 +21,7 @@ const OVERDUE_MS = 10_000;
 
 /** Only the shard's leader knows of any. */
 export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): NodeTrouble[] {
-  return [...(readiness?.processes ?? [])].flatMap(([nodeId, { conditions }]) =>
+  return [...(readiness?.processes ?? [])].flatMap(([nodeId, { conditions, fault }]) =>
     [...conditions].flatMap(([keyspaceId, { failing, sickness, unnamedCount }]) => {
       const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
       const ranges = failing.size + unnamedCount;
@@ -30,10 +30,10 @@ export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): Nod
         known !== undefined &&
         keyspaceProfile(root, keyspaceId).policy.placement === "auto" &&
         (known.trial !== undefined || nowMs < known.trialAtMs + OVERDUE_MS);
-      if (keyspace === undefined || (ranges === 0 && !awaitsTrial)) return [];
+      if (keyspace === undefined || (ranges === 0 && !awaitsTrial && !fault)) return [];
       const [first] = failing.values();
       const { sinceMs = nowMs, why = "it has too many unready ranges to name" } =
-        known ?? first ?? {};
+        fault ?? known ?? first ?? {};
       return [{ nodeId, keyspace, ranges, why, sinceMs: Math.round(nowMs - sinceMs) }];
     }),
   );

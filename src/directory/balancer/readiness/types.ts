@@ -30,6 +30,14 @@ export interface Report {
     readonly askId: number;
     readonly state: "waiting" | "ready" | "putOff";
   }[];
+  readonly serviceFault?: ServiceFault | undefined;
+}
+
+/** A fault of a whole service that runs in another process than its node. */
+export interface ServiceFault {
+  readonly why: string;
+  /** False: it looks hung, but may only be busy. */
+  readonly isCrash: boolean;
 }
 
 /** What the planners know about one node in one keyspace. */

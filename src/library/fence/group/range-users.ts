@@ -23,7 +23,7 @@ export interface HandOverProgress {
 /** The node's view of the seat's table of ranges. Its records are the holds' `entry`. */
 export interface RangeEntries {
   /** The seat's list of shards, which changes in place. */
-  shards: readonly { readonly keeper: LeaseKeeper }[];
+  shards: readonly { readonly keeper: LeaseKeeper; readonly session: { wake(): void } }[];
   readonly newEntry: (record: RangeRecord) => object;
   onLeaseEvent(event: LeaseEvent): void;
   /** undefined: the application does not use the range. */

@@ -21,6 +21,7 @@ import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
 import { Health, type HealthParts } from "./health.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
+import { ServiceFaults } from "./service-faults.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
@@ -40,6 +41,7 @@ export class RangeLife implements RangeUsers {
   readonly participants: Parts["participants"];
   readonly queue: NodeQueue;
   readonly health: Health | undefined;
+  readonly faults: ServiceFaults;
   readonly #parts: Parts;
   readonly #lapses: Lapses;
   #reports: readonly ReadinessReports[] = [];
@@ -56,6 +58,11 @@ export class RangeLife implements RangeUsers {
         this.queue.wake();
         this.#reportsOf(rangeId)?.wake();
       },
+    });
+    this.faults = new ServiceFaults({
+      ...parts,
+      ranges: this.ranges,
+      report: () => this.#reports.forEach(({ wake }) => wake()),
     });
     this.queue = new NodeQueue({
       ...parts,
@@ -82,7 +89,8 @@ export class RangeLife implements RangeUsers {
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {
-    const reports = new ReadinessReports(context, keeper, this.ranges, this.#lapses);
+    const sources = { faults: this.faults, lapses: this.#lapses, ranges: this.ranges };
+    const reports = new ReadinessReports(context, keeper, sources);
     this.#reports = [...this.#reports, reports];
     await reports.run();
     this.#reports = this.#reports.filter((one) => one !== reports);

@@ -14,6 +14,7 @@ import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../com
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
 import { type Lapses, LAPSING } from "./lapses.ts";
+import type { ServiceFaults } from "./service-faults.ts";
 
 const DEADLINE_MS = 2_000;
 /** A node that is lapsing may need this long for a round trip. */
@@ -31,9 +32,16 @@ const SLOW_PREPARATION_MS = 30_000;
 const UNREADY_MAX = 256;
 const LIST_MAX = 1_000;
 const WHY_CHARS_MAX = 256;
+const NO_RANGES: Report = { keyspaces: [], unready: [] };
 
 type Report = Pick<ReportReadinessRequest, "keyspaces" | "unready">;
 type Counts = { keyspace: string; ready: number; preparing: number; unready: number };
+
+interface Sources {
+  readonly ranges: RangeTable;
+  readonly lapses: Lapses;
+  readonly faults: ServiceFaults;
+}
 
 export class ReadinessReports {
   /** A leader has taken a report, so the cluster moves the ranges that this node cannot serve. */
@@ -43,12 +51,14 @@ export class ReadinessReports {
   readonly #with: GroupContext;
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
+  readonly #faults: ServiceFaults;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
   readonly #asks = new Map<number, HandOver | undefined>();
   #sequence = 0;
 
-  constructor(context: GroupContext, keeper: LeaseKeeper, ranges: RangeTable, lapses: Lapses) {
+  constructor(context: GroupContext, keeper: LeaseKeeper, { faults, lapses, ranges }: Sources) {
+    this.#faults = faults;
     this.#lapses = lapses;
     this.#with = context;
     this.keeper = keeper;
@@ -87,11 +97,16 @@ export class ReadinessReports {
     const handOvers = [...this.#asks]
       .slice(0, LIST_MAX)
       .map(([askId, handOver]) => ({ askId, state: handOver?.outcome ?? "ready" }));
-    const report = { owner, group, sequence: ++this.#sequence, handOvers, ...this.#count() };
+    const fault = this.#faults.faultFor(this.keeper);
+    const serviceFault = fault && { ...fault, why: shortened(fault.why) };
+    const counts = this.#faults.isReleasing(this.keeper) ? NO_RANGES : this.#count();
+    const report = { owner, group, sequence: ++this.#sequence, handOvers, serviceFault, ...counts };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
     const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS };
     try {
-      return await client.ownership.reportReadiness(report, { ...limits, signal });
+      const answer = await client.ownership.reportReadiness(report, { ...limits, signal });
+      if (answer.isLeader) this.#faults.onHeard(this.keeper, fault);
+      return answer;
     } catch (error) {
       asCoordinationError(error);
       return undefined;

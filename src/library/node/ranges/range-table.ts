@@ -93,7 +93,8 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     } else if (isAsked) this.#input(entry, { kind: "successorRecorded" });
     else if (kind === "expired" || kind === "leaseOver" || kind === "ended") this.#endLease(entry);
     for (const participant of this.#parts.participants.all) {
-      if (kind === "accepted" || kind === "held") participant.onLease?.(entry, kind);
+      if (kind === "granted") participant.onGranted?.(hold.record);
+      else if (kind === "accepted" || kind === "held") participant.onLease?.(entry, kind);
       else if (kind === "ended") participant.onEnded?.(entry);
       else if (kind === "expired" || kind === "affine" || isAsked)
         participant.onLease?.(entry, "lapsed");

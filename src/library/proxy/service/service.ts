@@ -10,5 +10,5 @@ export interface Service {
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
   /** The leg finishes the admitted request. */
-  send(call: Call, options: LegOptions): Leg;
+  send(call: Call, options: LegOptions): Pick<Leg, "outcome">;
 }

@@ -2,13 +2,16 @@
  * The service of `node.proxy`: an HTTP server at a fixed address, usually on the same machine.
  */
 
+import type { RequestOptions } from "node:http";
 import { urlToHttpOptions } from "node:url";
 import { isAddress } from "../../claim.ts";
 import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
 import { Pool } from "../../http/pool.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
+import type { Call } from "../caller/call.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import { HttpLeg } from "../http-leg.ts";
+import type { Leg, LegOptions } from "../leg.ts";
 import type { ProxyOptions } from "../options.ts";
 import type { Service } from "./service.ts";
 
@@ -18,35 +21,71 @@ import type { Service } from "./service.ts";
  */
 const IDLE_CONNECTION_MS = 1_000;
 
-export function upstreamService(options: ProxyOptions): Service {
-  const { onUpstreamError: onError, onUpstreamResponse, upstream } = options;
+/** An option of `node.proxy` for the sidecar alone, whose service can restart on another port. */
+export const OWN_SERVICE: unique symbol = Symbol("own service");
+
+/** `onEnded` may be called before this returns. */
+export type SendUpstream = (
+  address: string,
+  call: Call,
+  options: LegOptions,
+  onEnded?: (leg: Leg) => void,
+) => Leg;
+
+export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Service }): Service {
+  const { upstream, [OWN_SERVICE]: own } = options;
+  if (own !== undefined) return own;
   if (!isAddress(upstream) || !URL.canParse(`http://${upstream}`)) {
     throw new TypeError(
       `upstream is ${JSON.stringify(upstream)}; give host:port, as in 127.0.0.1:3000`,
     );
   }
-  const { hostname: host, port } = urlToHttpOptions(new URL(`http://${upstream}`));
+  const send = upstreamSender(options);
+  return { canTake: () => true, send: (call, legOptions) => send(upstream, call, legOptions) };
+}
+
+export function upstreamSender(
+  listeners: Pick<ProxyOptions, "onUpstreamError" | "onUpstreamResponse">,
+): SendUpstream {
+  const { onUpstreamError: onError, onUpstreamResponse } = listeners;
   const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
-  return {
-    canTake: () => true,
-    send: (call, { admitted, onAccepted, operation }) => {
-      const { method, request, socket, url: path } = call;
-      const headers = requestHeaders(
-        request,
-        Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
-        socket !== undefined,
-      );
-      const outgoing = openRequest({
-        agent,
-        host,
-        port,
-        method,
-        path,
-        headers,
-        maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
-      });
-      if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
-      return new HttpLeg(call, outgoing, { admitted, onAccepted, onError, operation });
-    },
+  let last: { readonly address: string; readonly to: RequestOptions } | undefined;
+  return (address, call, { admitted, onAccepted, operation }, onEnded) => {
+    if (last?.address !== address)
+      last = { address, to: urlToHttpOptions(new URL(`http://${address}`)) };
+    const { method, request, socket, url: path } = call;
+    const headers = requestHeaders(
+      request,
+      Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
+      socket !== undefined,
+    );
+    const outgoing = openRequest({
+      agent,
+      host: last.to.hostname,
+      port: last.to.port,
+      method,
+      path,
+      headers,
+      maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
+    });
+    if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
+    const leg = new UpstreamLeg(call, outgoing, { admitted, onAccepted, onError, operation });
+    return leg.whenEnded(onEnded);
   };
+}
+
+class UpstreamLeg extends HttpLeg {
+  // A leg can end inside its base class's constructor, before a private field would exist.
+  declare private onEnded: ((leg: Leg) => void) | undefined;
+
+  whenEnded(onEnded: ((leg: Leg) => void) | undefined): this {
+    if (this.isOver) onEnded?.(this);
+    else this.onEnded = onEnded;
+    return this;
+  }
+
+  protected override end(): void {
+    super.end();
+    this.onEnded?.(this);
+  }
 }

@@ -1,0 +1,129 @@
+/**
+ * The requests at a service, and those that wait in front of it while it is restarted. A waiting
+ * request has been admitted but has reached nobody, so it can still go to another owner.
+ */
+
+import type { Timers } from "../../../library/client/ports.ts";
+import { limited, sleep } from "../../../library/client/wait.ts";
+import type { Call } from "../../../library/proxy/caller/call.ts";
+import { Leg, type LegOptions, type Outcome } from "../../../library/proxy/leg.ts";
+import type { Service } from "../../../library/proxy/service/service.ts";
+import type { SendUpstream } from "../../../library/proxy/service/upstream.ts";
+import type { Upstream } from "../call-service.ts";
+import type { Tenure } from "./served-keys.ts";
+
+/** A request that has waited so long is taken out of its deadline, which covers only routing. */
+const ACCEPT_MS = 5_000;
+/** Waiting requests are sent at this pace at least, which a small listen backlog can take. */
+const RELEASE_GAP_MS = 2;
+
+const LOOK_MS = 10;
+
+/** What is to become of a request now. "refuse" sends it back to the router. */
+export type Verdict = "send" | "hold" | "refuse";
+
+export interface RequestHoldParts {
+  readonly send: SendUpstream;
+  readonly upstream: Upstream;
+  /** A request without a key has no tenure. After "send", the request is sent at once. */
+  readonly judge: (tenure: Tenure | undefined) => Verdict;
+  readonly timers: Timers;
+}
+
+export class RequestHold implements Service {
+  /** The requests that have been sent to the service and have not ended. */
+  readonly running: Map<Leg, Call> = new Map();
+  readonly #parts: RequestHoldParts;
+  readonly #held = new Set<HeldLeg>();
+
+  constructor(parts: RequestHoldParts) {
+    this.#parts = parts;
+  }
+
+  canTake(): boolean {
+    return true;
+  }
+
+  send(call: Call, options: LegOptions): Pick<Leg, "outcome"> {
+    const verdict = this.#parts.judge(tenureOf(options));
+    if (verdict === "send") return this.#pass(call, options);
+    const leg: HeldLeg = new HeldLeg(call, options, () => this.#held.delete(leg));
+    this.#held.add(leg);
+    if (verdict === "refuse") leg.refuse();
+    return { outcome: leg.finalOutcome };
+  }
+
+  /** Judges the waiting requests again, oldest first. */
+  async review(): Promise<void> {
+    const { judge, timers } = this.#parts;
+    for (const leg of [...this.#held]) {
+      if (!this.#held.has(leg)) continue;
+      const verdict = judge(tenureOf(leg.options));
+      if (verdict === "refuse") leg.refuse();
+      if (verdict !== "send") continue;
+      leg.replace((call) => this.#pass(call, leg.options));
+      await limited(leg.finalOutcome, timers, RELEASE_GAP_MS);
+    }
+  }
+
+  /** Resolves to false if `isAwaited` still holds for a running request after `limitMs`. */
+  async untilNone(
+    isAwaited: (leg: Leg, call: Call, waitedMs: number) => boolean,
+    limitMs: number,
+  ): Promise<boolean> {
+    for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+      const left = [...this.running].filter(([leg, call]) => isAwaited(leg, call, waitedMs));
+      if (left.length === 0 || waitedMs >= limitMs) return left.length === 0;
+      await sleep(this.#parts.timers, LOOK_MS);
+    }
+  }
+
+  #pass(call: Call, options: LegOptions): Leg {
+    const { send, upstream } = this.#parts;
+    const leg = send(upstream.address, call, options, (ended) => this.running.delete(ended));
+    if (call.leg === leg) this.running.set(leg, call);
+    return leg;
+  }
+}
+
+class HeldLeg extends Leg {
+  readonly options: LegOptions;
+  /** This leg's failure, or the outcome of the leg that takes its place. */
+  readonly finalOutcome: Promise<Outcome>;
+  readonly #onOver: () => void;
+  #follow: (outcome: Promise<Outcome>) => void = () => {};
+
+  constructor(call: Call, options: LegOptions, onOver: () => void) {
+    super(call, options);
+    this.options = options;
+    this.#onOver = onOver;
+    const next = new Promise<Outcome>((resolve) => (this.#follow = resolve));
+    this.finalOutcome = Promise.race([this.outcome, next]);
+  }
+
+  override look(): void {
+    super.look();
+    if (this.isOver || this.ageMs !== ACCEPT_MS) return;
+    // Accepting drops the kept part of a body, and an outside caller's may have been read before.
+    if (this.call.from === "outside") this.options.onAccepted?.();
+    else this.accept();
+  }
+
+  refuse(): void {
+    this.cut("the service is not running");
+  }
+
+  replace(open: (call: Call) => Leg): void {
+    this.isOver = true;
+    this.#onOver();
+    this.#follow(open(this.call).outcome);
+  }
+
+  protected abort(): void {
+    this.#onOver();
+  }
+}
+
+function tenureOf({ admitted }: LegOptions): Tenure | undefined {
+  return admitted?.contexts[0].fenceToken;
+}

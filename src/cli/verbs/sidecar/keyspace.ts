@@ -1,0 +1,36 @@
+// Finds the keyspace of a sidecar or gateway. A sidecar that runs its service creates a missing one.
+import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import { systemTimers } from "../../../directory/server/transport/system.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
+import { keyspacesByName } from "../../../library/client/shards/keyspace-list.ts";
+import { untilAvailable } from "../../../library/client/until-available.ts";
+import { missingKeyspace } from "./checks.ts";
+import type { Parts } from "./parts.ts";
+
+export interface FoundKeyspace {
+  readonly record: KeyspaceRecord;
+  /** It was missing. Another sidecar may have been the one to create it. */
+  readonly isCreated: boolean;
+}
+
+/** Waits for the cluster. Resolves to undefined if the process was asked to stop first. */
+export function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeyspace | undefined> {
+  const { cadastre, routing, signal, start } = parts;
+  const name = routing.keyspace;
+  return start.register(signal, async (waiting) => {
+    const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
+      ...waiting,
+      timers: systemTimers,
+    });
+    const record = records.get(name);
+    if (record !== undefined) return { record, isCreated: false };
+    if (!mayCreate) throw missingKeyspace(name);
+    try {
+      const created = await cadastre.ensureKeyspace(name, { data: "none", ...waiting });
+      return { record: created, isCreated: true };
+    } catch (error) {
+      const isDenied = error instanceof CoordinationError && error.reason === "DENIED";
+      throw isDenied ? missingKeyspace(name, true) : error;
+    }
+  });
+}
