@@ -26,6 +26,7 @@ import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { shards } from "./scale/shards.ts";
 import { sidecar } from "./sidecar/scenario.ts";
+import { serviceFailover } from "./sidecar/service-failover.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 import { tlsCost } from "./writes/tls-cost.ts";
 
@@ -50,6 +51,7 @@ export const SCENARIOS: readonly Scenario[] = [
   routedRequest,
   sidecar,
   nodeFailover,
+  serviceFailover,
   nodeDrain,
   deploy,
   movePause,
@@ -135,7 +137,7 @@ export const USAGE: string = [
   "--results FILE  the results as a table",
   "--rounds N      recorded rounds of each contestant (5)",
   "--seconds N     measured in each round (1.5)",
-  "--kills N       leaders killed (5)",
+  "--kills N       leaders or services killed (5)",
   "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
   "--large N       ranges of the scenarios with a million (1000000)",

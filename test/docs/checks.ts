@@ -32,6 +32,8 @@ function unknownWord(words: readonly string[], program: Command): string | undef
   let command = program;
   const options = [...program.options];
   for (const [at, word] of words.entries()) {
+    // What follows is another program's command line.
+    if (word === "--") break;
     const next = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
     const isValue = words[at - 1]?.startsWith("-") === true;
     if (next !== undefined) {

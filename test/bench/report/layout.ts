@@ -47,7 +47,7 @@ export const TOPICS: Readonly<Record<string, RegExp>> = {
   "Lookups and watches": /^(lookup|watch)/,
   Overload: /^overload/,
   TLS: /^tls/,
-  "Failover and hand-overs": /^(failover|gray-|node-|deploy|move-)/,
+  "Failover and hand-overs": /^(failover|gray-|node-|service-|deploy|move-)/,
   Leases: /^(renewals|mass-expiry)/,
   "Replicated data": /^(replicated|rolling-restart)/,
   "Large maps": /^(million-ranges|large-node|shards)/,

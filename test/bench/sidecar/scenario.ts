@@ -14,10 +14,10 @@ import { eventually } from "../../kit/processes/waiting.ts";
 import { atLeast } from "../report/results.ts";
 import { runHttpLoad } from "./http-load.ts";
 
-const BARE = fileURLToPath(new URL("bare-http.mjs", import.meta.url));
+export const BARE = fileURLToPath(new URL("bare-http.mjs", import.meta.url));
 const KEYSPACE = "sidecar";
 const CONNECTIONS = 64;
-const WAIT_MS = 60_000;
+export const WAIT_MS = 60_000;
 const FROM_SERVICE = /^HTTP\/1.1 200 .*\{"ok":true\}$/s;
 const FROM_OWNER = /^HTTP\/1.1 200 .*cadastre-owner: sidecar-owner\r.*\{"ok":true\}$/s;
 
@@ -113,12 +113,12 @@ function startSidecar(bench: Bench, id: string, service: Listener): Promise<List
   ]);
 }
 
-function verb({ ours }: Bench, line: string): string[] {
+export function verb({ ours }: Bench, line: string): string[] {
   return [BINARY, ...line.split(" "), `--endpoints=${ours.endpoints.join()}`];
 }
 
 /** Starts a Node program on a free port, and waits until a request through it succeeds. */
-async function listen(bench: Bench, argsOf: (port: number) => string[]): Promise<Listener> {
+export async function listen(bench: Bench, argsOf: (port: number) => string[]): Promise<Listener> {
   const { cleanups, profiles } = bench;
   const port = await freeBasePort([0]);
   const args = argsOf(port);

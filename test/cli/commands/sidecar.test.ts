@@ -37,6 +37,10 @@ test.each([
   [`${SIDECAR} --max-replay 1GiB`, "128MiB"],
   [`${SIDECAR} --max-replay 0B`, "--max-replay"],
   [`${SIDECAR} --drain 25h`, "24h"],
+  [SIDECAR.replace(/ --upstream.*/, ""), "has no service"],
+  [`${SIDECAR} python3 app.py`, "command last, after --"],
+  [`${SIDECAR} --zone eu west -- python3 app.py`, '"west"'],
+  [`${SIDECAR} -- `, "command is empty"],
 ])("%s exits 2 with one line", async (line, said) => {
   const words = line.split(" ");
   const { exitCode, stderr } = await run(words, await loadCommands(words, WORLD));

@@ -49,7 +49,7 @@ export function routerMetrics(): string {
 }
 
 export function sidecarMetrics(): string {
-  const facts = { service: { ranges: () => [], hooks: { ok: 0 } } };
+  const facts = { service: { ranges: () => [], hooks: { ok: 0 }, restarts: { crash: 0 } } };
   return seriesTable(frontSurface(() => facts as unknown as FrontFacts).metricsText());
 }
 

@@ -42,7 +42,7 @@ beforeAll(async () => {
 }, INSTALL_TIMEOUT_MS);
 
 interface Instance extends Running {
-  /** The port or the id that ends its command. */
+  /** The port that it listens on, or the id that ends its command. */
   readonly argument: string;
 }
 
@@ -57,13 +57,15 @@ async function commandsOf(file: string): Promise<[first: string, second: string,
 
 /** Runs a command in a process group of its own, as a terminal does. */
 function type(command: string, env: Record<string, string> = {}): Instance {
-  const running = startProgram("sh", ["-c", `exec ${command}`], {
+  // npx would take the signals, and end before the sidecar has.
+  const direct = command.replace(/^npx /, "$(npm root)/.bin/");
+  const running = startProgram("sh", ["-c", `exec ${direct}`], {
     cwd: folder,
     detached: true,
     env: { CADASTRE_ENDPOINTS: cluster.endpoints.join(), ...env },
   });
   onTestFinished(() => void (isAlive(-running.pid) && process.kill(-running.pid, "SIGKILL")));
-  return { ...running, argument: there(command.split(" ").at(-1)) };
+  return { ...running, argument: there(/(?<=:)\d+|\S+$/.exec(command)?.[0]) };
 }
 
 async function serve(command: string): Promise<Instance> {
@@ -87,7 +89,7 @@ async function stop(instance: Instance, how: "SIGINT" | "SIGTERM"): Promise<unkn
 
 test("the tarball has the examples of the page, each under 60 lines", () => {
   const files = readdirSync(folder).filter((file) => /\.(mjs|py)$/.test(file));
-  expect(new Set(files)).toEqual(new Set(BLOCKS.map((body) => body.split(" ")[1])));
+  expect(new Set(files)).toEqual(new Set(BLOCKS.map((body) => /\S+\.(mjs|py)/.exec(body)?.[0])));
   const linesOf = (file: string) => read(path.join(folder, file)).trimEnd().split("\n").length;
   expect(files.filter((file) => linesOf(file) >= 60)).toEqual([]);
 });
@@ -98,8 +100,10 @@ test.each([
 ])("$file answers on both ports, and through a hand-over", async ({ file, answers }) => {
   const [first, second, curl] = await commandsOf(file);
   const ask = async ({ argument }: Instance) => {
-    const line = `${curl.replace(/:\d+/, `:${argument}`)} --fail-with-body --noproxy '*'`;
-    return JSON.parse(await shell(folder, line)) as { servedBy: string; epoch: number };
+    const line = `${curl.replace(/:\d+/, `:${argument}`)} -i --fail-with-body --noproxy '*'`;
+    const [head = "", body = ""] = (await shell(folder, line)).split("\r\n\r\n");
+    const servedBy = /^cadastre-owner: (\S+)/m.exec(head)?.[1];
+    return { servedBy, ...(JSON.parse(body) as { epoch: number }) };
   };
   const a = await serve(first);
   const before = await ask(a);

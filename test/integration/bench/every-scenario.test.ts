@@ -5,7 +5,9 @@ import { leftOutOf } from "../../chaos/host/instruments.ts";
 import { expectMeasured } from "./measured.ts";
 
 const SLOW = SCENARIOS.filter(({ name }) =>
-  /^(shards|sidecar|gray-failures|balance|deploy|replicated-.*|rolling-restart)$/.test(name),
+  /^(shards|sidecar|service-.*|gray-failures|balance|deploy|replicated-.*|rolling-restart)$/.test(
+    name,
+  ),
 );
 
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {

@@ -4,7 +4,7 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { BINARY } from "../../kit/processes/builds.ts";
+import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeAddress, freeAddresses, freeBasePort } from "../../kit/processes/ports.ts";
@@ -18,6 +18,8 @@ const START_MS = 90_000;
 /** The ports of up to nine development servers, from the base port. */
 const OFFSETS = Array.from({ length: 27 }, (_, at) => 10 * Math.floor(at / 3) + (at % 3));
 const STORE = "demo store --listen 127.0.0.1:7600 --data-dir store";
+/** It stands in for the service that a sidecar is told to run. */
+const SERVICE = [process.execPath, scriptPath("sidecar/counter.mjs")];
 const ONE_SERVER = "dev --servers 1";
 
 /** The verbs that run until Ctrl-C, and what each prints once it works. */
@@ -112,6 +114,7 @@ class Folder {
       if (words[at - 1] === "--upstream") words[at] = (await Service.start()).address;
       if (words[at - 1] === "--config") words[at] = await this.#writeConfig();
     }
+    if (words.includes("--")) words.splice(words.indexOf("--") + 1, Infinity, ...SERVICE);
     if (/^dev($| --)/.test(text)) words.push("--base-port", String(await freeBasePort(OFFSETS)));
     if (text.startsWith("demo load")) words.push("--duration", "2s");
     // As in the manual, the variables are for the clients of a cluster that is already running.

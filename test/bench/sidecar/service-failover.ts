@@ -1,0 +1,75 @@
+/**
+ * The service that a sidecar runs is killed. The time ends when every range that it owned has been
+ * served again. Each kill has its own keyspace and sidecars, because a range that is present at
+ * several crashes becomes a suspect and waits.
+ */
+
+import { connect } from "../../../src/index.ts";
+import { temporaryFolder } from "../../kit/processes/cleanups.ts";
+import { delay, until } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
+import type { Bench, Finding, Scenario } from "../bench.ts";
+import { atMost, overRounds } from "../report/results.ts";
+import { BARE, listen, verb, WAIT_MS } from "./scenario.ts";
+
+const RANGES = 64;
+
+export const serviceFailover: Scenario = {
+  name: "service-failover",
+  rows: [
+    {
+      name: "service-failover",
+      what: "a service that its sidecar runs is killed, until all its ranges are served again",
+      unit: "s",
+      floor: atMost(1),
+      aim: atMost(0.2),
+    },
+  ],
+  async run(bench): Promise<readonly Finding[]> {
+    const seconds: number[] = [];
+    for (let kill = 0; kill < bench.sizes.kills; kill++)
+      seconds.push(await measure(bench, `service-failover-${kill}`));
+    const note = `${seconds.length} kills; two sidecars with default flags share ${RANGES} ranges`;
+    return [{ ours: overRounds(seconds), peer: undefined, note }];
+  },
+};
+
+async function measure(bench: Bench, keyspace: string): Promise<number> {
+  const startSidecar = (id: string) =>
+    listen(bench, (port) => [
+      ...verb(bench, `sidecar ${id} --keyspace ${keyspace} --key-path /tenants/:key -o json`),
+      `--listen=127.0.0.1:${port}`,
+      `--data-dir=${temporaryFolder(id, bench.cleanups)}`,
+      ...["--", "sh", "-c", 'exec "$0" "$1" "$PORT"', process.execPath, BARE],
+    ]);
+  const victimId = `${keyspace}-b`;
+  const [front, victim] = [await startSidecar(`${keyspace}-a`), await startSidecar(victimId)];
+  const pid = Number(there(/"servicePid":(\d+)/.exec(victim.output())?.[1]));
+  const cadastre = connect(bench.ours.endpoints);
+  const close = bench.cleanups.add(() => cadastre.close());
+  const routes = await cadastre.routes(keyspace);
+  /** One key of each of the victim's ranges. */
+  const keys = (): string[] => {
+    const all = Array.from({ length: 30 * RANGES }, (_, at) => `tenant-${at}`);
+    const own = all.filter((key) => routes.peek(key)?.nodeId === victimId);
+    return [...new Map(own.map((key) => [routes.peek(key)?.rangeId, key])).values()];
+  };
+  await until(() => keys().length === RANGES / 2, "the ranges are balanced", WAIT_MS);
+  const urls = keys().map((key) => `http://127.0.0.1:${front.port}/tenants/${key}`);
+  await Promise.all(urls.map(get));
+  await delay(bench.sizes.settleMs);
+
+  const startMs = performance.now();
+  process.kill(pid, "SIGKILL");
+  await Promise.all(urls.map(get));
+  const seconds = (performance.now() - startMs) / 1_000;
+  await close();
+  for (const one of [victim, front]) await one.stop("SIGTERM");
+  return seconds;
+}
+
+async function get(url: string): Promise<void> {
+  const response = await fetch(url);
+  const body = await response.text();
+  if (!response.ok) throw new Error(`${url} answered ${response.status}: ${body}`);
+}

@@ -1,0 +1,66 @@
+// Which keys a service's process may remember wrongly, against a model that follows every key.
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { ServedKeys } from "../../src/cli/sidecar/memory/served-keys.ts";
+import type { Epoch } from "../../src/common/base/brands.ts";
+
+const KEYS = 4;
+
+interface Range {
+  from: number;
+  to: number;
+  epoch: number;
+  owner: string;
+}
+
+function tenureOf({ epoch, from, to }: Range) {
+  const span = { startKey: Uint8Array.of(from), endKey: Uint8Array.of(to) };
+  return { keyspace: "kv", span, epoch: epoch as Epoch };
+}
+
+test("no key that another node has owned since it was served counts as current", () => {
+  const kinds = ["serve", "serve", "toUs", "toThem", "sameEntry", "split", "merge"];
+  const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(KEYS - 1)), { minLength: 20, maxLength: 40 });
+  fc.assert(
+    fc.property(steps, (list) => {
+      let [served, memory, epoch] = [new ServedKeys(), new Map<number, string>(), 1];
+      let ranges: Range[] = [{ from: 0, to: KEYS, epoch, owner: "us" }];
+      for (const [kind, key] of list) {
+        const at = ranges.findIndex(({ to }) => key < to);
+        const [range, next] = ranges.slice(at) as [Range, Range?];
+        const keys = Array.from({ length: range.to - range.from }, (_, n) => range.from + n);
+        const reshape = (before: Range[], after: Range[]): void => {
+          ranges = ranges.toSpliced(at, before.length, ...after);
+          if (range.owner === "us")
+            served.noteReshaping({ before: before.map(tenureOf), after: after.map(tenureOf) });
+        };
+        if (kind === "serve" && range.owner === "us") {
+          if (served.isStale(tenureOf(range))) [served, memory] = [new ServedKeys(), new Map()];
+          expect(memory.get(key)).not.toBe("stale");
+          served.noteRequest(tenureOf(range));
+          memory.set(key, "current");
+        } else if (kind === "split" && key > range.from)
+          reshape(
+            [range],
+            [
+              { ...range, to: key },
+              { ...range, from: key },
+            ],
+          );
+        else if (kind === "merge" && next?.owner === range.owner) {
+          const merged = { ...range, to: next.to, epoch: Math.max(range.epoch, next.epoch) };
+          reshape([range, next], [merged]);
+        } else if (kind.startsWith("to") || kind === "sameEntry") {
+          // One entry can grant different ranges to different nodes, under one epoch.
+          if (kind !== "sameEntry" || range.epoch === epoch) epoch++;
+          const accepted = range.epoch as Epoch;
+          Object.assign(range, { epoch, owner: kind === "toUs" ? "us" : "them" });
+          if (kind === "toUs") served.noteGrant(tenureOf(range), accepted);
+          else for (const one of keys) if (memory.has(one)) memory.set(one, "stale");
+        }
+      }
+    }),
+    { numRuns: 500 },
+  );
+});
