@@ -52,7 +52,7 @@ async function measure(bench: Bench, keyspace: string): Promise<number> {
   const keys = (): string[] => {
     const all = Array.from({ length: 30 * RANGES }, (_, at) => `tenant-${at}`);
     const own = all.filter((key) => routes.peek(key)?.nodeId === victimId);
-    return [...new Map(own.map((key) => [routes.peek(key)?.rangeId, key])).values()];
+    return [...new Map(own.map((key) => [routes.peek(key)?.descriptor.rangeId, key])).values()];
   };
   await until(() => keys().length === RANGES / 2, "the ranges are balanced", WAIT_MS);
   const urls = keys().map((key) => `http://127.0.0.1:${front.port}/tenants/${key}`);
