@@ -9,6 +9,7 @@ import type { MemoryMode } from "../../src/cli/sidecar/memory/modes.ts";
 import { StorageNode } from "../../src/library/node/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../src/library/proxy/service/upstream.ts";
 import { expectedOf } from "../../src/library/client/expected-range.ts";
+import { VirtualClock } from "../../src/testing/index.ts";
 import { listen, open, OPTIONS, realWorld, send } from "../api/proxy/fleet.ts";
 import { there } from "../there.ts";
 import { eventually } from "./support.ts";
@@ -20,7 +21,7 @@ async function setUp(mode: MemoryMode = "restart") {
   const world = await realWorld();
   await world.split("m");
   const [events, stuck] = [[] as string[], new Map<string, http.ServerResponse>()];
-  const state = { process: 1, nowMs: 0, limitMs: 0, isSlowToStart: false };
+  const state = { process: 1, isSlowToStart: false };
   const service = await listen(
     http.createServer((request, response) => {
       const { url = "" } = request;
@@ -31,24 +32,7 @@ async function setUp(mode: MemoryMode = "restart") {
     }),
   );
   const log = (event: string): void => void events.push(event);
-  const after = (ms: number, run: () => void) => {
-    const timer = setTimeout(() => {
-      if (ms > 2 && state.nowMs >= state.limitMs) return void timer.refresh();
-      if (ms > 2) state.nowMs += ms;
-      run();
-    }, 0).unref();
-    return () => clearTimeout(timer);
-  };
-  // A pause of 10 ms would take thousands of turns to add up to a minute.
-  const timers = {
-    after: (ms: number, run: () => void) => {
-      if (ms <= 2 || state.nowMs + 100 >= state.limitMs) return after(ms, run);
-      state.nowMs += ms;
-      const turn = setImmediate(run);
-      return () => clearImmediate(turn);
-    },
-    afterReading: (run: () => void) => void setImmediate(run),
-  };
+  const timers = new VirtualClock();
   const guard = new MemoryGuard({
     mode,
     timers,
@@ -77,10 +61,7 @@ async function setUp(mode: MemoryMode = "restart") {
   };
   const ask = async (path: string, body?: string): Promise<string> =>
     (await send(port, path, body === undefined ? {} : { method: "POST", body })).body;
-  const passMs = async (ms: number): Promise<void> => {
-    state.limitMs = state.nowMs + ms;
-    await eventually(() => expect(state.nowMs >= state.limitMs || state.process > 1).toBe(true));
-  };
+  const passMs = (ms: number) => timers.advance(ms);
   const arrived = (url: string) =>
     eventually(() => there(stuck.get(url))).then(() => stuck.get(url));
   /** Has "apple" served here, leave, and come back. */

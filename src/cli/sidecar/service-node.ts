@@ -132,6 +132,7 @@ export class ServiceNode implements Backend {
     if (node === undefined) return undefined;
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
     this.#report();
+    if (this.#crash !== undefined) this.#onCrashEnded();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
     if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
     else if (this.#mode !== "keep") StorageNode.add(node, () => guard);
@@ -212,7 +213,7 @@ export class ServiceNode implements Backend {
       this.#crash = undefined;
       this.#guard.onReady();
       this.#report();
-    } else if (this.#crash === undefined && !this.#guard.isReplacing)
+    } else if (!this.#guard.isReplacing && (this.#crash === undefined || state !== "gone"))
       logger.warn("waitingForService", { problem: this.#health.problem });
     if (this.#node === undefined) return;
     this.#hooks?.onService(state);

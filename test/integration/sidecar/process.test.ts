@@ -50,6 +50,7 @@ async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
   onTestFinished(async () => {
     stop.abort();
     await ended.catch(() => {});
+    await backend.close();
     await cluster.close();
   });
   await eventually(() => expect(events).toContain("listening"));

@@ -6,17 +6,16 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { readdir, readFile } from "node:fs/promises";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
 const LOOK_MS = 10;
 /** A process that outlasts SIGKILL is stuck in the kernel, and never runs its own code again. */
 const KILL_MS = 2_000;
+const HAS_PROC = process.platform === "linux" && existsSync("/proc/self/stat");
 const SHELL = "/bin/sh";
 /** The first line names the group. A second line says that it has ended. */
-const SHELL_WATCHDOG =
-  'trap "" HUP INT TERM; read group && { read _ || kill -s KILL -- "-$group"; }';
+const SHELL_WATCHDOG = 'trap "" HUP INT TERM; read group && { read _ || kill -9 "-$group"; }';
 /** The same for an image without a shell. It takes far more memory. */
 const NODE_WATCHDOG = `
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => {});
@@ -81,14 +80,15 @@ export class ProcessGroup {
 
   async #untilEmpty(limitMs: number): Promise<boolean> {
     const endMs = performance.now() + limitMs;
-    let members: readonly string[] | undefined;
+    let members: readonly string[] = [];
     while (this.#signal(0)) {
-      // The whole list of processes is read again only when the known members have gone.
-      members = members && (await livingMembers(this.id, members));
-      if (!members?.length) members = await livingMembers(this.id);
-      if (members?.length === 0) break;
       if (performance.now() >= endMs) return false;
       await delay(LOOK_MS);
+      if (!HAS_PROC || !this.#signal(0)) continue;
+      // The whole list of processes is read again only when the known members have gone.
+      if (!members.some((pid) => isLivingMember(pid, this.id)))
+        members = readdirSync("/proc").filter((name) => isLivingMember(name, this.id));
+      if (members.length === 0) break;
     }
     return true;
   }
@@ -118,24 +118,15 @@ async function startWatchdog(hasShell: boolean): Promise<ChildProcess> {
   return watchdog;
 }
 
-/**
- * A dead process stays in its group until somebody reaps it, and in a container often nobody does.
- * undefined: this system has no /proc.
- */
-async function livingMembers(
-  groupId: number,
-  among?: readonly string[],
-): Promise<string[] | undefined> {
-  if (process.platform !== "linux") return undefined;
-  const names = among ?? (await readdir("/proc").catch(() => undefined));
-  if (names === undefined) return undefined;
-  const members: string[] = [];
-  for (const name of names.filter((one) => /^\d+$/.test(one))) {
-    const stat = await readFile(`/proc/${name}/stat`, "latin1").catch(() => "");
+/** A dead process stays in its group until it is reaped, which in a container may be never. */
+function isLivingMember(pid: string, groupId: number): boolean {
+  try {
+    const stat = /^\d+$/.test(pid) ? readFileSync(`/proc/${pid}/stat`, "latin1") : "";
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     // A process whose first thread has ended shows as a zombie while its other threads run.
     const isDead = fields[0] === "Z" && Number(fields[17]) <= 1;
-    if (Number(fields[2]) === groupId && !isDead) members.push(name);
+    return Number(fields[2]) === groupId && !isDead;
+  } catch {
+    return false;
   }
-  return members;
 }

@@ -70,7 +70,7 @@ export class Supervisor {
   }
 
   async #supervise(first: Run): Promise<void> {
-    const { logger, onDown } = this.#options;
+    const { logger, onCrashEnded, onDown } = this.#options;
     const { signal } = this.#stopping;
     const retry = new Retry(RESTART_DELAYS, { timers: systemTimers }, signal);
     for (let run: Run | undefined = first; ;) {
@@ -82,7 +82,8 @@ export class Supervisor {
       run = await this.#begin().catch((error: unknown) => {
         const problem = toError(error).message;
         logger.error("serviceNotStarted", { problem });
-        return void onDown(problem);
+        onDown(problem);
+        return void onCrashEnded();
       });
     }
   }

@@ -20,7 +20,7 @@ import { joinSidecar } from "./join.ts";
 import { keySourceOf } from "./key-source.ts";
 import { readKeyspace } from "./keyspace.ts";
 import type { Parts } from "./parts.ts";
-import { portTlsOf, tlsModeOf } from "./port-security.ts";
+import { advertisedAddress, portTlsOf, tlsModeOf } from "./port-security.ts";
 
 /** `close` comes last, when the port has closed and no request is left for the service. */
 type ClosingBackend = Backend & { close?(): Promise<void> };
@@ -47,9 +47,8 @@ export function runSidecar(
   const [program, ...args] = flags.command;
   const { cwd, env } = context;
   return run(world, context, flags, (parts) => {
-    const { tls } = parts;
     const node = {
-      address: `${tls === undefined ? "" : "https://"}${flags.advertise ?? flags.listen}`,
+      address: advertisedAddress(parts.tls, flags.id, flags.advertise ?? flags.listen),
       dataDir: path.resolve(context.cwd, flags.dataDir ?? `.cadastre-node-${flags.id}`),
       drainMs: flags.drain,
       maxInFlight: flags.maxInFlight,
