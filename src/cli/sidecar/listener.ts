@@ -40,6 +40,10 @@ const TOO_LARGE = {
     `send at most ${HEADER_COUNT_MAX}, and ${HEADER_BYTES_MAX} bytes with the URL`,
 } as const;
 
+const NO_HTTP2 =
+  "a caller speaks HTTP/2, as gRPC does, which is not supported; " +
+  "use HTTP/1.1, or for gRPC the library's node.grpc and routes.grpc";
+
 export interface ListenerOptions {
   /** host:port. */
   readonly listen: string;
@@ -47,6 +51,8 @@ export interface ListenerOptions {
   readonly headerTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly drainMs: number;
+  /** Aborts when the process begins to stop, which is before its ranges leave and `drain`. */
+  readonly signal?: AbortSignal;
 }
 
 export class Listener {
@@ -87,6 +93,8 @@ export class Listener {
     const upgrades = createServer();
     proxy.attach(upgrades);
     server.on("upgrade", (request, socket, head) => {
+      const calls = openCallsOf(proxy);
+      if (calls && options.signal?.aborted) calls.isStopping = true;
       if (this.#admit(request, request.socket)) upgrades.emit("upgrade", request, socket, head);
     });
     this.#server = server;
@@ -101,6 +109,12 @@ export class Listener {
     const server = this.#server;
     await listenOn(server, this.#options.listen);
     server.on("error", ({ message }) => onRefused(message));
+    server.on("connection", (socket) => {
+      // Node's parser has answered 400 by then, and gives the socket the reason.
+      socket.once("error", ({ code }: NodeJS.ErrnoException) => {
+        if (code === "HPE_PAUSED_H2_UPGRADE") onRefused(NO_HTTP2);
+      });
+    });
     server.on("drop", () => {
       this.droppedCount++;
       onRefused(`${server.maxConnections} are open; raise --max-connections and \`ulimit -n\``);

@@ -26,6 +26,7 @@ import { type Call, MOVED } from "./caller/call.ts";
 import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeLeg } from "./node-leg.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
+import { deliverPreflight } from "./preflight.ts";
 import type { Owner, Waiter } from "./service/owner.ts";
 
 /** With a limit for attempts, the route cache sends no repeat beside a slow one. */
@@ -123,6 +124,12 @@ export class Dispatcher {
       if (accepted && call.failure?.refusal.metadata["cause"] === MOVED) restMs = deadlineMs;
     }
     return causeOf(call);
+  }
+
+  /** For a gateway's preflight without a key. It resolves as `deliver` does. */
+  deliverAnywhere(call: Call): Promise<Refusal | undefined> {
+    const { deadlineMs = DEADLINE_MS } = this.#options;
+    return deliverPreflight(call, { deadlineMs, host: this.#host, routes: () => this.routes() });
   }
 
   async #findOwner(

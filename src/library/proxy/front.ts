@@ -18,7 +18,7 @@ import { outsideCaller, routedCaller } from "../http/caller.ts";
 import { type Call, type Incoming, MOVED, urlOf } from "./caller/call.ts";
 import { OpenCalls } from "./caller/open-calls.ts";
 import { Dispatcher } from "./dispatch.ts";
-import { CHOSEN_HEADER, REPEAT_HEADER } from "./headers.ts";
+import { CHOSEN_HEADER, isEventSource, REPEAT_HEADER } from "./headers.ts";
 import { mayBeUnder } from "./key/path.ts";
 import { keyReader, type KeyReader } from "./key/reader.ts";
 import {
@@ -27,6 +27,7 @@ import {
   REPLAY_BYTES_MAX,
   type ShardingOptions,
 } from "./options.ts";
+import { isPreflight } from "./preflight.ts";
 import { presentRequest, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
@@ -103,6 +104,7 @@ export class Front {
 
   take(incoming: Incoming, key: ReadKey): void {
     const call = this.calls.open(incoming);
+    if (this.calls.turnsAway(call)) return;
     this.#answer(call, key).catch((error: unknown) => {
       this.warn(error);
       call.leg?.cut("the proxy failed");
@@ -201,6 +203,10 @@ export class Front {
 
   async #serveKeyless(call: Call): Promise<void> {
     const service = this.#owner?.service;
+    if (service === undefined && isPreflight(call.request)) {
+      const refusal = await this.#dispatcher.deliverAnywhere(call);
+      return refusal === undefined ? void this.#totals.forwarded++ : this.#refuse(call, refusal);
+    }
     if (service === undefined) {
       return this.#refuse(
         call,
@@ -223,7 +229,7 @@ export class Front {
   }
 
   #refuse(call: Call, refusal: Refusal, operationId?: string): void {
-    const { isClosed, passRejection, reply } = call;
+    const { isClosed, passRejection, reply, request } = call;
     if (isClosed) return;
     const { message, reason } = refusal;
     const mayHaveRun =
@@ -239,6 +245,8 @@ export class Front {
       ...(operationId && { "cadastre-operation": operationId }),
     };
     if (reason === "EXPIRED_ID") reply.refuse(refusal, undefined, headers);
+    else if ((mayHaveRun || status === undefined) && isEventSource(request) && !call.isDeadly)
+      reply.refuseEventSource(mayHaveRun ? "UNCERTAIN" : reason, headers);
     else if (mayHaveRun) {
       const text = `${cause}; the request may have been applied, so check before you repeat it`;
       reply.refuse(localRefusal("UNCERTAIN", text), 502, headers);

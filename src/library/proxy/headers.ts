@@ -52,6 +52,11 @@ export function isEventStream(contentType: unknown): boolean {
   return /^text\/event-stream\b/i.test(String(contentType));
 }
 
+/** The request is one that a browser's `EventSource` could have sent. */
+export function isEventSource({ headers, method }: IncomingMessage): boolean {
+  return method === "GET" && headers.accept === "text/event-stream";
+}
+
 /** What a service is told. All of it comes from the admission, except for the operation id. */
 export function contextHeaders(context: RequestContext): AddedHeaders {
   const { clusterId, epoch, span } = context.fenceToken;

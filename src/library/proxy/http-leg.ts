@@ -115,6 +115,7 @@ export class HttpLeg extends Leg {
     ]);
     const lines = pairsOf(headers).map(([name, value]) => `${name}: ${value}\r\n`);
     near.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`, "latin1");
+    this.call.isUpgraded = true;
     this.#tunnel = new Tunnel({
       near,
       far,

@@ -21,6 +21,11 @@ import { LOOK_MS } from "./caller/open-calls.ts";
  * A hand-over waits so long for a write whose caller has left, because the service is still at it.
  */
 const ORPHAN_MS = 10_000;
+/**
+ * A planned change leaves a new WebSocket open for so long. Socket.IO pauses its polling while it
+ * upgrades, and if the socket closes just then, it hears nothing until its heartbeat times out.
+ */
+const SETTLE_MS = 500;
 const DOWN_RETRY_MS = 100;
 const LEFT = "the key's range left its owner during the request";
 
@@ -50,6 +55,7 @@ export abstract class Leg implements OpenLeg {
   #resolve: ((outcome: Outcome) => void) | undefined;
   #isAnnounced = false;
   #orphanedAtMs = Infinity;
+  #settledAtMs = Infinity;
 
   constructor(call: Call, options: LegOptions) {
     this.call = call;
@@ -62,8 +68,13 @@ export abstract class Leg implements OpenLeg {
     options.admitted.onCut = (cause) => this.#onCut(cause);
   }
 
+  get isSettledStream(): boolean {
+    return this.ageMs >= this.#settledAtMs;
+  }
+
   look(): void {
     this.ageMs += LOOK_MS;
+    if (this.isSettledStream) this.#options.admitted?.yieldToHandOver();
     if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) this.#lookAtOrphan();
     if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
   }
@@ -145,7 +156,8 @@ export abstract class Leg implements OpenLeg {
     if (this.#options.operation) this.#options.operation.isAnswered = true;
     this.accept();
     this.call.body?.forget();
-    if (this.isStream) this.#options.admitted?.yieldToHandOver();
+    if (this.isStream) this.#settledAtMs = this.ageMs + (this.call.socket ? SETTLE_MS : 0);
+    if (this.isSettledStream) this.#options.admitted?.yieldToHandOver();
     this.#resolve?.(ok(undefined));
   }
 

@@ -75,6 +75,30 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     await it.world.until(() => it.a.front.stats().open + it.b.front.stats().open === 0);
   });
 
+  test.each(["hand-over", "drain"])("a %s lets a new WebSocket finish its upgrade", async (how) => {
+    const it = await fleet(face);
+    const room = await webSocket(it[entry]);
+    if (how === "drain") void it[entry].front.drain();
+    else await it.world.ask(it.b.node);
+    await it.world.pass(150);
+    expect(await Promise.race([room.echo("probe").then(String), room.closed])).toBe("probe");
+    expect(await room.closed).toBe(1012);
+  });
+
+  test("a proxy that drains answers no handshake, not even one that was waiting", async () => {
+    const it = await fleet(face);
+    it.a.node.on("releasing", () => it.world.pass(900));
+    await it.world.ask(it.b.node);
+    await it.world.pass(200);
+    const waiting = webSocket(it[entry]);
+    await it.world.until(() => it[entry].front.stats().waiting === 1);
+    void it[entry].front.drain();
+    await expect(waiting).rejects.toThrow("socket hang up");
+    await it.world.until(() => it.b.node.ranges().length === 1);
+    await expect(webSocket(it[entry])).rejects.toThrow("socket hang up");
+    expect(it.b.rooms.clients.size).toBe(0);
+  });
+
   test("a node that leaves closes the streams that pass it", async () => {
     const it = await fleet(face, events);
     const [stream, room] = [await open(it[entry]), await webSocket(it[entry])];

@@ -44,6 +44,8 @@ export interface Incoming {
 /** What a call and its proxy can ask of the leg that is under way. */
 export interface OpenLeg {
   readonly isStream: boolean;
+  /** It is a stream, and not a WebSocket whose client may still be switching over to it. */
+  readonly isSettledStream: boolean;
   /** Another node has taken the request. */
   readonly isServedElsewhere?: boolean;
   /** Called ten times a second, in place of a timer for each request. */
@@ -78,6 +80,8 @@ export class Call {
   leg: OpenLeg | undefined;
   /** Called when the present leg ends. */
   afterLeg: (() => void) | undefined;
+  /** The caller has been sent status 101. */
+  isUpgraded = false;
   /** The response has ended, or the caller has disconnected. */
   isClosed = false;
   /** A leg has failed after it may have reached a service. */

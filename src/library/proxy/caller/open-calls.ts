@@ -5,6 +5,7 @@
 
 import { LinkedList } from "../../../common/base/collections/linked-list.ts";
 import type { Timers } from "../../client/ports.ts";
+import { sentHeaders } from "../service/app-request.ts";
 import { Call, type Incoming } from "./call.ts";
 import type { ReplayBudget } from "./replay-body.ts";
 
@@ -13,6 +14,8 @@ export const LOOK_MS = 100;
 export class OpenCalls {
   readonly all: LinkedList<Call> = new LinkedList();
   isDraining = false;
+  /** The process will drain soon, so a WebSocket that is opened now would not last. */
+  isStopping = false;
   readonly #timers: Timers;
   readonly #budget: ReplayBudget;
   readonly #onIdle: (() => void)[] = [];
@@ -38,10 +41,28 @@ export class OpenCalls {
     return call;
   }
 
+  /**
+   * Closes a caller's WebSocket handshake without a response if the proxy is stopping. A load
+   * balancer then tries another instance, and a client that is upgrading keeps its old transport.
+   */
+  turnsAway({ request, socket }: Call): boolean {
+    if (socket === undefined || !(this.isStopping || this.isDraining)) return false;
+    // Another proxy would count a broken connection as a failure.
+    if ("cadastre-node" in sentHeaders(request)) return false;
+    socket.destroy();
+    return true;
+  }
+
   async drain(): Promise<void> {
     this.isDraining = true;
-    for (const call of this.all.toArray()) endForDrain(call);
+    for (const call of this.all.toArray()) this.#endForDrain(call);
     if (!this.all.isEmpty) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
+  }
+
+  #endForDrain(call: Call): void {
+    call.reply.response.shouldKeepAlive = false;
+    if (call.leg?.isSettledStream === true) call.leg.cut("the proxy is stopping", true);
+    else if (!call.isUpgraded) this.turnsAway(call);
   }
 
   #lookLater(): void {
@@ -52,14 +73,9 @@ export class OpenCalls {
         // A pipelined response that has not had its turn emits no event when the connection closes.
         if (call.request.socket?.destroyed) call.close();
         call.leg?.look();
-        if (this.isDraining) endForDrain(call);
+        if (this.isDraining) this.#endForDrain(call);
       }
       this.#lookLater();
     });
   }
-}
-
-function endForDrain({ leg, reply }: Call): void {
-  reply.response.shouldKeepAlive = false;
-  if (leg?.isStream === true) leg.cut("the proxy is stopping", true);
 }

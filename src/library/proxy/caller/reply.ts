@@ -62,6 +62,31 @@ export class Reply {
     );
   }
 
+  /**
+   * An `EventSource` gives up after any status but 200, and reconnects after a broken stream. So
+   * this response ends one byte short of its length, which every other client reports as an error.
+   * Sending no response would make a load balancer answer 502, and take this instance for dead.
+   */
+  refuseEventSource(reason: Refusal["reason"], added: AddedHeaders): void {
+    const { origin } = this.response.req.headers;
+    const body = Buffer.from(`: ${reason}: the stream cannot be served now; connect again\n`);
+    const headers = {
+      ...added,
+      "cadastre-reason": reason,
+      "content-type": "text/event-stream",
+      "cache-control": "no-store, no-transform",
+      "x-accel-buffering": "no",
+      // A failed CORS check is final too. The response holds nothing of the service's.
+      ...(origin !== undefined && {
+        "access-control-allow-origin": origin,
+        "access-control-allow-credentials": "true",
+      }),
+      connection: "close",
+      "content-length": String(body.length + 1),
+    };
+    this.send({ statusCode: 200, statusMessage: "OK" }, Object.entries(headers).flat(), body);
+  }
+
   send(status: Status, headers: string[], body: Uint8Array): void {
     // Middleware in front of us, such as a timeout, may have answered already.
     if (this.response.headersSent) return;

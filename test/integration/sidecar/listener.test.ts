@@ -1,0 +1,55 @@
+// The port of a sidecar or gateway, in real time, in front of a proxy that forwards to node a.
+import { once } from "node:events";
+import http2 from "node:http2";
+import { setTimeout as delay } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { Listener, type ListenerOptions } from "../../../src/cli/sidecar/listener.ts";
+import { fleet, OPTIONS, send, webSocket } from "../../api/proxy/fleet.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+import { eventually } from "../../sidecar/support.ts";
+import { there } from "../../there.ts";
+
+async function setUp(options: Partial<ListenerOptions> = {}) {
+  const { seen, world } = await fleet("proxy", () => {});
+  const [listen, refusals] = [await freeAddress(), [] as string[]];
+  const limits = { maxConnections: 99, headerTimeoutMs: 60_000, keepAliveMs: 60_000, drainMs: 20 };
+  const proxy = world.cadastre.gateway(OPTIONS);
+  const listener = new Listener(proxy, { ...limits, ...options, listen }, undefined);
+  await listener.open((why) => refusals.push(why));
+  let drained: Promise<number> | undefined;
+  const drain = () => (drained ??= listener.drain());
+  onTestFinished(async () => void (await drain()));
+  return { drain, port: { address: listen }, refusals, seen };
+}
+
+test("a stop waits beyond the drain time for a request that another node serves", async () => {
+  const { drain, port, seen } = await setUp({ drainMs: 800 });
+  const sent = send(port);
+  await eventually(() => expect(seen).toHaveLength(1));
+  const drained = drain();
+  await delay(2_400);
+  there(seen[0]).response.end("news");
+  expect([(await sent).body, await drained]).toEqual(["news", 0]);
+});
+
+test("a stop does not wait for such a request for ever", async () => {
+  const { drain, port, seen } = await setUp();
+  const sent = send(port).catch(({ message }: Error) => message);
+  await eventually(() => expect(seen).toHaveLength(1));
+  expect([await drain(), await sent]).toEqual([1, "socket hang up"]);
+});
+
+test("from the stop signal on, no WebSocket is opened, and the open ones go on", async () => {
+  const stop = new AbortController();
+  const { port } = await setUp({ signal: stop.signal });
+  const room = await webSocket(port);
+  stop.abort();
+  await expect(webSocket(port)).rejects.toThrow("socket hang up");
+  expect(String(await room.echo("here"))).toBe("here");
+});
+
+test("a caller that speaks HTTP/2 is reported, with what to use", async () => {
+  const { port, refusals } = await setUp();
+  await once(http2.connect(`http://${port.address}`), "error");
+  await eventually(() => expect(refusals).toEqual([expect.stringMatching(/HTTP\/2.*routes.grpc/)]));
+});
