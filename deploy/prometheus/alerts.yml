@@ -232,6 +232,13 @@ groups:
         annotations:
           summary: "Storage nodes keep crashing, and the suspect is {{ $labels.subject }}."
           runbook: docs/runbook.md#cadastrenodescrashing
+      - alert: CadastreKeyRulesDiffer
+        expr: max by (job, subject) (cadastre_problems{kind="keyRulesDiffer"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The processes of keyspace {{ $labels.subject }} read keys by different rules."
+          runbook: docs/runbook.md#cadastrekeyrulesdiffer
       - alert: CadastreNodeUnreachable
         expr: max by (job, subject) (cadastre_problems{kind="nodeUnreachable"})
         for: 1m

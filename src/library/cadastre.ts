@@ -22,6 +22,7 @@ import {
   warnOfWorkOptions,
 } from "./option-names.ts";
 import { Front } from "./proxy/front.ts";
+import { KeyRuleReporter } from "./proxy/key/reporter.ts";
 import { proxyListener } from "./proxy/listeners.ts";
 import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
@@ -130,7 +131,15 @@ export class Cadastre {
       log
         ? log.write("warn", "gateway warning", { err: error })
         : process.emitWarning(toError(error));
-    return proxyListener(new Front({ host: this.#host, warn }, options));
+    const listener = proxyListener(new Front({ host: this.#host, warn }, options));
+    const reporter = new KeyRuleReporter({ host: this.#host, keyspace: options.keyspace, warn });
+    reporter.add(options.key);
+    const drainCalls = listener.drain.bind(listener);
+    const drain = (): Promise<void> => {
+      reporter.stop();
+      return drainCalls();
+    };
+    return Object.assign(listener, { drain });
   }
 
   /** Lets the remaining nodes leave, then closes all routes and connections. Never rejects. */

@@ -71,6 +71,7 @@ export const warnOfJoinOptions: OptionCheck = optionCheck<JoinOptions>("join", {
   ...WORK,
   address: true,
   keyspaces: true,
+  key: true,
   epochs: true,
   mover: true,
   transferAddress: true,

@@ -23,6 +23,9 @@ export const LINE_CHARS_MAX: number = 4 * 1024;
 export const WHY_CHARS_MAX = 256;
 /** Events in a page of history. Each may carry two keys of 4 KiB. */
 export const HISTORY_PAGE_MAX = 100;
+/** The key rules of one node or gateway. */
+export const KEY_RULES_MAX = 64;
+export const KEY_RULE_CHARS_MAX = 128;
 export const LABELS_MAX = 32;
 export const LABEL_VALUE_CHARS_MAX = 256;
 /** Keyspaces that one storage node names as those that it serves. */

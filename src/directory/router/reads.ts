@@ -59,6 +59,7 @@ export type Reads = Pick<
   | "getRange"
   | "listNodes"
   | "listKeyspaces"
+  | "reportKeyRules"
   | "reportUnreachable"
 >;
 
@@ -155,6 +156,14 @@ export class RouterReads {
   ): Answered<api.ReportUnreachableAnswer> {
     const { directory } = this.#upstream.client;
     return relayedAnswer(directory.reportUnreachable(report, { deadlineMs, signal }));
+  }
+
+  reportKeyRules(
+    report: api.ReportKeyRulesRequest,
+    { signal, timeoutMs: deadlineMs }: CallContext,
+  ): Answered<api.ReportKeyRulesAnswer> {
+    const { directory } = this.#upstream.client;
+    return relayedAnswer(directory.reportKeyRules(report, { deadlineMs, signal }));
   }
 
   async listKeyspaces(

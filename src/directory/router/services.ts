@@ -33,6 +33,7 @@ export function routerServices(
       listRanges: (request, context) => reads.listRanges(request, timed(context)),
       listNodes: (request, context) => reads.listNodes(request, timed(context)),
       reportUnreachable: (request, context) => reads.reportUnreachable(request, timed(context)),
+      reportKeyRules: (request, context) => reads.reportKeyRules(request, timed(context)),
       watch,
     },
     keyspaces: {

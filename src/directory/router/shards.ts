@@ -75,6 +75,7 @@ export class RouterShards {
         return (shard?.reads ?? first).getRange(request, context);
       },
       listNodes: (request, context) => first.listNodes(request, context),
+      reportKeyRules: (request, context) => first.reportKeyRules(request, context),
       reportUnreachable: (request, context) => first.reportUnreachable(request, context),
       listKeyspaces: (request, context) => first.listKeyspaces(request, context),
     };

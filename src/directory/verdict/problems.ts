@@ -29,6 +29,7 @@ export type ProblemKind =
   | "restoreWaits"
   | "rangesUnowned"
   | "keyspaceIdle"
+  | "keyRulesDiffer"
   | "registryFull"
   | "writesRefused"
   | "nodeUnreachable"
@@ -175,6 +176,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `keyspace ${subject}: ${counted(count, "move")} stuck`,
     "check the nodes' disks and transfer addresses, and see `cadastre move list`",
+  ],
+  keyRulesDiffer: ({ subject }) => [
+    "warning",
+    `keyspace ${subject}: key rules differ`,
+    "give every sidecar, gateway and middleware the same ones, or finish replacing a rule",
   ],
   registryFull: () => [
     "warning",

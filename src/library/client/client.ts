@@ -112,6 +112,11 @@ export class Client {
     };
   }
 
+  /** Aborted when this client is closed. */
+  get closed(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   /** The client id in every request id of this client. */
   get clientId(): string {
     return this.#ids.clientId;

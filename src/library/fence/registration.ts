@@ -17,11 +17,11 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
   const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
-  const { exclusiveAddress, member } = options;
+  const { exclusiveAddress, keyRules, member } = options;
   const more = { exclusiveAddress, member, ...(options.users && { reportsReadiness: true }) };
   const register = (endMs: number): Promise<RegisterAnswer> =>
     client.ownership.register(
-      { ...request, severalShards: true, ...more },
+      { ...request, severalShards: true, keyRules, ...more },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
   const registered = await outlastingDeadHolder(options, (endMs) =>
@@ -45,9 +45,10 @@ export async function registerProcess(options: SeatOptions): Promise<RegisterAns
 }
 
 /**
- * A worker that replaces a crashed one finds its address taken until the old session ends. Throwing
- * at once would restart it in a loop, so it waits, and throws when the holder renews its session.
- * That is a mistake in the setup, which `wait` must not turn into a silent hang.
+ * A process that replaces a crashed one finds its address taken, or the old key rules in force,
+ * until the old session ends. Throwing at once would restart it in a loop, so it waits, and throws
+ * when the holder renews its session. That is a mistake in the setup, which `wait` must not turn
+ * into a silent hang.
  */
 async function outlastingDeadHolder(
   { clock, onWait, registerDeadlineMs = REGISTER_DEADLINE_MS, signal, timers, wait }: SeatOptions,
@@ -59,7 +60,7 @@ async function outlastingDeadHolder(
     try {
       return await register(wait === true ? clock.nowMs() + registerDeadlineMs : endMs);
     } catch (error) {
-      if (!(error instanceof CoordinationError) || !isAddressTaken(error)) throw error;
+      if (!(error instanceof CoordinationError) || !isHeldByOther(error)) throw error;
       const { metadata, retryAfterMs = 0 } = error.refusal;
       const remainingMs = Number(metadata["session_remaining_ms"]);
       const hasRenewed = remainingMs > (remainingMsOf.get(metadata["subject"]) ?? Infinity);
@@ -72,6 +73,7 @@ async function outlastingDeadHolder(
   }
 }
 
-function isAddressTaken({ reason, refusal }: CoordinationError): boolean {
-  return reason === "ALREADY_EXISTS" && refusal.metadata["cause"] === "address";
+function isHeldByOther({ reason, refusal }: CoordinationError): boolean {
+  const { cause } = refusal.metadata;
+  return reason === "ALREADY_EXISTS" && (cause === "address" || cause === "keyRules");
 }

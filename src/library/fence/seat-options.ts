@@ -35,6 +35,8 @@ export interface SeatOptions extends WaitOptions {
    * waits for the session of a dead one to end. Ignored below cluster version 5. Default: false.
    */
   readonly exclusiveAddress?: boolean | undefined;
+  /** Set by `cadastre.join`, from its option `key`. */
+  readonly keyRules?: readonly string[] | undefined;
   readonly zone?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The node's capacity, in units of the operator's choice; 0: not stated. */
@@ -121,6 +123,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   dataUuid: true,
   addresses: true,
   exclusiveAddress: true,
+  keyRules: true,
   zone: true,
   labels: true,
   capacity: true,

@@ -17,6 +17,7 @@ import type { KeyspaceRecord } from "../../common/wire/api.ts";
 import { isAddress, isName } from "../claim.ts";
 import { checkLimits } from "../errors.ts";
 import { isNodeAddress } from "../http/address.ts";
+import { keyReader, type KeySource } from "../proxy/key/reader.ts";
 import type { DeduplicationLimits } from "./operations.ts";
 
 const RELEASE_MS = 15_000;
@@ -33,6 +34,12 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly address: string;
   /** The keyspaces that this node serves, which must exist. Default: all, future ones too. */
   readonly keyspaces?: readonly string[] | undefined;
+  /**
+   * The `key` of this node's middleware or proxy, if `keyspaces` names one keyspace. `join` then
+   * throws ALREADY_EXISTS, also with `wait`, if a running node that stated its own shares no source
+   * with it. Key functions are not compared, and nothing is below cluster version 5.
+   */
+  readonly key?: KeySource | readonly KeySource[] | undefined;
   /**
    * Holds the node's identity and its fencing high-water marks. With `local` data, give the
    * directory of the data, so that both are kept or lost together. It may be left out if every
@@ -115,6 +122,15 @@ export function checkJoinOptions(options: JoinOptions, isWorker: boolean): void 
   checkLimits({ flushConcurrency, maxRequestsPerSecond });
   if (!(drainMs >= 0)) throw new RangeError(`drainMs is ${drainMs}; give a time in milliseconds`);
   checkMover(options);
+  checkKey(options);
+}
+
+function checkKey({ key, keyspaces }: JoinOptions): void {
+  if (key === undefined) return;
+  keyReader(key);
+  if (keyspaces?.length !== 1) {
+    throw new TypeError("key belongs to one keyspace; name exactly one in keyspaces");
+  }
 }
 
 function checkMover({ copyTimeoutMs, mover, ...options }: JoinOptions): void {

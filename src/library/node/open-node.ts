@@ -14,6 +14,7 @@ import type { Host } from "../host.ts";
 import { registeredAddress } from "../http/address.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
+import { keyRulesOf } from "../proxy/key/rules.ts";
 import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
@@ -86,6 +87,7 @@ export async function openNode<Node>(
       dataUuid: data.dataUuid,
       start: data.start,
       nodeId: options.id,
+      keyRules: options.key === undefined ? undefined : keyRulesOf(options.key),
       reportLoad: measures !== undefined,
       measures,
       ...placeOf(host, options, hooks),

@@ -6,6 +6,7 @@
 import type { Server } from "node:http";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
+import { KeyRuleReporter } from "./key/reporter.ts";
 import { middleware, proxyListener } from "./listeners.ts";
 import type { Middleware, ProxyListener, ProxyOptions, ShardingOptions } from "./options.ts";
 import { applicationService } from "./service/application.ts";
@@ -15,7 +16,7 @@ import { upstreamService } from "./service/upstream.ts";
 
 interface Parts
   extends
-    Pick<NodeParts, "host" | "keyspaces" | "options">,
+    Pick<NodeParts, "host" | "keyspaces" | "options" | "seat">,
     Pick<OwnerParts, "operations" | "path"> {
   readonly warn: (error: unknown) => void;
 }
@@ -23,6 +24,7 @@ interface Parts
 export class NodeFronts {
   readonly #parts: Parts;
   readonly #fronts: Front[] = [];
+  readonly #reporters = new Map<string, KeyRuleReporter>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -36,7 +38,9 @@ export class NodeFronts {
     return proxyListener(this.#open(options, upstreamService(options)), this.#onAttach);
   }
 
+  /** Called once the node has stopped. */
   drains(): Promise<void>[] {
+    for (const reporter of this.#reporters.values()) reporter.stop();
     return this.#fronts.map(({ calls }) => calls.drain());
   }
 
@@ -68,6 +72,16 @@ export class NodeFronts {
     const owner = new Owner({ nodeId, operations, path, proxyIndex: this.#fronts.length }, service);
     const front = new Front({ host, owner, warn }, options);
     this.#fronts.push(front);
+    this.#reporterOf(keyspace).add(options.key);
     return front;
+  }
+
+  #reporterOf(keyspace: string): KeyRuleReporter {
+    const { host, options, seat, warn } = this.#parts;
+    const node = { nodeId: options.id, incarnation: seat.incarnation };
+    const reporter =
+      this.#reporters.get(keyspace) ?? new KeyRuleReporter({ host, keyspace, node, warn });
+    this.#reporters.set(keyspace, reporter);
+    return reporter;
   }
 }

@@ -21,7 +21,7 @@ test.each([
   [`${GATEWAY} --key-query = --key-query t`, "--key-query: "],
   [`${GATEWAY} --key-cookie t --key-cookie = --key-cookie u`, "--key-cookie: "],
   [`${SIDECAR} --key-path /ws/:key --hooks-path /t`, "a path of their own"],
-  [`${SIDECAR} --key-query k`, "more than one flag"],
+  [`${SIDECAR} --key-host --key-query =`, "--key-query: "],
   [`${SIDECAR} --listen 0.0.0.0:8001`, "Give --advertise"],
   [`${SIDECAR} --advertise [::]:8001`, "cannot dial [::]:8001"],
   [`${SIDECAR} --upstream localhost:8001`, "own --listen"],

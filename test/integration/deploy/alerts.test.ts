@@ -75,6 +75,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodesCrashing", problem("rangeSuspect")],
   ["NodesCrashing", problem("nodeCrashing")],
   ["NodeUnreachable", problem("nodeUnreachable")],
+  ["KeyRulesDiffer", problem("keyRulesDiffer")],
   ["StoreFails", problem("storeFails")],
   ["CopiesMissing", problem("copiesMissing")],
   ["WritesRefused", problem("writesRefused")],

@@ -178,7 +178,7 @@ test("only health checks are open to anyone, and a reader changes nothing", () =
   const open = declaredRules().filter(({ role }) => role === "anyone");
   expect(open.filter(({ path }) => !path.startsWith("/grpc.health.v1."))).toEqual([]);
   const ofReaders = methodRows().filter(({ row }) => row.role === "reader" && row.mutates);
-  expect(ofReaders.map(({ method }) => method)).toEqual(["reportUnreachable"]);
+  expect(ofReaders.map(({ method }) => method)).toEqual(["reportKeyRules", "reportUnreachable"]);
   const changesCluster = methodRows().filter(
     ({ service, row }) => service === "cluster" && row.mutates,
   );
@@ -228,7 +228,7 @@ test.each([false, true])("an admin reaches every service (shared watches: %s)", 
 test("a reader changes nothing through the mutation stream", async () => {
   await refusalsFor("reader/r");
   const changes = methodRows().filter(({ method, row }) => row.mutates && reached.has(method));
-  expect(changes.map(({ method }) => method)).toEqual(["reportUnreachable"]);
+  expect(changes.map(({ method }) => method)).toEqual(["reportKeyRules", "reportUnreachable"]);
   expect(reached).toContain("lookupBatch");
 });
 

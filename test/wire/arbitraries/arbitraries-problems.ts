@@ -33,6 +33,18 @@ export function problemSamples({ group, header, name }: Words) {
       request: fc.record({ group }),
       answer: fc.record({ header, events: few(fc.record({ ...change, ...extent })) }),
     },
+    reportKeyRules: {
+      request: fc.record({
+        keyspace: name,
+        node: fc.option(fc.record({ nodeId: name, incarnation: fc.integer({ min: 1 }) }), {
+          nil: undefined,
+        }),
+        gateway: fc.option(name, { nil: undefined }),
+        rules: names,
+        isWithdrawn: fc.constantFrom(true, undefined),
+      }),
+      answer: fc.record({ header, isLeader: fc.boolean() }),
+    },
     reportUnreachable: {
       request: fc.record({ group, nodeId: name, address: name, why: fc.string() }),
       answer: fc.record({ header, isLeader: fc.boolean() }),

@@ -347,6 +347,7 @@ export const SAMPLES: Samples = {
         labels,
         capacity: whole<number>(),
         member: orNone(name),
+        keyRules: orNone(list(name, 1)),
         exclusiveAddress: fc.constantFrom(true, undefined),
         start: fc.option(
           fc.record({

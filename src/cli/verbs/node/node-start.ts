@@ -65,7 +65,9 @@ export class NodeStart {
   }
 
   #announce({ reason, refusal }: CoordinationError): void {
-    const what = reason === "NODE_ID_TAKEN" ? "the node id" : "the cluster";
+    const { cause, subject } = refusal.metadata;
+    const other = cause === "keyRules" ? `node ${subject} to stop` : "the cluster";
+    const what = reason === "NODE_ID_TAKEN" ? "the node id" : other;
     if (!this.#announced.has(what)) this.#context.note(`waiting for ${what}: ${refusal.message}`);
     this.#announced.add(what);
   }

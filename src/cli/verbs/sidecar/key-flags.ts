@@ -6,6 +6,7 @@ export interface KeyFlags {
   readonly keyHeader?: readonly string[];
   readonly keyQuery?: readonly string[];
   readonly keyCookie?: readonly string[];
+  readonly keyHost?: true;
 }
 
 export function addKeyFlags(command: Command): Command {
@@ -17,7 +18,8 @@ export function addKeyFlags(command: Command): Command {
     )
     .option("--key-header <name>", "read the key from this header; repeatable", gather)
     .option("--key-query <name>", "read the key from this query parameter; repeatable", gather)
-    .option("--key-cookie <name>", "read the key from this cookie; repeatable", gather);
+    .option("--key-cookie <name>", "read the key from this cookie; repeatable", gather)
+    .option("--key-host", "use the host name as the key, in lower case and without the port");
 }
 
 function gather(text: string, before: readonly string[] = []): readonly string[] {

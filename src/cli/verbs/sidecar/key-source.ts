@@ -5,21 +5,23 @@ import type { KeyFlags } from "./key-flags.ts";
 
 export function keySourceOf(flags: KeyFlags): KeySource[] {
   const { keyPath: path, keyHeader: header, keyQuery: query, keyCookie: cookie } = flags;
-  const [first, second] = Object.entries({ path, header, query, cookie }).filter(
-    ([, value]) => value !== undefined,
+  const sources = Object.entries({ path, header, query, cookie }).flatMap(([kind, texts = []]) =>
+    texts.map((text) => checkedSource(kind, text)),
   );
-  if (first === undefined || second !== undefined) {
-    throw usageError(
-      `${first === undefined ? "no" : "more than one"} flag says where a request has its key`,
-      "give one of --key-path, --key-header, --key-query and --key-cookie",
-    );
-  }
-  const [kind, texts = []] = first;
-  const sources = texts.map((text) => ({ [kind]: text }) as KeySource);
+  if (flags.keyHost === true) sources.push({ host: true });
+  if (sources.length > 0) return sources;
+  throw usageError(
+    "no flag says where a request has its key",
+    "give one of --key-path, --key-header, --key-query, --key-cookie and --key-host",
+  );
+}
+
+function checkedSource(kind: string, text: string): KeySource {
+  const source = { [kind]: text } as KeySource;
   try {
-    keyReader(sources);
+    keyReader(source);
   } catch (error) {
     throw error instanceof TypeError ? usageError(`--key-${kind}: ${error.message}`) : error;
   }
-  return sources;
+  return source;
 }

@@ -17,6 +17,8 @@ import {
   ADDRESS_CHARS_MAX,
   ADDRESSES_MAX,
   KEY_BYTES_MAX,
+  KEY_RULE_CHARS_MAX,
+  KEY_RULES_MAX,
   LABEL_VALUE_CHARS_MAX,
   LABELS_MAX,
   NAME_CHARS_MAX,
@@ -164,3 +166,8 @@ export const labels: Codec<Labels> = refined(labelMap, (all) => {
   }
   return all;
 });
+
+export const keyRules: Codec<readonly string[]> = list(
+  text({ min: 1, max: KEY_RULE_CHARS_MAX, pattern: /^[ -~]*$/, form: "printable ASCII" }),
+  { max: KEY_RULES_MAX },
+);

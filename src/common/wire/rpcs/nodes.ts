@@ -16,6 +16,7 @@ import {
   header,
   type HeaderAnswer,
   headerAnswer,
+  keyRules,
   type Labels,
   labels,
   name,
@@ -55,6 +56,8 @@ export interface RegisterRequest {
   readonly member?: string | undefined;
   /** Rejects the registration while another live node has one of the addresses. */
   readonly exclusiveAddress?: boolean | undefined;
+  /** Rejects the registration while a running node of its keyspace shares none of these rules. */
+  readonly keyRules?: readonly string[] | undefined;
 }
 
 /** By it the directory tells that the process before this one is dead (law 13). */
@@ -133,6 +136,7 @@ export const register: Rpc<
     reportsReadiness: flag,
     member: optional(name),
     exclusiveAddress: flag,
+    keyRules: optional(keyRules),
   }),
   answer: message({
     header,

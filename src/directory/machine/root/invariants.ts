@@ -14,6 +14,7 @@ import {
 } from "../common/requests/request-checks.ts";
 import { claimTimesOf } from "./registry/address-claims.ts";
 import type { RootResult } from "./commands.ts";
+import { keyRulesOf } from "./registry/key-rules.ts";
 import { registryBytesOf } from "./nodes.ts";
 import { rebindingsOf } from "./rebinding.ts";
 import {
@@ -76,6 +77,9 @@ export function checkRoot(state: RootState): void {
   }
   for (const nodeId of [...state.nodeMembers.keys(), ...claimTimesOf(state).keys()]) {
     assert(state.nodes.has(nodeId), "MR3: only a registered node has a member name or a claim");
+  }
+  for (const nodeId of keyRulesOf(state).keys()) {
+    assert(state.nodes.has(nodeId), "MR3: only a registered node has key rules");
   }
   checkShards(state);
   let bytes = 0;

@@ -24,6 +24,13 @@ import {
   noteClaim,
   startingHolder,
 } from "./registry/address-claims.ts";
+import {
+  keyRulesOf,
+  keyRulesTable,
+  type KeyRulesTaken,
+  putKeyRules,
+  startingRival,
+} from "./registry/key-rules.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
 import { rebindingsOf } from "./rebinding.ts";
 import { REGISTER_NODE_FORMS, type RegisterNode } from "./registry/register-node.ts";
@@ -48,7 +55,12 @@ declare module "./commands.ts" {
   interface RootFeatures {
     nodes: {
       command: RegisterNode | SetAddresses | UpdateNode | DrainNode | RemoveNode;
-      result: NodeRegistered | NodeUpdated | AddressTaken | { readonly kind: "tooManyLabels" };
+      result:
+        | NodeRegistered
+        | NodeUpdated
+        | AddressTaken
+        | KeyRulesTaken
+        | { readonly kind: "tooManyLabels" };
     };
   }
 }
@@ -103,7 +115,7 @@ const overridesOf = perState(() => stringMap<Overrides>());
 /** Of one node. It also limits the labels that are remembered as removed. */
 export const NODE_LABELS_MAX = 32;
 export const NODES_MAX = 10_000;
-/** Labels and keyspace names of all nodes together. Addresses are bounded by the count of nodes. */
+/** Labels, keyspace names and key rules of all nodes. The count of nodes bounds the addresses. */
 export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
 
 const incarnation = brandedUint<Incarnation>();
@@ -152,6 +164,11 @@ export const NODES: RootFeature<"nodes"> = {
   results: {
     nodeRegistered: { tag: 3, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
     addressTaken: { tag: 220, fields: struct({ address: text, nodeId: text }) },
+    keyRulesTaken: {
+      tag: 222,
+      fields: struct({ nodeId: text, rules: list(text) }),
+      bytes: (keyRules) => registrationBytes({ keyRules }),
+    },
     tooManyLabels: { tag: 21, fields: struct({}) },
     nodeUpdated: { tag: 20, fields: struct({ node: nodeRecordCodec }), bytes: nodeBytes },
   },
@@ -162,6 +179,7 @@ export const NODES: RootFeature<"nodes"> = {
     reportingTable,
     membersTable,
     claimTimesTable,
+    keyRulesTable,
   ],
 };
 
@@ -170,6 +188,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   const {
     kind: _,
     exclusiveAddress,
+    keyRules,
     keyspaces = [],
     member,
     rebinding,
@@ -184,6 +203,8 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   if (known !== undefined && !isSameData && !mayRebind) return refuse("nodeIdTaken", nodeId);
   const holder = exclusiveAddress === true ? startingHolder(state, command) : undefined;
   if (holder !== undefined) return holder;
+  const rival = keyRules && startingRival(state, nodeId, keyRules);
+  if (rival !== undefined) return rival;
   // Servers of version 1 apply it regardless. Until they are gone, only the proposer checks.
   const isLimited = state.version >= PLACEMENT_VERSION;
   if (isLimited && !fitsRegistry(state, command)) return refuse("registryFull", nodeId);
@@ -202,6 +223,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   if (member === undefined) state.nodeMembers.delete(nodeId);
   else state.nodeMembers.set(nodeId, member);
   noteClaim(state, command);
+  putKeyRules(state, nodeId, keyRules);
   events.push({ kind: "nodeRegistered", node });
   return { kind: "nodeRegistered", node };
 }
@@ -310,6 +332,7 @@ function removeNode(
   state.reportingNodes.delete(nodeId);
   state.nodeMembers.delete(nodeId);
   claimTimesOf(state).delete(nodeId);
+  putKeyRules(state, nodeId, undefined);
   rebindingsOf(state).delete(nodeId);
   state.nodeRemovedRevision = state.revision;
   return { kind: "done" };
@@ -317,7 +340,8 @@ function removeNode(
 
 function storedBytes(state: RootState, nodeId: string): number {
   const { keyspaces } = nodeProfile(state, nodeId);
-  return registrationBytes({ labels: state.nodes.get(nodeId)?.labels ?? [], keyspaces });
+  const labels = state.nodes.get(nodeId)?.labels ?? [];
+  return registrationBytes({ labels, keyspaces, keyRules: keyRulesOf(state).get(nodeId) });
 }
 
 /** The default is not stored, so that a snapshot at version 1 has no record of version 2. */

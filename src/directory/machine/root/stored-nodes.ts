@@ -69,11 +69,14 @@ export const membersTable: Table<RootState> = mapTable({
 export function registrationBytes({
   labels = [],
   keyspaces = [],
+  keyRules,
 }: {
   readonly labels?: readonly Label[];
   readonly keyspaces?: readonly string[] | undefined;
+  readonly keyRules?: { readonly rules: readonly string[] } | undefined;
 }): number {
-  const texts = [...keyspaces, ...labels.flatMap(({ name, value }) => [name, value])];
+  const labelTexts = labels.flatMap(({ name, value }) => [name, value]);
+  const texts = [...keyspaces, ...labelTexts, ...(keyRules?.rules ?? [])];
   return texts.reduce((bytes, { length }) => bytes + length + TEXT_OVERHEAD_BYTES, 0);
 }
 

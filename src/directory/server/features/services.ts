@@ -31,6 +31,7 @@ import * as load from "./load/load.ts";
 import * as readiness from "./nodes/readiness.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
 import * as registration from "./nodes/registration.ts";
+import { reportKeyRules } from "./problems/key-rules.ts";
 import { reportUnreachable } from "./problems/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
 import * as grants from "./ranges/grants.ts";
@@ -79,6 +80,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   listEvents,
   getVerdict,
   reportUnreachable,
+  reportKeyRules,
   watch: ({ watches }, request, context) => watches.watch(request, context),
   watchShardMap: ({ watches }, request, context) => watches.watchShardMap(request, context),
 };

@@ -7,13 +7,15 @@ import type { IncomingMessage } from "node:http";
 import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
 import type { Key } from "../../../common/base/key.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
+import { hostKey } from "./host.ts";
 import { cookieReader, notOnce, queryReader } from "./pairs.ts";
 import { pathRank, pathReader } from "./path.ts";
 import { type KeyReading, NO_KEY, sizedKey, utf8Key } from "./text.ts";
 
 /**
  * Where a request has its key. A string is a path pattern such as `/tenants/:key`, which matches
- * by prefix. A function must be synchronous, and returns null, undefined or "" for no key.
+ * by prefix. `{ host: true }` is the Host header's name, in lower case and without its port. A
+ * function must be synchronous, and returns null, undefined or "" for no key.
  */
 export type KeySource =
   | string
@@ -21,6 +23,7 @@ export type KeySource =
   | { readonly header: string }
   | { readonly query: string }
   | { readonly cookie: string }
+  | { readonly host: true }
   | ((request: IncomingMessage) => Key | null | undefined);
 
 /** undefined: the request has no key. The error is one line of cause and remedy, for a 400. */
@@ -54,9 +57,11 @@ export function keyReader(given: KeySource | readonly KeySource[]): KeyReader {
 
 /** Every source that finds a key must find the same, except that a more specific path wins. */
 function agreeingReader(sources: readonly Exclude<KeySource, string>[]): KeyReader {
+  const hasHost = sources.some((source) => Reflect.get(Object(source), "host") === true);
   const readers = sources
     .map((source) => ({
-      read: readerOf(source),
+      // Both are given while one replaces the other, and they would disagree about every port.
+      read: hasHost && isHostHeader(source) ? () => NO_KEY : readerOf(source),
       rank: "path" in source && source.path !== undefined ? pathRank(source.path) : "",
     }))
     .toSorted((a, b) => Number(a.rank > b.rank) - Number(a.rank < b.rank));
@@ -76,14 +81,19 @@ function agreeingReader(sources: readonly Exclude<KeySource, string>[]): KeyRead
   };
 }
 
+function isHostHeader(source: unknown): boolean {
+  return String(Reflect.get(Object(source), "header")).toLowerCase() === "host";
+}
+
 function readerOf(source: Exclude<KeySource, string>): KeyReader {
   if (typeof source === "function") return functionReader(source);
   const given = Object.entries<unknown>(source ?? {}).filter(([, value]) => value !== undefined);
   const [kind = "", text] = given.length === 1 ? (given[0] ?? []) : [];
+  if (kind === "host" && text === true) return (request) => hostKey(valuesOf(request, "host"));
   if (typeof text !== "string" || !["path", "header", "query", "cookie"].includes(kind)) {
     throw new TypeError(
-      'key does not name one source; give "/tenants/:key", { header }, { query }, { cookie } ' +
-        "or a function, or a list of these",
+      'key does not name one source; give "/tenants/:key", { header }, { query }, { cookie }, ' +
+        "{ host: true } or a function, or a list of these",
     );
   }
   if (kind !== "path" && !(kind === "query" ? QUERY_NAME : NAME).test(text)) {

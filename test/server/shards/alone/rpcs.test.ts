@@ -127,6 +127,7 @@ const ROWS: readonly Row[] = [
   ["reportLoad", own(LOAD)],
   ["reportReadiness", own({ sequence: 1, keyspaces: [], unready: [], handOvers: [] })],
   ["reportUnreachable", { group, nodeId: "x", address: "x:1", why: "refused" }],
+  ["reportKeyRules", { keyspace, gateway: "g", rules: ["host"] }],
   ["checkIn", own({ address: "x:2", deleted: [] })],
   ["getCopy", ({ left }) => ({ ...left, nodeId: "a", copyId: 1 }), NOT_FOUND],
   [

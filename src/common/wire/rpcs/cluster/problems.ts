@@ -3,13 +3,13 @@
  */
 
 import type { GroupId } from "../../../base/brands.ts";
-import { COPIES_VERSION } from "../../../base/cluster-version.ts";
+import { COPIES_VERSION, GROWTH_VERSION } from "../../../base/cluster-version.ts";
 import { ADDRESS_CHARS_MAX, WHY_CHARS_MAX } from "../../limits.ts";
-import { present } from "../../protobuf/codec.ts";
+import { optional, present } from "../../protobuf/codec.ts";
 import { list, message } from "../../protobuf/messages.ts";
-import { bool, string, text, uint32, uint64 } from "../../protobuf/scalars.ts";
-import { type Rpc, unary } from "../../rpc.ts";
-import { type Header, header, name } from "../common.ts";
+import { bool, flag, string, text, uint32, uint64 } from "../../protobuf/scalars.ts";
+import { inKeyspace, type Rpc, unary } from "../../rpc.ts";
+import { type Header, header, keyRules, name, type Owner, owner } from "../common.ts";
 
 export interface ReportUnreachableRequest {
   readonly group: GroupId;
@@ -44,6 +44,48 @@ export const reportUnreachable: Rpc<
   }),
   answer: message({ header, isLeader: bool }),
 });
+
+/** How often a process repeats its report, so that a new leader learns it. */
+export const KEY_RULES_REPORT_MS = 30_000;
+
+export interface ReportKeyRulesRequest {
+  readonly keyspace: string;
+  /** Absent: the report is a gateway's. */
+  readonly node?: Owner | undefined;
+  /** Where the gateway runs, for the operator. */
+  readonly gateway?: string | undefined;
+  /** Empty: the caller's rules cannot be compared. */
+  readonly rules: readonly string[];
+  readonly isWithdrawn?: boolean | undefined;
+}
+
+export interface ReportKeyRulesAnswer {
+  readonly header: Header;
+  readonly isLeader: boolean;
+}
+
+/** Tells where the caller finds the key in HTTP requests. Older servers answer INVALID. */
+export const reportKeyRules: Rpc<"directory", ReportKeyRulesRequest, ReportKeyRulesAnswer> = unary(
+  "directory",
+  "ReportKeyRules",
+  {
+    role: "reader",
+    scope: inKeyspace,
+    isRoutine: true,
+    retry: "idempotent",
+    group: (request) => request.keyspace,
+    onSplit: "byHandler",
+    leaderSince: () => GROWTH_VERSION,
+    request: message({
+      keyspace: name,
+      node: optional(owner),
+      gateway: optional(text({ max: WHY_CHARS_MAX, pattern: /^[ -~]*$/, form: "printable ASCII" })),
+      rules: keyRules,
+      isWithdrawn: flag,
+    }),
+    answer: message({ header, isLeader: bool }),
+  },
+);
 
 export interface Problem {
   readonly kind: string;

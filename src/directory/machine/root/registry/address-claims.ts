@@ -56,11 +56,14 @@ export function addressHolders(
 }
 
 export function startingHolder(state: RootState, command: RegisterNode): AddressTaken | undefined {
-  return addressHolders(state, command).find(({ nodeId }) => {
-    // A restore may have set the log time back.
-    const ageMs = state.timeMs - (claimTimesOf(state).get(nodeId) ?? Infinity);
-    return ageMs >= 0 && ageMs < STARTING_MS;
-  });
+  return addressHolders(state, command).find(({ nodeId }) => isStarting(state, nodeId));
+}
+
+/** Whether the node registered so recently that it may be running without a session. */
+export function isStarting(state: RootState, nodeId: string): boolean {
+  // A restore may have set the log time back.
+  const ageMs = state.timeMs - (claimTimesOf(state).get(nodeId) ?? Infinity);
+  return ageMs >= 0 && ageMs < STARTING_MS;
 }
 
 /** An address with TLS is recorded as `https:host:port`, and host names ignore case. */

@@ -19,6 +19,7 @@ import {
 } from "../../../../common/base/codec.ts";
 import type { CommandDeclaration } from "../../common/feature.ts";
 import { type Label, labelCodec, type ProcessStart, processStartCodec } from "../types.ts";
+import type { KeyRuleClaim } from "./key-rules.ts";
 
 /** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
 export interface RegisterNode {
@@ -40,6 +41,8 @@ export interface RegisterNode {
   readonly member?: string | undefined;
   /** Refused while a starting node has one of the addresses. From cluster version 5. */
   readonly exclusiveAddress?: boolean | undefined;
+  /** Refused while a starting node shares none of the rules. From cluster version 5. */
+  readonly keyRules?: KeyRuleClaim | undefined;
 }
 
 const revision = brandedUint<Revision>();
@@ -62,6 +65,7 @@ const UNREQUESTED = {
   rebinding: undefined,
   member: undefined,
   exclusiveAddress: undefined,
+  keyRules: undefined,
 };
 
 export const REGISTER_NODE_FORMS: Omit<
@@ -100,6 +104,17 @@ export const REGISTER_NODE_FORMS: Omit<
       version: GROWTH_VERSION,
       when: "exclusiveAddress",
       fields: struct({ ...withRebinding, member: optional(text), exclusiveAddress: bool }),
+    },
+    {
+      tag: 222,
+      version: GROWTH_VERSION,
+      when: "keyRules",
+      fields: struct({
+        ...withRebinding,
+        member: optional(text),
+        exclusiveAddress: optional(bool),
+        keyRules: struct({ keyspace: text, rules: list(text), checkedRevision: revision }),
+      }),
     },
   ],
   asRequested: (command) => ({ ...command, ...UNREQUESTED }),

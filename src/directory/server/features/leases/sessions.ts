@@ -11,6 +11,7 @@ import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { closedText, toLeaseDuration } from "./renew.ts";
 import type * as api from "../../../../common/wire/api.ts";
+import { refuseDisplaced } from "../nodes/key-rules.ts";
 import { readRegistration } from "../nodes/registration.ts";
 import { needsReport } from "../backups/epoch-reports.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
@@ -26,6 +27,8 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
   const { nodeId, incarnation } = request.owner;
   const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
+  const displaced = await refuseDisplaced(groups, request.owner, context);
+  if (displaced !== undefined) return failed(displaced);
   const mustReport = await needsReport(groups, request, context);
   if (!mustReport.ok) return mustReport;
   if (mustReport.value) {

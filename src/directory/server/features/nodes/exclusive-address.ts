@@ -14,13 +14,13 @@ import {
 import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
-import { shardQuery } from "../../calls/shard-queries.ts";
+import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
 const RETRY_MS = 500;
 
 /** For each node id, how long its session lasts without a renewal; 0: it has none. */
-const SESSION_TIMES = shardQuery(
+export const SESSION_TIMES: ShardQuery<readonly string[], readonly number[]> = shardQuery(
   "SessionTimes",
   list(text),
   list(uint),

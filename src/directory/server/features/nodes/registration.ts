@@ -33,6 +33,7 @@ import type { Handler, Serving } from "../serving.ts";
 import { tellEveryShard } from "../../calls/every-shard.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import { refuseAddress, refuseLiveHolder } from "./exclusive-address.ts";
+import { claimKeyRules, refuseKeyRules } from "./key-rules.ts";
 import { explainRace, prepareRebinding } from "./rebinding.ts";
 
 export const register: Handler<"register"> = async (groups, request, context) => {
@@ -64,6 +65,10 @@ export const register: Handler<"register"> = async (groups, request, context) =>
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
   if (result.kind === "addressTaken") return failed(refuseAddress(result, 0));
+  if (result.kind === "keyRulesTaken") {
+    const own = { keyspace: keyspaces?.[0] ?? "", rules: request.keyRules ?? [] };
+    return failed(refuseKeyRules(own, result));
+  }
   if (result.kind !== "nodeRegistered") return failed(unexpected(result.kind));
   const { incarnation, predecessor, provenSince } = result.node;
   return ok({
@@ -79,10 +84,11 @@ export const register: Handler<"register"> = async (groups, request, context) =>
 /** Adds to the command what depends on the cluster's version and on the id's present binding. */
 async function submitRegistration(
   groups: Serving,
-  { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId }: api.RegisterRequest,
+  request: api.RegisterRequest,
   stated: RegisterNode,
   context: CallContext,
 ): ReturnType<typeof askRoot> {
+  const { exclusiveAddress, keyspaces = [], member, reportsReadiness, requestId } = request;
   // A new cluster is about to leave version 1. If it stays there, the flag is dropped below.
   if (reportsReadiness === true) await requireVersion(groups, "readiness reports", context);
   const unread = await readBarrier(groups.root, context);
@@ -93,6 +99,8 @@ async function submitRegistration(
   const isExclusive = hasGrowth && exclusiveAddress === true;
   const taken = isExclusive ? await refuseLiveHolder(groups, stated, context) : undefined;
   if (taken !== undefined) return failed(taken);
+  const keyRules = hasGrowth ? await claimKeyRules(groups, request, context) : ok(undefined);
+  if (!keyRules.ok) return keyRules;
   const known = groups.rootState.nodes.get(stated.nodeId);
   const isOther = known !== undefined && known.dataUuid !== stated.dataUuid;
   const rebinding = isOther
@@ -105,6 +113,7 @@ async function submitRegistration(
     rebinding: rebinding.value,
     member: hasGrowth && member !== "" ? member : undefined,
     exclusiveAddress: isExclusive || undefined,
+    keyRules: keyRules.value,
   };
   const answered = await askRoot(groups, { requestId, command }, context);
   return answered.ok ? answered : failed(explainRace(groups, stated.nodeId, answered.error));

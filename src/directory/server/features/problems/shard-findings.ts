@@ -14,6 +14,7 @@ import { RESTORE_WAITS } from "../backups/waits.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { crashFindings } from "./crash-findings.ts";
+import { keyRuleFindings } from "./key-rules.ts";
 import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 
@@ -64,6 +65,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
       findings: inOrder([
         ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
         ...rangeFindings(source, cluster),
+        ...keyRuleFindings(source, shard),
         ...ofNodes,
       ]).slice(0, ITEMS_MAX),
       present: nodes.presentIds.map((nodeId) => {
