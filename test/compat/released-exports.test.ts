@@ -15,7 +15,8 @@ import { freshFolder } from "../kit/processes/cleanups.ts";
 import { modulePath } from "../kit/processes/module-path.ts";
 
 /** Types that callers write, so today's must accept every released value. Callers read the rest. */
-const INPUTS = /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources)$/;
+const INPUTS =
+  /(Options|Input|Request)$|^(Clock|Timers|MapStore|EpochMemory|ClockSources|KeySource)$/;
 /** Options whose values callers get from the library itself, so they grow with it. */
 const LIBRARY_MADE = '"client" | "channels"';
 /** Unions that callers only read, and that may gain members. */

@@ -65,9 +65,7 @@ export class NodeStart {
   }
 
   #announce({ reason, refusal }: CoordinationError): void {
-    const { cause, subject } = refusal.metadata;
-    const other = cause === "keyRules" ? `node ${subject} to stop` : "the cluster";
-    const what = reason === "NODE_ID_TAKEN" ? "the node id" : other;
+    const what = reason === "NODE_ID_TAKEN" ? "the node id" : "the cluster";
     if (!this.#announced.has(what)) this.#context.note(`waiting for ${what}: ${refusal.message}`);
     this.#announced.add(what);
   }

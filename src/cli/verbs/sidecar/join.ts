@@ -5,6 +5,15 @@ import type { Parts } from "./parts.ts";
 
 /** Waits for the cluster. Resolves to undefined if the process was asked to stop first. */
 export function joinSidecar(parts: Parts, options: JoinOptions): Promise<StorageNode | undefined> {
-  const { cadastre, routing, signal, start } = parts;
-  return start.register(signal, (wait) => cadastre.join({ ...options, ...wait, key: routing.key }));
+  const { cadastre, logger, routing, signal, start } = parts;
+  let isSaid = false;
+  return start.register(signal, (wait) => {
+    const onWait: JoinOptions["onWait"] = (error) => {
+      const { message: problem, metadata } = error.refusal;
+      if (metadata["cause"] !== "keyRules") return wait.onWait?.(error);
+      if (!isSaid) logger.warn("waitingForOtherSidecarToStop", { problem });
+      isSaid = true;
+    };
+    return cadastre.join({ ...options, ...wait, onWait, key: routing.key });
+  });
 }

@@ -35,8 +35,10 @@ export class KeyRuleReporter {
   add(key: KeySource | readonly KeySource[]): void {
     this.#sources.push(...[key].flat());
     for (const warning of keyWarnings(key)) {
-      if (!this.#warned.has(warning)) this.#parts.warn(new Error(warning));
+      if (this.#warned.has(warning)) continue;
       this.#warned.add(warning);
+      // A stack trace in the log would make this advice look like a crash.
+      this.#parts.warn(Object.assign(new Error(warning), { stack: warning }));
     }
     if (this.#isStopped) return;
     this.#repeating.abort();

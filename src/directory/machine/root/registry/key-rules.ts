@@ -8,7 +8,11 @@
 import type { Revision } from "../../../../common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
-import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
+import {
+  compareStrings,
+  type OrderedMap,
+  stringMap,
+} from "../../../../common/base/collections/ordered-map.ts";
 import { ruleSetId } from "../../../../common/base/key-rules.ts";
 import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import { nodeProfile, type RootState } from "../state.ts";
@@ -67,12 +71,12 @@ export function putKeyRules(state: RootState, nodeId: string, stated: KeyRules |
   addToIndex(state, nodeId, stated);
 }
 
-/** The other nodes that share none of these rules, dead ones included, in the order of their ids. */
+/** The other nodes that share none of these rules, dead ones included, ordered by id. */
 export function rivalsOf(state: RootState, self: string, own: KeyRules): KeyRulesTaken[] {
   return [...(ruleSetsOf(state).get(own.keyspace)?.values() ?? [])]
     .filter(({ rules }) => !rules.some((rule) => own.rules.includes(rule)))
     .flatMap(({ nodeIds }) => [...nodeIds].filter((nodeId) => nodeId !== self))
-    .toSorted()
+    .toSorted(compareStrings)
     .map((nodeId) => {
       const rules = keyRulesOf(state).get(nodeId)?.rules ?? [];
       return { kind: "keyRulesTaken", nodeId, rules };

@@ -80,8 +80,8 @@ export function keyRuleFindings(source: ViewSource, shard: ShardGroup): Finding[
 function differenceText(uses: readonly { rules: readonly string[]; users: string[] }[]): string {
   const isCommon = (rule: string): number => Number(uses.every((one) => one.rules.includes(rule)));
   const texts = uses.map(({ rules, users }) => {
-    const names = users.slice(0, NAMED_MAX).join(", ");
-    const who = users.length > NAMED_MAX ? `${names} and others` : names;
+    const names = users.length > NAMED_MAX ? [...users.slice(0, NAMED_MAX), "others"] : users;
+    const who = [names.slice(0, -1).join(", "), names.at(-1)].filter(Boolean).join(" and ");
     const what = rulesText(rules.toSorted((a, b) => isCommon(a) - isCommon(b)));
     return { count: users.length, text: `${who} ${users.length === 1 ? "has" : "have"} ${what}` };
   });
