@@ -3,11 +3,13 @@
  * The library writes each rule in a normal form, and the cluster only compares the texts.
  */
 
+import { compareStrings } from "./collections/ordered-map.ts";
+
 const SHOWN_MAX = 3;
 
 /** Equal for the same rules in any order. */
 export function ruleSetId(rules: readonly string[]): string {
-  return [...new Set(rules)].toSorted().join("\n");
+  return [...new Set(rules)].toSorted(compareStrings).join("\n");
 }
 
 /** Names the first few rules, for a message. */

@@ -87,7 +87,6 @@ export async function openNode<Node>(
       dataUuid: data.dataUuid,
       start: data.start,
       nodeId: options.id,
-      keyRules: options.key === undefined ? undefined : keyRulesOf(options.key),
       reportLoad: measures !== undefined,
       measures,
       ...placeOf(host, options, hooks),
@@ -114,15 +113,16 @@ export async function openNode<Node>(
   }
 }
 
-/** A worker states its process, and a storage node its address. */
+/** A worker states its process, and a storage node its address and key rules. */
 function placeOf(
   { member, sharesPorts }: Host,
-  { address }: JoinOptions,
+  { address, key }: JoinOptions,
   { isWorker }: NodeHooks,
-): Pick<SeatOptions, "addresses" | "exclusiveAddress" | "member"> {
+): Pick<SeatOptions, "addresses" | "exclusiveAddress" | "keyRules" | "member"> {
   if (isWorker) return { addresses: [], exclusiveAddress: undefined, member };
   const exclusiveAddress = sharesPorts === true || undefined;
-  return { addresses: [registeredAddress(address)], exclusiveAddress, member: undefined };
+  const keyRules = key === undefined ? undefined : keyRulesOf(key);
+  return { addresses: [registeredAddress(address)], exclusiveAddress, keyRules, member: undefined };
 }
 
 function readKeyspaces(

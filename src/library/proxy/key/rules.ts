@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
 import { KEY_RULE_CHARS_MAX, KEY_RULES_MAX } from "../../../common/wire/limits.ts";
 import { keyToHeader } from "../../claim.ts";
 import type { KeySource } from "./reader.ts";
@@ -44,7 +45,7 @@ function hasFunction(given: KeySource | readonly KeySource[]): boolean {
 
 function distinctRules(given: KeySource | readonly KeySource[]): string[] {
   const rules = [given].flat().flatMap((one) => (typeof one === "function" ? [] : ruleOf(one)));
-  return [...new Set(rules.map(shortened))].toSorted();
+  return [...new Set(rules.map(shortened))].toSorted(compareStrings);
 }
 
 function ruleOf(source: string | object): string {

@@ -24,9 +24,13 @@ test.each<[Key, Key]>([
 test("sources that read other keys have other rules, which the cluster accepts", () => {
   const paths = ["/t/:key", "/:t/:key", "/_/:key", "/:key/:t", "/:key", "/t/:key/x"];
   const sources: KeySource[] = [
-    ...[...paths, `${LONG}/a/:key`, `${LONG}/b/:key`],
+    ...paths,
+    `${LONG}/a/:key`,
+    `${LONG}/b/:key`,
     ...["t", "T", "t".repeat(256)].flatMap((name) => [{ query: name }, { cookie: name }]),
-    ...[{ header: "t" }, { header: "host" }, { host: true } as const],
+    { header: "t" },
+    { header: "host" },
+    { host: true },
   ];
   const rules = keyRulesOf(sources) ?? [];
   expect(rules).toHaveLength(sources.length);

@@ -5,7 +5,6 @@
  * that of two rivals that start at the same moment exactly one registers.
  */
 
-import type { Revision } from "../../../../common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import {
@@ -18,16 +17,7 @@ import { mapTable, perState, type Table } from "../../common/snapshot/table.ts";
 import { nodeProfile, type RootState } from "../state.ts";
 import { registrationBytes } from "../stored-nodes.ts";
 import { isStarting } from "./address-claims.ts";
-
-export interface KeyRules {
-  readonly keyspace: string;
-  readonly rules: readonly string[];
-}
-
-export interface KeyRuleClaim extends KeyRules {
-  /** The root's revision when the proposer listed the rivals whose sessions it asked for. */
-  readonly checkedRevision: Revision;
-}
+import type { KeyRuleClaim, KeyRules } from "./register-node.ts";
 
 export interface KeyRulesTaken {
   readonly kind: "keyRulesTaken";

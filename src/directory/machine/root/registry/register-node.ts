@@ -19,7 +19,6 @@ import {
 } from "../../../../common/base/codec.ts";
 import type { CommandDeclaration } from "../../common/feature.ts";
 import { type Label, labelCodec, type ProcessStart, processStartCodec } from "../types.ts";
-import type { KeyRuleClaim } from "./key-rules.ts";
 
 /** Makes a new incarnation of a storage node: the revision of this entry (law 13). */
 export interface RegisterNode {
@@ -43,6 +42,16 @@ export interface RegisterNode {
   readonly exclusiveAddress?: boolean | undefined;
   /** Refused while a starting node shares none of the rules. From cluster version 5. */
   readonly keyRules?: KeyRuleClaim | undefined;
+}
+
+export interface KeyRules {
+  readonly keyspace: string;
+  readonly rules: readonly string[];
+}
+
+export interface KeyRuleClaim extends KeyRules {
+  /** The root's revision when the proposer listed the rivals whose sessions it asked for. */
+  readonly checkedRevision: Revision;
 }
 
 const revision = brandedUint<Revision>();

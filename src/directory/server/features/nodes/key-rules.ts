@@ -10,12 +10,11 @@ import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import {
   isArriving,
-  type KeyRuleClaim,
-  type KeyRules,
   keyRulesOf,
   type KeyRulesTaken,
   rivalsOf,
 } from "../../../machine/root/registry/key-rules.ts";
+import type { KeyRuleClaim, KeyRules } from "../../../machine/root/registry/register-node.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import type { Answered } from "../../peers/methods.ts";

@@ -5,6 +5,7 @@
 
 import type { ViewSource } from "../../../balancer/view.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { ruleSetId, rulesText } from "../../../../common/base/key-rules.ts";
 import { ok } from "../../../../common/base/result.ts";
 import type { Owner } from "../../../../common/wire/api.ts";
@@ -68,7 +69,7 @@ export function keyRuleFindings(source: ViewSource, shard: ShardGroup): Finding[
     const uses = [...sets.values()]
       .map(({ reports, rules }) => {
         const users = [...reports].flatMap(([who, report]) => (stands(report) ? who : []));
-        return { rules, users: users.toSorted() };
+        return { rules, users: users.toSorted(compareStrings) };
       })
       .filter(({ users }) => users.length > 0);
     if (keyspace === undefined || uses.length < 2) return [];
@@ -85,7 +86,7 @@ function differenceText(uses: readonly { rules: readonly string[]; users: string
     const what = rulesText(rules.toSorted((a, b) => isCommon(a) - isCommon(b)));
     return { count: users.length, text: `${who} ${users.length === 1 ? "has" : "have"} ${what}` };
   });
-  const ordered = texts.toSorted((a, b) => a.count - b.count || (a.text < b.text ? -1 : 1));
+  const ordered = texts.toSorted((a, b) => a.count - b.count || compareStrings(a.text, b.text));
   return ordered
     .slice(0, NAMED_MAX)
     .map(({ text }) => text)
