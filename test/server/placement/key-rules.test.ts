@@ -182,7 +182,7 @@ test("a node's middlewares count together, and only while it has a session", asy
 });
 
 test("a gateway's difference outlasts a leader, and ends with the gateway", async () => {
-  const { causes, cluster, connect, nodes, start } = await fleet({ count: 3 });
+  const { causes, cluster, nodes, start } = await fleet({ count: 3 });
   await cluster.create("other");
   await cluster.split("other", "m");
   await start("a", OLD);
@@ -194,15 +194,9 @@ test("a gateway's difference outlasts a leader, and ends with the gateway", asyn
   const named = [expect.stringMatching(/^a gateway \(.*pid \d+\) has "path \/tenant\/:key", but/)];
   expect(await causes()).toEqual(named);
   cluster.crash(await cluster.leader(SHARD));
-  expect(await causes(40_000)).toEqual(named);
+  expect(await causes(32_000)).toEqual(named);
   await gateway.drain();
   expect(await causes()).toEqual([]);
-
-  const killed = connect();
-  killed.gateway({ keyspace: "kv", key: NEW });
-  expect(await causes()).toEqual(named);
-  killed.client.close();
-  expect(await causes(76_000)).toEqual([]);
 });
 
 test("a dead shard blocks no join, and the other shards still guard the rule", async () => {
@@ -219,14 +213,26 @@ test("a dead shard blocks no join, and the other shards still guard the rule", a
   expect(b.ranges()).toHaveLength(12);
 });
 
-test("one differing process shows among many, and each reports twice a minute", async () => {
-  const { causes, clients, connect, nodes, start } = await fleet();
-  connect().gateway({ keyspace: "kv", key: NEW });
-  for (let n = 10; n < 30; n++) await start(`n${n}`, OLD);
-  expect(await causes()).toEqual([expect.stringMatching(/^a gateway .*, but node .* others have/)]);
-  const before = clients.answeredOf("reportKeyRules").length;
-  await nodes.pass(60_000);
-  expect(clients.answeredOf("reportKeyRules").length - before).toBe(2 * 21);
+test("one differing process shows among more than the leader keeps", async () => {
+  const { causes, nodes } = await fleet();
+  const report = (gateway: string, rule: string) =>
+    nodes.run(nodes.client.directory.reportKeyRules({ keyspace: "kv", gateway, rules: [rule] }));
+  await report("odd", "x");
+  for (let n = 0; n < 40; n++) await report(`g${n}`, "y");
+  expect(await causes()).toEqual([
+    expect.stringMatching(/^a gateway \(odd\) has "x", but .* and others have "y"$/),
+  ]);
+});
+
+test("a gateway reports twice a minute, and its last report expires", async () => {
+  const { causes, clients, connect, start } = await fleet();
+  await start("a", OLD);
+  const killed = connect();
+  killed.gateway({ keyspace: "kv", key: NEW });
+  expect(await causes(31_000)).toHaveLength(1);
+  expect(clients.answeredOf("reportKeyRules")).toHaveLength(4);
+  killed.client.close();
+  expect(await causes(75_000)).toEqual([]);
 });
 
 test("a node and a gateway each warn once of a key that is the whole Host header", async () => {
