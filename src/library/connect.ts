@@ -8,7 +8,7 @@ import { randomUUID } from "node:crypto";
 import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
 import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
-import type { RevocationFeed } from "./client/revocation-feed.ts";
+import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { openNodeData } from "./fence/stores/node-data.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";

@@ -39,6 +39,19 @@ test("a client that has seen nothing of a group reads a revision before it makes
   expect(network.callsOf("getStatus")).toHaveLength(2);
 });
 
+test("a server that lags may give the revocation list, but no revision for an id", async () => {
+  const network = new FakeNetwork();
+  let revision = 80;
+  network.serve(ADDRESSES, (method) =>
+    method === "getStatus" ? status(ADDRESSES, { 0: 4, 1: 90 }) : answer({ revision: revision-- }),
+  );
+  const client = network.client(ADDRESSES);
+  await client.cluster.getRevocations({ knownDigests: [] });
+  const { header: second } = await client.cluster.getRevocations({ knownDigests: [] });
+  expect(second.revision).toBe(79);
+  expect(await client.newRequestId(GROUP)).toMatchObject({ seenRevision: 90 });
+});
+
 test("the id is the same over every retry of a call", async () => {
   const network = new FakeNetwork();
   const answers: Answer[] = [refuse("UNCERTAIN"), refuse("TRANSIENT"), refuse("OVERLOADED")];

@@ -26,7 +26,12 @@ test("0.2.0's servers pass a TLS address on, and its clients do not dial it", as
   const cluster = await DevCluster.start(build, inFolder("dev"), undefined, ["--tls", pki.dir]);
   const endpoints = cluster.file.servers.map(({ grpc }) => grpc);
   const options = { tls: await pki.issue("admin/root"), timeoutMs: WAIT_MS };
-  const today = connect(endpoints, options);
+  const logged: string[] = [];
+  const log = (_: object, message: string) => logged.push(message);
+  const today = connect(endpoints, {
+    ...options,
+    logger: { debug: log, info: log, warn: log, error: log },
+  });
   const old = moduleOf<{ connect: typeof connect }>(build, "index.js").connect(endpoints, options);
   const files = new TlsFiles(await pki.issue("node/a"));
   const server = createServer({ ...files.current.options, requestCert: true });
@@ -50,6 +55,7 @@ test("0.2.0's servers pass a TLS address on, and its clients do not dial it", as
 
   const response = await (await today.routes("kv")).fetch("k", { deadlineMs: WAIT_MS });
   expect(await response.text()).toBe("served");
+  await expect.poll(() => logged, { timeout: WAIT_MS }).toContain("revocations unavailable");
   const routes = await old.routes("kv");
   await expect.poll(() => routes.peek("k")?.address, { timeout: WAIT_MS }).toMatch(/^https:127/);
   const failure = () => routes.fetch("k", { method: "POST", deadlineMs: 300 }).catch(String);

@@ -1,7 +1,9 @@
 // The copy of the revocation list that sidecars, gateways, routers and nodes keep.
 import { expect, test, vi } from "vitest";
 import { KNOWN_DIGESTS_MAX } from "../../src/common/wire/rpcs/cluster/revocations.ts";
-import { OTHER_LIST_MS } from "../../src/library/client/revocation-feed.ts";
+import { OTHER_LIST_MS } from "../../src/library/client/grpc/revocation-feed.ts";
+import { electedCluster } from "../kit/virtual/calls.ts";
+import { WAIT } from "../kit/virtual/cluster.ts";
 import { hasSettled } from "../kit/virtual/time.ts";
 import { Publisher } from "./published.ts";
 
@@ -33,6 +35,17 @@ test("entries travel and listeners run only after a change, and tokens stay behi
   expect(listener).toHaveBeenCalledTimes(2);
   servers.feed.close();
   expect(servers.clock.pendingCount).toBe(0);
+});
+
+test("a server without a quorum still gives its list", async () => {
+  const { cluster, follower } = await electedCluster();
+  for (const id of cluster.runningIds) if (id !== follower) cluster.crash(id);
+  await cluster.clock.advance(30_000);
+  const asked = cluster.at(follower).cluster.getRevocations({ knownDigests: [] }, WAIT);
+  expect(await cluster.answer(asked)).toMatchObject({
+    header: { serverId: follower },
+    entries: [],
+  });
 });
 
 test("a server that lags cannot undo a revocation, but the one that gave it can", async () => {

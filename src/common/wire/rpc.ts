@@ -129,6 +129,8 @@ export interface CallRules<Request, Answer, Input> {
     | "chosenByCaller"
     | ((request: Draft<Request>) => GroupId | string | undefined);
   readonly onSplit: SplitRule<Request>;
+  /** The answer does not come from replicated state, so a server that lags may give it. */
+  readonly ignoresLag?: true;
   /** From this cluster version on, a follower has the shard's leader answer the request. */
   readonly leaderSince?: (request: Draft<Request>) => number | undefined;
   /** Narrows the keyspace that `group` names to one shard. Default: its first. */

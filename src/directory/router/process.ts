@@ -6,7 +6,7 @@
 import { type AdminServer, serveSurface } from "../admin/server.ts";
 import type { Client } from "../../library/client/client.ts";
 import { openRevocationFeed } from "../../library/client/grpc/process-revocations.ts";
-import type { RevocationFeed } from "../../library/client/revocation-feed.ts";
+import type { RevocationFeed } from "../../library/client/grpc/revocation-feed.ts";
 import { linkAborts } from "../../library/client/wait.ts";
 import type { Logger } from "../replica/ports.ts";
 import { httpGuard } from "../server/transport/auth/http-guard.ts";

@@ -6,7 +6,7 @@
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { unlessKnown } from "../../common/tls/revocations.ts";
 import type { Refusal, RevocationsAnswer } from "../../common/wire/api.ts";
-import type { RevocationFeed } from "../../library/client/revocation-feed.ts";
+import type { RevocationFeed } from "../../library/client/grpc/revocation-feed.ts";
 import type { Clock } from "../../library/client/ports.ts";
 import { countdown } from "../server/peers/countdown.ts";
 import type { ApiServices, CallContext, DirectoryService } from "../../common/wire/api-services.ts";

@@ -177,7 +177,7 @@ function specOf(
     effect: isRead ? "read" : "mutation",
     group,
     // A later page is at the revision of the first.
-    presentState: isRead && !request.pageToken,
+    presentState: isRead && !request.pageToken && rules.ignoresLag !== true,
     mayLag,
     // A late copy of another idempotent call could undo the caller's next one, as with addresses.
     mayHedge: rules.retry !== "idempotent" || named.row.admission === "keepsRanges",

@@ -29,10 +29,10 @@ async function dial(address: string, tls: TlsOptions): Promise<TLSSocket> {
 }
 
 /** A connection that stays in use, so that no port closes it for being idle. */
-async function keepAsking(url: string, tls: TlsOptions): Promise<TLSSocket> {
+async function keepAsking(url: string, tls: TlsOptions, header = ""): Promise<TLSSocket> {
   const { host, pathname } = new URL(`https://${url}`);
   const socket = await dial(host, tls);
-  const request = `GET ${pathname} HTTP/1.1\r\nhost: ${host}\r\n\r\n`;
+  const request = `GET ${pathname} HTTP/1.1\r\nhost: ${host}\r\n${header}\r\n`;
   socket.write(request);
   const timer = setInterval(() => socket.write(request), 1_000);
   return socket.once("close", () => clearInterval(timer));
@@ -66,7 +66,7 @@ test("a revocation reaches every port, and outlasts the server", async () => {
   const revoked = pki.write("node/early\n");
   const cluster = await RealCluster.prepare(1, {
     tls: await pki.issue("peer/1"),
-    auth: { revoked },
+    auth: { keySet: pki.keySet, revoked },
   });
   await cluster.startServer(1);
   const open = async (who: string) => {
@@ -85,6 +85,17 @@ test("a revocation reaches every port, and outlasts the server", async () => {
   const admin = await open("admin/root");
   for (const name of ["t", "other"])
     await admin.ensureKeyspace(name, { partitions: 1, data: "none" });
+  // A workload's certificate has no identity, so its connection lasts only if it carries a token.
+  const [workload, metrics] = [
+    await pki.issueForHost("t.test"),
+    `${cluster.servers[0]?.http}/metrics`,
+  ];
+  const withToken = await keepAsking(
+    metrics,
+    workload,
+    `authorization: Bearer ${await pki.token()}\r\n`,
+  );
+  const withoutToken = await keepAsking(metrics, workload);
   const front = "--keyspace=t --key-path=/t/:key --listen-tls=mutual";
   const [sidecar, router] = await Promise.all([
     run("node/a", `sidecar a ${front} --upstream=${(await Service.start()).address}`),
@@ -132,6 +143,9 @@ test("a revocation reaches every port, and outlasts the server", async () => {
   renameSync(pki.write(`serial ${new TlsFiles(late).current.certificate?.serialNumber}`), revoked);
   await until(() => doomed.every(({ closed }) => closed));
   expect(kept.map(({ closed }) => closed)).not.toContain(true);
+
+  await until(() => withoutToken.closed);
+  expect(withToken.closed).toBe(false);
 
   await mover.leave();
   await cluster.kill(1);

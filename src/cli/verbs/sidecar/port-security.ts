@@ -1,4 +1,5 @@
-// Turns the TLS flags into the settings of a sidecar's or gateway's own ports.
+// Turns the TLS flags into the settings of a sidecar's or gateway's own ports, and tells
+// callers how to verify them.
 import { isIP } from "node:net";
 import { defined } from "../../../common/base/assert.ts";
 import { tlsFilesOf } from "../../../common/tls/tls-files.ts";

@@ -3,7 +3,7 @@
  */
 
 import type { Client } from "../client.ts";
-import { RevocationFeed, type RevocationFeedOptions } from "../revocation-feed.ts";
+import { RevocationFeed, type RevocationFeedOptions } from "./revocation-feed.ts";
 import { processClock } from "./process-time.ts";
 
 export function openRevocationFeed(

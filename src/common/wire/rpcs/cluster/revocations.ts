@@ -33,6 +33,7 @@ export const getRevocations: Rpc<"cluster", GetRevocationsRequest, RevocationsAn
     retry: "read",
     group: "any",
     onSplit: "unaffected",
+    ignoresLag: true,
     request: message({ knownDigests: list(digest, { max: KNOWN_DIGESTS_MAX }) }),
     answer: message({ header, digest, entries: list(text({ max: ENTRY_CHARS_MAX })) }),
   },
