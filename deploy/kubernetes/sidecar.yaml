@@ -1,4 +1,6 @@
-# An HTTP service that is sharded by tenant, with `cadastre sidecar` in each pod (docs/sidecar.md).
+# An HTTP service that is sharded by tenant, with `cadastre sidecar` in a container of its own and a
+# certificate for each pod. The sidecar cannot restart the service here, so a service with a cache
+# needs hooks. deployment.yaml has neither limit (docs/deployment.md).
 # It needs Kubernetes 1.29 or later, and the cluster of the Helm chart in the namespace prod.
 # Replace the two images, and create the keyspace and a certificate for each pod first:
 #
@@ -42,7 +44,13 @@ spec:
       terminationGracePeriodSeconds: 60
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
-      securityContext: { fsGroup: 65532 }
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: { type: RuntimeDefault }
       # The service must answer until its ranges have left. Kubernetes stops a restartable init
       # container only after the other containers have exited, so the service goes here.
       initContainers:
@@ -53,6 +61,9 @@ spec:
           env:
             - { name: HOST, value: 127.0.0.1 }
             - { name: PORT, value: "3000" }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
       containers:
         - name: cadastre
           image: REGISTRY/cadastre:0.4.0
@@ -89,7 +100,6 @@ spec:
           resources:
             requests: { cpu: 250m, memory: 256Mi }
           securityContext:
-            runAsNonRoot: true
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

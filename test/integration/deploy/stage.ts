@@ -39,10 +39,13 @@ export class Stage {
   readonly #dir = temporaryFolder("stage", this.#cleanups);
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
   readonly #hosts: readonly string[];
+  readonly #aliases: Readonly<Record<string, string>>;
   readonly #started: (Running & { readonly host: string })[] = [];
 
-  constructor(hosts: readonly string[]) {
+  /** `aliases` gives further names to some hosts, as a Service does. */
+  constructor(hosts: readonly string[], aliases: Readonly<Record<string, string>> = {}) {
     this.#hosts = hosts;
+    this.#aliases = aliases;
     symlinkSync(BINARY, path.join(this.volume("bin"), "cadastre"));
     onTestFailed(() => {
       for (const { host, output } of this.#started)
@@ -52,7 +55,7 @@ export class Stage {
   }
 
   addressOf(host: string): string {
-    return `${this.#network}.${this.#hosts.indexOf(host) + 1}`;
+    return `${this.#network}.${this.#hosts.indexOf(this.#aliases[host] ?? host) + 1}`;
   }
 
   volume(name: string): string {
@@ -69,7 +72,7 @@ export class Stage {
   translate({ host, mounts }: Machine, text: string): string {
     const own = `${this.addressOf(host)}:`;
     let result = text.replaceAll(/(?:0\.0\.0\.0|127\.0\.0\.1):/g, own);
-    for (const name of this.#hosts) {
+    for (const name of [...this.#hosts, ...Object.keys(this.#aliases)]) {
       const pattern = new RegExp(`(?<![\\w./-])${name.replaceAll(".", "\\.")}(?![\\w./-])`, "g");
       result = result.replaceAll(pattern, this.addressOf(name));
     }
@@ -105,7 +108,7 @@ export class Stage {
     return output;
   }
 
-  async kill(host: string): Promise<void> {
-    for (const one of this.#started) if (one.host === host) await one.stop("SIGKILL");
+  async kill(host: string, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+    for (const one of this.#started) if (one.host === host) await one.stop(signal);
   }
 }
