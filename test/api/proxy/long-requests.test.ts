@@ -34,7 +34,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
     for (const [at, id] of owners.entries()) {
       if (at > 0) await it.world.grant(it[id].node);
       await it.world.until(() => it.seen.length > at);
-      it[id].node.once("releasing", () => it.world.pass(1_000));
+      it[id].node.once("releasing", (): unknown => it.world.pass(1_000));
     }
     for (const [at, { response }] of it.seen.entries()) response.end(at < 6 ? "stale" : "news");
     expect(await sent).toMatchObject({ status: 200, body: "news" });

@@ -87,7 +87,7 @@ describe.each(PATHS)("%s, entered at %s", (face, entry) => {
 
   test("a proxy that drains answers no handshake, not even one that was waiting", async () => {
     const it = await fleet(face);
-    it.a.node.on("releasing", () => it.world.pass(900));
+    it.a.node.on("releasing", (): unknown => it.world.pass(900));
     await it.world.ask(it.b.node);
     await it.world.pass(200);
     const waiting = webSocket(it[entry]);
