@@ -49,7 +49,7 @@ export interface ProxyStats {
   readonly open: number;
   /** Requests that no owner has taken yet. */
   readonly waiting: number;
-  /** Open WebSockets and streams of server-sent events. */
+  /** Open WebSockets, and streams of server-sent events that answer a GET. */
   readonly streams: number;
   /** Requests with a key that this node's service has answered. */
   readonly local: number;

@@ -138,9 +138,9 @@ export class MemoryGuard implements RangeParticipant {
 }
 
 /** Sends a long poll back to wait, so that it is repeated after the restart. */
-function isAwaited(leg: Leg, { method, reply }: Call, waitedMs: number): boolean {
-  if (leg.isStream) return false;
-  if (waitedMs < POLL_MS || method !== "GET" || reply.response.headersSent) return true;
+function isAwaited(leg: Leg, { isMovable, reply }: Call, waitedMs: number): boolean {
+  if (leg.isStream) return !leg.isSettledStream;
+  if (waitedMs < POLL_MS || !isMovable || reply.response.headersSent) return true;
   leg.cut(RESTARTING, true);
   return false;
 }
