@@ -21,7 +21,8 @@ function tenureOf({ epoch, from, to }: Range) {
 
 test("no key that another node has owned since it was served counts as current", () => {
   const kinds = ["serve", "serve", "toUs", "toThem", "sameEntry", "split", "merge"];
-  const steps = fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(KEYS - 1)), { minLength: 20, maxLength: 40 });
+  const step = fc.tuple(fc.constantFrom(...kinds), fc.nat(KEYS - 1));
+  const steps = fc.array(step, { minLength: 20, maxLength: 40 });
   fc.assert(
     fc.property(steps, (list) => {
       let [served, memory, epoch] = [new ServedKeys(), new Map<number, string>(), 1];

@@ -96,7 +96,7 @@ const SIDECAR_SERIES: readonly Series<ServiceFacts>[] = [
   {
     name: "cadastre_sidecar_restarts_total",
     type: "counter",
-    help: "Ends of the service that the sidecar runs, by a crash or because keys came back (return).",
+    help: "Restarts of the service after a crash, or because keys came back (return).",
     samples: ({ restarts }) => byLabel("cause", restarts, {}),
   },
   single("sidecar_ranges", "Ranges that the sidecar owns.", ({ ranges }) => ranges().length),

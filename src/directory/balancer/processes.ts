@@ -50,7 +50,7 @@ export interface Run {
   farewellAtMs: number;
   /** The log time at which a newer process of its node was found registered. */
   replacedAtMs: number | undefined;
-  /** Set if its service has crashed. The next run begins at this time, unless a report defers it. */
+  /** Set if its service has crashed. The next run begins then, unless a report defers it. */
   downUntilMs: number | undefined;
   isOver: boolean;
 }

@@ -63,7 +63,7 @@ export class ProcessGroup {
     }
   }
 
-  /** Asks every process to stop, and kills those that are left after `limitMs`. False: it had to. */
+  /** Sends SIGTERM, and kills what is left after `limitMs`. Resolves to false if it had to. */
   async stop(limitMs: number): Promise<boolean> {
     this.#signal("SIGTERM");
     const isGraceful = await this.#untilEmpty(limitMs);

@@ -79,12 +79,15 @@ export class Supervisor {
       if (performance.now() - startMs >= STEADY_MS) retry.reset();
       if (!isPlanned) await retry.wait();
       if (signal.aborted) return;
-      run = await this.#begin().catch((error: unknown) => {
+      try {
+        run = await this.#begin();
+      } catch (error) {
         const problem = toError(error).message;
+        run = undefined;
         logger.error("serviceNotStarted", { problem });
         onDown(problem);
-        return void onCrashEnded();
-      });
+        onCrashEnded();
+      }
     }
   }
 
@@ -127,7 +130,7 @@ export class Supervisor {
     if (how === undefined) {
       onDown(undefined);
       if (await group.stop(stopMs)) return true;
-      const problem = `it was still running ${stopMs} ms after SIGTERM; make it exit on that signal`;
+      const problem = `it still ran ${stopMs} ms after SIGTERM; make it exit on that signal`;
       logger.warn("serviceKilled", { problem });
       return true;
     }

@@ -1,4 +1,5 @@
-// Finds the keyspace of a sidecar or gateway. A sidecar that runs its service creates a missing one.
+// Finds the keyspace of a sidecar or gateway. A sidecar that runs its service creates a missing
+// one, so that one command is enough to start.
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";
