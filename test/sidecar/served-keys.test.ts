@@ -25,7 +25,8 @@ test("no key that another node has owned since it was served counts as current",
   const steps = fc.array(step, { minLength: 20, maxLength: 40 });
   fc.assert(
     fc.property(steps, (list) => {
-      let [served, memory, epoch] = [new ServedKeys(), new Map<number, string>(), 1];
+      let [served, epoch] = [new ServedKeys(), 1];
+      const memory = new Map<number, string>();
       let ranges: Range[] = [{ from: 0, to: KEYS, epoch, owner: "us" }];
       for (const [kind, key] of list) {
         const at = ranges.findIndex(({ to }) => key < to);
@@ -37,7 +38,10 @@ test("no key that another node has owned since it was served counts as current",
             served.noteReshaping({ before: before.map(tenureOf), after: after.map(tenureOf) });
         };
         if (kind === "serve" && range.owner === "us") {
-          if (served.isStale(tenureOf(range))) [served, memory] = [new ServedKeys(), new Map()];
+          if (served.isStale(tenureOf(range))) {
+            served = new ServedKeys();
+            memory.clear();
+          }
           expect(memory.get(key)).not.toBe("stale");
           served.noteRequest(tenureOf(range));
           memory.set(key, "current");

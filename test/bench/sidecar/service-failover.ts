@@ -13,6 +13,7 @@ import { atMost, overRounds } from "../report/results.ts";
 import { BARE, listen, verb, WAIT_MS } from "./scenario.ts";
 
 const RANGES = 64;
+const SERVICE = ["sh", "-c", 'exec "$0" "$1" "$PORT"', process.execPath, BARE];
 
 export const serviceFailover: Scenario = {
   name: "service-failover",
@@ -40,7 +41,8 @@ async function measure(bench: Bench, keyspace: string): Promise<number> {
       ...verb(bench, `sidecar ${id} --keyspace ${keyspace} --key-path /tenants/:key -o json`),
       `--listen=127.0.0.1:${port}`,
       `--data-dir=${temporaryFolder(id, bench.cleanups)}`,
-      ...["--", "sh", "-c", 'exec "$0" "$1" "$PORT"', process.execPath, BARE],
+      "--",
+      ...SERVICE,
     ]);
   const victimId = `${keyspace}-b`;
   const [front, victim] = [await startSidecar(`${keyspace}-a`), await startSidecar(victimId)];

@@ -15,7 +15,7 @@ if (IS_WORKER === undefined) {
   const counts = new Map();
   const server = createServer(({ headers, method, url }, response) => {
     const event = headers["cadastre-event"];
-    if (event !== undefined) appendFileSync("events", `${event} `);
+    if (event !== undefined) appendFileSync("events", `${String(event)} `);
     const file = `count-${url.split("/")[2]}`;
     if (!counts.has(file)) counts.set(file, existsSync(file) ? Number(readFileSync(file)) : 0);
     if (method === "POST" && event === undefined) {

@@ -119,7 +119,7 @@ export class MemoryGuard implements RangeParticipant {
     if (!proceeds("replacing")) return;
     const count = [...requests.running.keys()].filter(({ isStream }) => !isStream).length;
     if (count > 0) logger.warn("requestsCutOff", { count, why: RESTARTING });
-    for (const leg of [...requests.running.keys()]) leg.cut(RESTARTING, true);
+    for (const leg of requests.running.keys()) leg.cut(RESTARTING, true);
     this.#forget();
     this.restartCount++;
     restart();

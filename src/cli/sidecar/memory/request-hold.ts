@@ -56,8 +56,7 @@ export class RequestHold implements Service {
   /** Judges the waiting requests again, oldest first. */
   async review(): Promise<void> {
     const { judge, timers } = this.#parts;
-    for (const leg of [...this.#held]) {
-      if (!this.#held.has(leg)) continue;
+    for (const leg of this.#held) {
       const verdict = judge(tenureOf(leg.options));
       if (verdict === "refuse") leg.refuse();
       if (verdict !== "send") continue;

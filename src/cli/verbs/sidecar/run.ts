@@ -99,7 +99,11 @@ async function run(
       const shared = { logger, signal, tls: portTlsOf({ mode, tls, cadastre }) };
       tuneEngine();
       const backend = backendOf({ ...shared, cadastre, start, routing });
-      await runFront({ ...ports, ...shared }, backend).finally(() => backend.close?.());
+      try {
+        await runFront({ ...ports, ...shared }, backend);
+      } finally {
+        await backend.close?.();
+      }
     } catch (error) {
       throw error instanceof ListenError ? new CliError(error) : (dataFailure(error) ?? error);
     } finally {
