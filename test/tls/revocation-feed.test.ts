@@ -21,7 +21,7 @@ test.each([
   expect(servers.feed.includes(node("a"))).toBe(isRevoked);
 });
 
-test("entries travel and listeners run only after a change, and tokens stay behind (law 45)", async () => {
+test("entries travel and listeners run only after a change, and tokens stay behind", async () => {
   const [servers, listener] = [new Publisher(), vi.fn<() => void>()];
   servers.feed.onChange(listener);
   await servers.clock.advance(60_000);
