@@ -46,8 +46,10 @@ export function nodeView(source: Source, record: NodeRecord): NodeView {
   // A later process may have registered and died before it replaced the one that has the session.
   const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
   if (session === undefined || !isOurs) return down;
-  const upMs = source.observations.ageMs(session.openedRevision, source.nowMs);
   const run = processes.runs.get(nodeId);
+  const upMs = run?.isRestart
+    ? source.nowMs - run.startMs
+    : source.observations.ageMs(session.openedRevision, source.nowMs);
   const isRegistered = session.incarnation === incarnation;
   // A process whose successor has registered is taken for dead, unless it has renewed since.
   const isReplaced =

@@ -52,6 +52,8 @@ export interface Run {
   replacedAtMs: number | undefined;
   /** Set if its service has crashed. The next run begins then, unless a report defers it. */
   downUntilMs: number | undefined;
+  /** It began when its service came back after a crash, within the same session. */
+  readonly isRestart?: boolean;
   isOver: boolean;
 }
 
@@ -109,7 +111,9 @@ export class Processes {
       const { downUntilMs } = run;
       const isAlive =
         downUntilMs === undefined ? readSession(run, session, nowMs) : nowMs >= downUntilMs;
-      if (isAlive && run.isOver) this.runs.delete(run.nodeId);
+      if (!isAlive || !run.isOver) continue;
+      if (downUntilMs === undefined) this.runs.delete(run.nodeId);
+      else this.runs.set(run.nodeId, { ...newRun(moment, session), isRestart: true });
     }
     const losses = this.#losses(moment, events);
     const endings: Ending[] = [];

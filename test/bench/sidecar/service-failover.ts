@@ -25,17 +25,27 @@ export const serviceFailover: Scenario = {
       floor: atMost(1),
       aim: atMost(0.2),
     },
+    {
+      name: "service-failover-restart",
+      what: "the same, if the other service has served those ranges before, and is restarted first",
+      unit: "s",
+    },
   ],
   async run(bench): Promise<readonly Finding[]> {
-    const seconds: number[] = [];
-    for (let kill = 0; kill < bench.sizes.kills; kill++)
-      seconds.push(await measure(bench, `service-failover-${kill}`));
-    const note = `${seconds.length} kills; two sidecars with default flags share ${RANGES} ranges`;
-    return [{ ours: overRounds(seconds), peer: undefined, note }];
+    const [fresh, stale] = [[] as number[], [] as number[]];
+    for (let kill = 0; kill < bench.sizes.kills; kill++) {
+      fresh.push(await measure(bench, `service-failover-${kill}`, false));
+      stale.push(await measure(bench, `service-restart-${kill}`, true));
+    }
+    const note = `${fresh.length} kills; two sidecars with default flags share ${RANGES} ranges`;
+    return [
+      { ours: overRounds(fresh), peer: undefined, note },
+      { ours: overRounds(stale), peer: undefined, note: "" },
+    ];
   },
 };
 
-async function measure(bench: Bench, keyspace: string): Promise<number> {
+async function measure(bench: Bench, keyspace: string, isStale: boolean): Promise<number> {
   const startSidecar = (id: string) =>
     listen(bench, (port) => [
       ...verb(bench, `sidecar ${id} --keyspace ${keyspace} --key-path /tenants/:key -o json`),
@@ -44,15 +54,19 @@ async function measure(bench: Bench, keyspace: string): Promise<number> {
       "--",
       ...SERVICE,
     ]);
-  const victimId = `${keyspace}-b`;
-  const [front, victim] = [await startSidecar(`${keyspace}-a`), await startSidecar(victimId)];
+  const all = Array.from({ length: 15 * RANGES }, (_, at) => `tenant-${at}`);
+  const first = await startSidecar(`${keyspace}-a`);
+  if (isStale) for (const key of all) await get(`http://127.0.0.1:${first.port}/tenants/${key}`);
+  const second = await startSidecar(`${keyspace}-b`);
+  // The first sidecar has served keys that go to the second.
+  const [front, victim] = isStale ? [first, second] : [second, first];
+  const victimId = `${keyspace}-${isStale ? "b" : "a"}`;
   const pid = Number(there(/"servicePid":(\d+)/.exec(victim.output())?.[1]));
   const cadastre = connect(bench.ours.endpoints);
   const close = bench.cleanups.add(() => cadastre.close());
   const routes = await cadastre.routes(keyspace);
   /** One key of each of the victim's ranges. */
   const keys = (): string[] => {
-    const all = Array.from({ length: 30 * RANGES }, (_, at) => `tenant-${at}`);
     const own = all.filter((key) => routes.peek(key)?.nodeId === victimId);
     return [...new Map(own.map((key) => [routes.peek(key)?.descriptor.rangeId, key])).values()];
   };

@@ -1,6 +1,7 @@
 // Laws 39 and 44 for a service that crashes or hangs while its node lives, as behind a sidecar.
 import { expect, test } from "vitest";
 import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
+import { TUNING } from "../../../src/directory/balancer/types.ts";
 import { StorageNode } from "../../../src/library/node/storage-node.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
@@ -72,7 +73,8 @@ test("ranges leave when the service's last process has ended, and go home after"
   expect(await world.problems()).toEqual([expect.stringMatching(/^nodeUnready a: .* code 1/)]);
 
   world.restart("a");
-  expect(await world.msUntil(() => world.node("a").ranges().length === 4)).toBeLessThan(3_000);
+  const homeMs = await world.msUntil(() => world.node("a").ranges().length > 0);
+  expect(Math.floor(homeMs / 1_000)).toBe(TUNING.settleMs / 1_000);
   await world.pass(5_000);
   expect(world.layout()).toEqual(before);
   expect(await world.problems()).toEqual([]);
