@@ -72,6 +72,8 @@ async function measure(bench: Bench, keyspace: string, isStale: boolean): Promis
   };
   await until(() => keys().length === RANGES / 2, "the ranges are balanced", WAIT_MS);
   const urls = keys().map((key) => `http://127.0.0.1:${front.port}/tenants/${key}`);
+  // A service in use has warm code and open connections.
+  for (const key of all) await get(`http://127.0.0.1:${front.port}/tenants/${key}`);
   await Promise.all(urls.map(get));
   await delay(bench.sizes.settleMs);
 
