@@ -134,16 +134,22 @@ test("running requests finish, streams end, and polls and new requests wait", as
 });
 
 test("a slow request puts the restart off, and only the returned keys wait for it", async () => {
-  const { arrived, ask, bounce, passMs, state } = await setUp();
+  const { arrived, ask, bounce, passMs, port, state } = await setUp();
   const write = ask("/t/pear/write", "w");
   const running = await arrived("/t/pear/write");
   await bounce();
   const [stale, fresh] = [ask("/t/apple"), ask("/t/pear")];
   await passMs(DRAIN_MS + 59_000);
   expect([await fresh, state.process]).toEqual(["1", 1]);
+  const download = text(await open(port, "/t/pear/tail"));
   running?.end("done");
+  expect(await write).toBe("done");
+  await passMs(DRAIN_MS - 100);
+  expect(state.process).toBe(1);
+  (await arrived("/t/pear/tail"))?.end();
+  expect(await download).toBe("begun");
   await passMs(100);
-  expect([await write, await stale]).toEqual(["done", "2"]);
+  expect(await stale).toBe("2");
 });
 
 test.each([

@@ -20,7 +20,7 @@ function tenureOf({ epoch, from, to }: Range) {
 }
 
 test("no key that another node has owned since it was served counts as current", () => {
-  const kinds = ["serve", "serve", "toUs", "toThem", "sameEntry", "split", "merge"];
+  const kinds = ["serve", "serve", "toUs", "toThem", "sameEntry", "restore", "split", "merge"];
   const step = fc.tuple(fc.constantFrom(...kinds), fc.nat(KEYS - 1));
   const steps = fc.array(step, { minLength: 20, maxLength: 40 });
   fc.assert(
@@ -56,6 +56,11 @@ test("no key that another node has owned since it was served counts as current",
         else if (kind === "merge" && next?.owner === range.owner) {
           const merged = { ...range, to: next.to, epoch: Math.max(range.epoch, next.epoch) };
           reshape([range, next], [merged]);
+        } else if (kind === "restore") {
+          // The backup is from the start, and the first grant after it is ours.
+          epoch += 2 ** 44;
+          ranges = [{ from: 0, to: KEYS, epoch, owner: "us" }];
+          served.noteGrant(tenureOf(ranges[0] as Range), 1 as Epoch);
         } else if (kind.startsWith("to") || kind === "sameEntry") {
           // One entry can grant different ranges to different nodes, under one epoch.
           if (kind !== "sameEntry" || range.epoch === epoch) epoch++;

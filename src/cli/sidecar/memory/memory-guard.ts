@@ -107,14 +107,16 @@ export class MemoryGuard implements RangeParticipant {
     logger.info("restartingService", { why: "keys have come back from another instance" });
     this.#enter("quieting");
     if (!(await requests.untilNone(isAwaited, drainMs))) {
-      const slow = new Set([...requests.running].flatMap((one) => (mayEnd(...one) ? one[0] : [])));
+      const overdue = new Map(requests.running);
+      const isSlow = (leg: Leg, call: Call): boolean => overdue.has(leg) && mayEnd(leg, call);
       const limitMs = Math.max(drainMs, SLOW_REQUEST_MS);
-      if (slow.size > 0 && !proceeds("postponed")) return;
-      await requests.untilNone((leg) => slow.has(leg) && !leg.isStream, limitMs);
+      if ([...overdue].some((one) => isSlow(...one)) && !proceeds("postponed")) return;
+      await requests.untilNone(isSlow, limitMs);
       if (!proceeds("quieting")) return;
-      const isNew = (leg: Leg, call: Call, waitedMs: number): boolean =>
-        !slow.has(leg) && mayEnd(leg, call) && isAwaited(leg, call, waitedMs);
-      await requests.untilNone(isNew, limitMs);
+      await requests.untilNone((leg, call, waitedMs) => {
+        const hasTime = !overdue.has(leg) && (mayEnd(leg, call) || waitedMs < drainMs);
+        return hasTime && isAwaited(leg, call, waitedMs);
+      }, limitMs);
     }
     if (!proceeds("replacing")) return;
     const count = [...requests.running.keys()].filter(({ isStream }) => !isStream).length;

@@ -4,7 +4,7 @@
  * records show that no other node has accepted the keys in between.
  */
 
-import type { Epoch } from "../../../common/base/brands.ts";
+import { type Epoch, generationOf, type Revision } from "../../../common/base/brands.ts";
 import { spansOverlap } from "../../../common/base/span.ts";
 import { EpochMap } from "../../../library/fence/epochs/epoch-map.ts";
 import type { RememberedEpoch } from "../../../library/fence/epochs/epochs.ts";
@@ -34,7 +34,9 @@ export class ServedKeys {
   /** `acceptedEpoch` is the last one under which any node could serve the keys. */
   noteGrant(tenure: Tenure, acceptedEpoch: Epoch): void {
     const known = this.#marks.lowWater(tenure.keyspace, tenure.span);
-    if (known > 0 && known === acceptedEpoch) this.#mark(tenure);
+    // A restore begins a new generation, and has forgotten the owners since its backup.
+    const [from, to] = [known, tenure.epoch].map((one) => generationOf(one as number as Revision));
+    if (known > 0 && known === acceptedEpoch && from === to) this.#mark(tenure);
   }
 
   /** A merge raises the epoch of some keys, although they have not left. */
