@@ -10,14 +10,13 @@ import type { Logger } from "../../../directory/replica/ports.ts";
 import type { Timers } from "../../../library/client/ports.ts";
 import type { OwnedRange, RangeParticipant, Reshaped } from "../../../library/fence/participant.ts";
 import { isReadMethod } from "../../../library/http/answer.ts";
+import { POLL_MS } from "../../../library/node/life/running-requests.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
 import type { Leg } from "../../../library/proxy/leg.ts";
 import type { MemoryMode } from "./modes.ts";
 import { RequestHold, type RequestHoldParts, type Verdict } from "./request-hold.ts";
 import { ServedKeys, type Tenure } from "./served-keys.ts";
 
-/** A GET without a response is repeated after so long, as in a drain (law 40). */
-const POLL_MS = 2_000;
 /** A restart waits so long for a slow request, which has done nothing to deserve a failure. */
 const SLOW_REQUEST_MS = 60_000;
 const RESTARTING = "the service is being restarted";
@@ -107,7 +106,7 @@ export class MemoryGuard implements RangeParticipant {
     logger.info("restartingService", { why: "keys have come back from another instance" });
     this.#enter("quieting");
     if (!(await requests.untilNone(isAwaited, drainMs))) {
-      const overdue = new Map(requests.running);
+      const overdue = new Map([...requests.running].filter(([, call]) => !isPoll(call)));
       const isSlow = (leg: Leg, call: Call): boolean => overdue.has(leg) && mayEnd(leg, call);
       const limitMs = Math.max(drainMs, SLOW_REQUEST_MS);
       if ([...overdue].some((one) => isSlow(...one)) && !proceeds("postponed")) return;
@@ -119,7 +118,7 @@ export class MemoryGuard implements RangeParticipant {
       }, limitMs);
     }
     if (!proceeds("replacing")) return;
-    const count = [...requests.running.keys()].filter(({ isStream }) => !isStream).length;
+    const count = [...requests.running].filter((one) => isAwaited(...one, Infinity)).length;
     if (count > 0) logger.warn("requestsCutOff", { count, why: RESTARTING });
     for (const leg of requests.running.keys()) leg.cut(RESTARTING, true);
     this.#forget();
@@ -139,12 +138,13 @@ export class MemoryGuard implements RangeParticipant {
   }
 }
 
-/** Sends a long poll back to wait, so that it is repeated after the restart. */
-function isAwaited(leg: Leg, { isMovable, reply }: Call, waitedMs: number): boolean {
-  if (leg.isStream) return !leg.isSettledStream;
-  if (waitedMs < POLL_MS || !isMovable || reply.response.headersSent) return true;
-  leg.cut(RESTARTING, true);
-  return false;
+function isAwaited(leg: Leg, call: Call, waitedMs: number): boolean {
+  return leg.isStream ? !leg.isSettledStream : waitedMs < POLL_MS || !isPoll(call);
+}
+
+/** A planned cut sends such a request back, and it is repeated after the restart. */
+function isPoll({ isMovable, reply }: Call): boolean {
+  return isMovable && !reply.response.headersSent;
 }
 
 /** A read that is answered without a length may go on for ever, so it gets only the drain time. */
