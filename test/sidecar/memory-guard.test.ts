@@ -45,9 +45,16 @@ async function setUp(mode: MemoryMode = "restart") {
       if (!state.isSlowToStart) setImmediate(() => guard.onReady());
     },
   });
-  const port = await listen();
-  const [a, b] = [await world.join("a", { address: port.address }), await world.join("b")];
-  StorageNode.add(a, () => guard);
+  const [port, other] = [await listen(), await listen()];
+  const [a, b] = [
+    await world.join("a", { address: port.address, drainMs: 3_600_000 }),
+    await world.join("b", { address: other.address }),
+  ];
+  const served = await listen(
+    http.createServer((request, response) => void request.pipe(response)),
+  );
+  other.server.on("request", b.proxy({ ...OPTIONS, upstream: served.address }));
+  StorageNode.add(a, guard.attach);
   const own = { upstream: service.address, [OWN_SERVICE]: guard.requests };
   const proxy = a.proxy({ ...OPTIONS, ...own, deadlineMs: 3_600_000 });
   port.server.on("request", proxy);
@@ -70,7 +77,22 @@ async function setUp(mode: MemoryMode = "restart") {
     await give("apple", b);
     await give("apple", a);
   };
-  return { world, a, b, guard, port, proxy, state, events, give, ask, passMs, arrived, bounce };
+  return {
+    world,
+    a,
+    b,
+    guard,
+    port,
+    other,
+    proxy,
+    state,
+    events,
+    give,
+    ask,
+    passMs,
+    arrived,
+    bounce,
+  };
 }
 
 const isOf = (id: string) => (range: { rangeId: string }) => range.rangeId === id;
@@ -178,6 +200,20 @@ test("requests that wait for a restart which fails are not applied, and are serv
   expect((await keyless).headers["cadastre-outcome"]).toBe("not-applied");
   guard.onReady();
   expect(await keyed).toBe("2w");
+});
+
+test("requests wait for a slow start beyond their deadline, and follow a range that leaves", async () => {
+  const { b, bounce, give, guard, other, proxy, state, world } = await setUp();
+  state.isSlowToStart = true;
+  await bounce();
+  const post = (key: string) => send(other, `/t/${key}`, { method: "POST", body: key });
+  const [staying, leaving] = [post("apple"), post("pear")];
+  await eventually(() => expect(proxy.stats().open).toBe(2));
+  await world.pass(25_000);
+  await give("pear", b);
+  expect(await leaving).toMatchObject({ body: "pear", headers: { "cadastre-owner": "b" } });
+  guard.onReady();
+  expect((await staying).body).toBe("2apple");
 });
 
 test("without a command or hooks, the first return is a warning and nothing waits", async () => {

@@ -135,7 +135,7 @@ export class ServiceNode implements Backend {
     if (this.#crash !== undefined) this.#onCrashEnded();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
     if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
-    else if (this.#mode !== "keep") StorageNode.add(node, () => guard);
+    else if (this.#mode !== "keep") StorageNode.add(node, guard.attach);
     const own = { upstream: this.#upstream.address, [OWN_SERVICE]: guard.requests };
     return node.proxy({ ...routing, ...own, privatePath: hooksPath });
   }

@@ -24,6 +24,8 @@ const RANGE_WAIT_MS_MAX = 500;
 const RANGE_POLL_MS = 25;
 /** A request that has waited longer for a key is sent back, because its caller may have left. */
 const KEY_WAIT_MS_MAX = 10_000;
+/** As many as a sidecar has connections by default. */
+export const LONG_POLLS_MAX = 16_384;
 const FULL_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const ATTEMPTS_MAX = 8;
@@ -59,6 +61,16 @@ export class NodeQueue extends RequestQueue {
     super({ clock, maxInFlight, timers });
     this.#parts = parts;
     this.#lineMax = maxInFlight * LINE_SHARE;
+  }
+
+  /**
+   * Frees the place of a running long poll, so that idle clients cannot keep all others out. A limit
+   * that the user has set stays strict. Returns what to call when the poll ends.
+   */
+  exemptLongPoll(): (() => void) | undefined {
+    if (this.#parts.maxInFlight !== undefined || this.idleCount >= LONG_POLLS_MAX) return undefined;
+    this.idleCount++;
+    return () => void this.idleCount--;
   }
 
   /** Something has happened to a range that requests may have been waiting for. */

@@ -89,6 +89,11 @@ export class RequestPath {
     );
   }
 
+  /** See {@link NodeQueue.exemptLongPoll}. */
+  exemptLongPoll(): (() => void) | undefined {
+    return this.#parts.queue.exemptLongPoll();
+  }
+
   /** As `enter`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
   serve<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
     return this.enter(arrival, patience, start).catch((error: unknown) => {

@@ -12,7 +12,7 @@ import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Signal } from "../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
-import type { CutCause, RunningRequest } from "../node/life/running-requests.ts";
+import { type CutCause, POLL_MS, type RunningRequest } from "../node/life/running-requests.ts";
 import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
 import { BROKEN, type Call, MOVED, type OpenLeg } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
@@ -37,6 +37,8 @@ export interface LegOptions {
   /** Set if the admitted request has an id that another could repeat. */
   readonly operation?: ProxiedOperation | undefined;
   readonly onAccepted?: (() => void) | undefined;
+  /** Called if the admitted request is a read that the service has long left unanswered. */
+  readonly onLongPoll?: (() => void) | undefined;
 }
 
 export abstract class Leg implements OpenLeg {
@@ -75,6 +77,8 @@ export abstract class Leg implements OpenLeg {
   look(): void {
     this.ageMs += LOOK_MS;
     if (this.isSettledStream) this.#options.admitted?.yieldToHandOver();
+    if (this.ageMs >= POLL_MS && this.isReached && this.#options.admitted?.isMovable === true)
+      this.#options.onLongPoll?.();
     if (this.ageMs - this.#orphanedAtMs > ORPHAN_MS) this.#lookAtOrphan();
     if (this.mayWrite() && this.isAccepted && this.ageMs > LOOK_MS) this.#announce();
   }
@@ -101,6 +105,10 @@ export abstract class Leg implements OpenLeg {
   /** The caller has left, and the response is read only to see its end. */
   protected get isDiscarding(): boolean {
     return this.#orphanedAtMs < Infinity && this.#isWatched;
+  }
+
+  protected get isServedHere(): boolean {
+    return true;
   }
 
   /** Stops the receiver. */
@@ -134,7 +142,8 @@ export abstract class Leg implements OpenLeg {
     const { body, from, isIdempotent, isRepeat, request } = this.call;
     this.isAccepted = true;
     this.call.dropSignal();
-    if (!isIdempotent || from !== "outside") body?.forget();
+    // An owner can accept a write, hold it for a restart of its service, and then send it back.
+    if (from !== "outside" || (!isIdempotent && this.isServedHere)) body?.forget();
     body?.accept();
     const isLarge =
       body !== undefined &&

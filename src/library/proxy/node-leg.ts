@@ -72,6 +72,10 @@ export class NodeLeg extends HttpLeg {
     super.onCallerGone();
   }
 
+  protected override get isServedHere(): boolean {
+    return false;
+  }
+
   /** A node may still send the request back. */
   protected override onSent(): void {}
 

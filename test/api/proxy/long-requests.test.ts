@@ -4,8 +4,20 @@ import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import { openCallsOf } from "../../../src/library/proxy/listeners.ts";
 import type { ProxyListener } from "../../../src/index.ts";
+import { IN_FLIGHT_MAX } from "../../../src/library/fence/guard/request-queue.ts";
+import { eventually } from "../../sidecar/support.ts";
 import { there } from "../../there.ts";
-import { FACES, fleet, type Handler, listen, open, OPTIONS, PATHS, send } from "./fleet.ts";
+import {
+  FACES,
+  fleet,
+  type Handler,
+  listen,
+  open,
+  OPTIONS,
+  PATHS,
+  realWorld,
+  send,
+} from "./fleet.ts";
 
 const SLOW = { drainMs: 10_000, leaseMs: 10_000 };
 const UNKNOWN = { status: 502, headers: { "cadastre-outcome": "unknown" } };
@@ -183,4 +195,30 @@ describe.each(FACES)("%s, behind a gateway", (face) => {
   ])("a %s is still repeated after %j", async (method, steps) => {
     expect((await runThrough(method, steps)).status).toBe(200);
   });
+});
+
+test.each([
+  ["by default, old long polls leave room for other requests", undefined, IN_FLIGHT_MAX, 200],
+  ["a limit that the user has set counts them too", 4, 4, 503],
+])("%s", async (_, maxInFlight, count, status) => {
+  const world = await realWorld();
+  const held: http.ServerResponse[] = [];
+  const service = await listen(
+    http.createServer(({ url }, response) => {
+      if (url?.endsWith("/poll")) held.push(response);
+      else response.end();
+    }),
+  );
+  const port = await listen();
+  const node = await world.join("a", { address: port.address, maxInFlight });
+  port.server.on("request", node.proxy({ ...OPTIONS, upstream: service.address }));
+  await world.grant(node);
+  const sent = [];
+  while (sent.length < count) {
+    for (let at = 0; at < Math.min(count, 64); at++) sent.push(send(port, "/t/apple/poll"));
+    await eventually(() => expect(held).toHaveLength(sent.length));
+  }
+  expect((await send(port)).status).toBe(status);
+  for (const response of held) response.end();
+  expect(new Set((await Promise.all(sent)).map((one) => one.status))).toEqual(new Set([200]));
 });

@@ -11,6 +11,7 @@ import type { Timers } from "../../../library/client/ports.ts";
 import type { OwnedRange, RangeParticipant, Reshaped } from "../../../library/fence/participant.ts";
 import { isReadMethod } from "../../../library/http/answer.ts";
 import { POLL_MS } from "../../../library/node/life/running-requests.ts";
+import type { RangeTable } from "../../../library/node/ranges/range-table.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
 import type { Leg } from "../../../library/proxy/leg.ts";
 import type { MemoryMode } from "./modes.ts";
@@ -41,14 +42,25 @@ export class MemoryGuard implements RangeParticipant {
   restartCount = 0;
   readonly #parts: MemoryGuardParts;
   #phase: Phase = "serving";
+  #ranges: RangeTable | undefined;
   /** Those of the present process. undefined: nothing depends on them. */
   #served: ServedKeys | undefined;
 
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
-    this.requests = new RequestHold({ ...parts, judge: (tenure) => this.#judge(tenure) });
+    this.requests = new RequestHold({
+      ...parts,
+      judge: (tenure) => this.#judge(tenure),
+      isLeaving: (rangeId) => this.#isLeaving(rangeId),
+    });
     this.#forget();
   }
+
+  /** Pass this to `StorageNode.add`. */
+  readonly attach = (ranges: RangeTable): this => {
+    this.#ranges = ranges;
+    return this;
+  };
 
   /** The service is absent by our own choice, so it does not count as unready. */
   get isReplacing(): boolean {
@@ -86,6 +98,11 @@ export class MemoryGuard implements RangeParticipant {
     if (this.#phase === "quieting" || this.#phase === "replacing") return "hold";
     if (tenure !== undefined) this.#served?.noteRequest(tenure);
     return "send";
+  }
+
+  #isLeaving(rangeId: string): boolean {
+    const entry = this.#ranges?.inUse(rangeId);
+    return entry !== undefined && this.#ranges?.isClosed(entry) === true;
   }
 
   #onReturn(): void {

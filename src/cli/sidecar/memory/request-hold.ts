@@ -27,6 +27,8 @@ export interface RequestHoldParts {
   readonly upstream: Upstream;
   /** A request without a key has no tenure. After "send", the request is sent at once. */
   readonly judge: (tenure: Tenure | undefined) => Verdict;
+  /** Whether a hand-over is waiting for the range's requests. */
+  readonly isLeaving: (rangeId: string) => boolean;
   readonly timers: Timers;
 }
 
@@ -47,7 +49,9 @@ export class RequestHold implements Service {
   send(call: Call, options: LegOptions): Pick<Leg, "outcome"> {
     const verdict = this.#parts.judge(tenureOf(options));
     if (verdict === "send") return this.#pass(call, options);
-    const leg: HeldLeg = new HeldLeg(call, options, () => this.#held.delete(leg));
+    const leg: HeldLeg = new HeldLeg(call, options, this.#parts.isLeaving, () =>
+      this.#held.delete(leg),
+    );
     this.#held.add(leg);
     if (verdict === "refuse") leg.refuse();
     return { outcome: leg.finalOutcome };
@@ -89,11 +93,18 @@ class HeldLeg extends Leg {
   readonly options: LegOptions;
   /** This leg's failure, or the outcome of the leg that takes its place. */
   readonly finalOutcome: Promise<Outcome>;
+  readonly #isLeaving: RequestHoldParts["isLeaving"];
   readonly #onOver: () => void;
   #follow: (outcome: Promise<Outcome>) => void = () => {};
 
-  constructor(call: Call, options: LegOptions, onOver: () => void) {
+  constructor(
+    call: Call,
+    options: LegOptions,
+    isLeaving: RequestHoldParts["isLeaving"],
+    onOver: () => void,
+  ) {
     super(call, options);
+    this.#isLeaving = isLeaving;
     this.options = options;
     this.#onOver = onOver;
     const next = new Promise<Outcome>((resolve) => (this.#follow = resolve));
@@ -102,6 +113,8 @@ class HeldLeg extends Leg {
 
   override look(): void {
     super.look();
+    const rangeId = this.options.admitted?.contexts[0].rangeId;
+    if (rangeId !== undefined && this.#isLeaving(rangeId)) this.refuse();
     if (this.isOver || this.ageMs !== ACCEPT_MS) return;
     // Accepting drops the kept part of a body, and an outside caller's may have been read before.
     if (this.call.from === "outside") this.options.onAccepted?.();

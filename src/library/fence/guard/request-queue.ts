@@ -60,6 +60,8 @@ export interface Patience {
 
 /** One for each process that serves requests. The wrappers of `cadastre.join` have their own. */
 export class RequestQueue {
+  /** Requests in flight that only wait for news, and count toward no limit. */
+  protected idleCount = 0;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #turn: TurnClock;
@@ -95,7 +97,7 @@ export class RequestQueue {
   ): Promise<Result<Value, Refusal>> {
     const { timeoutMs = Infinity, isAbandoned } = patience;
     const arrivedMs = this.#clock.nowMs();
-    const ahead = this.#inFlight;
+    const ahead = this.#busyCount;
     let place = this.#places.get(operation);
     if (place === undefined || place.attempts >= ATTEMPTS_MAX) {
       const overload = this.#overload(arrivedMs);
@@ -123,17 +125,21 @@ export class RequestQueue {
           else this.#places.delete(operation);
         }
       }
-      this.#adapt(Math.max(ahead, this.#inFlight));
+      this.#adapt(Math.max(ahead, this.#busyCount));
     }
+  }
+
+  get #busyCount(): number {
+    return this.#inFlight - this.idleCount;
   }
 
   #overload(nowMs: number): string | undefined {
     const { atMs, limit, turnMs } = this.#lowered;
     const risen = limit * 2 ** (Math.max(0, nowMs - atMs) / LIMIT_DOUBLES_MS);
-    if (this.#inFlight >= Math.min(this.#maxInFlight, risen)) {
+    if (this.#busyCount >= Math.min(this.#maxInFlight, risen)) {
       const busy = `, and its event loop was busy for ${Math.round(turnMs)} ms`;
-      const cause = this.#inFlight < this.#maxInFlight ? busy : "";
-      return `this node has ${this.#inFlight} requests in flight${cause}; back off`;
+      const cause = this.#busyCount < this.#maxInFlight ? busy : "";
+      return `this node has ${this.#busyCount} requests in flight${cause}; back off`;
     }
     if (this.#waiting.size === 0) return undefined;
     const [oldest] = this.#waiting;

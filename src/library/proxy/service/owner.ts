@@ -65,8 +65,11 @@ export class Owner {
         { isStreamed: true, readOnly, scope, caller, arrivedAtMs, isAbandoned, mayWait },
         async (admitted) => {
           call.ownerId = this.nodeId;
-          const options = { admitted, operation, onAccepted: waiter?.onAccepted };
+          let endExemption: (() => void) | undefined;
+          const onLongPoll = (): void => void (endExemption ??= path.exemptLongPoll());
+          const options = { admitted, operation, onAccepted: waiter?.onAccepted, onLongPoll };
           const outcome = await this.service.send(call, options).outcome;
+          endExemption?.();
           return outcome.ok ? outcome : failed(outcome.error.refusal);
         },
       ),

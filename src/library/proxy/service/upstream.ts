@@ -50,7 +50,7 @@ export function upstreamSender(
   const { onUpstreamError: onError, onUpstreamResponse } = listeners;
   const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   let last: { readonly address: string; readonly to: RequestOptions } | undefined;
-  return (address, call, { admitted, onAccepted, operation }, onEnded) => {
+  return (address, call, { admitted, onAccepted, onLongPoll, operation }, onEnded) => {
     if (last?.address !== address)
       last = { address, to: urlToHttpOptions(new URL(`http://${address}`)) };
     const { method, request, socket, url: path } = call;
@@ -69,8 +69,8 @@ export function upstreamSender(
       maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
     });
     if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
-    const leg = new UpstreamLeg(call, outgoing, { admitted, onAccepted, onError, operation });
-    return leg.whenEnded(onEnded);
+    const options = { admitted, onAccepted, onError, onLongPoll, operation };
+    return new UpstreamLeg(call, outgoing, options).whenEnded(onEnded);
   };
 }
 
