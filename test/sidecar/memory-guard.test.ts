@@ -210,7 +210,9 @@ test("requests wait for a slow start beyond their deadline, and follow a range t
   const [staying, leaving] = [post("apple"), post("pear")];
   await eventually(() => expect(proxy.stats().open).toBe(2));
   await world.pass(25_000);
+  const askedAtMs = world.clock.nowMs();
   await give("pear", b);
+  expect(world.clock.nowMs() - askedAtMs).toBeLessThan(1_000);
   expect(await leaving).toMatchObject({ body: "pear", headers: { "cadastre-owner": "b" } });
   guard.onReady();
   expect((await staying).body).toBe("2apple");
