@@ -155,7 +155,7 @@ export class Dispatcher {
         isAbandoned: false,
         onAccepted: () => queueMicrotask(() => resolve(ok({ outcome }))),
       };
-      const outcome: Promise<Sent> = this.#send(call, to, waiter);
+      const outcome: Promise<Sent> = this.#send(call, to, waiter, control);
       outcome.then((sent) => sent.ok || resolve(sent), reject);
       control?.onAbandoned(() => {
         waiter.isAbandoned = true;
@@ -164,7 +164,12 @@ export class Dispatcher {
     });
   }
 
-  async #send(call: Call, to: Target, waiter: Waiter): Promise<Sent> {
+  async #send(
+    call: Call,
+    to: Target,
+    waiter: Waiter,
+    control: AttemptControl | undefined,
+  ): Promise<Sent> {
     const { address, claim, nodeId, timeoutMs } = to;
     call.noteEpoch(claim.epoch);
     if (call.failure && call.isDeadly) return failed(call.failure);
@@ -195,7 +200,13 @@ export class Dispatcher {
       const { epoch = 0, nodeId: ownerId } = this.#routes?.peek(claim.key) ?? {};
       return epoch > claim.epoch || (epoch === claim.epoch && ownerId !== nodeId);
     };
-    const options = { address, epoch: claim.epoch, isDeposed, onAccepted: waiter.onAccepted };
+    const options = {
+      address,
+      epoch: claim.epoch,
+      isDeposed,
+      control,
+      onAccepted: waiter.onAccepted,
+    };
     return new NodeLeg(call, outgoing, options).outcome;
   }
 

@@ -7,6 +7,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { failed, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import type { AttemptControl } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import { readBody } from "../http/body.ts";
 import { failureOf } from "../http/fetch.ts";
@@ -26,12 +27,18 @@ const REFUSAL_BYTES_MAX = 256 * 1024;
 const ACCEPT_WAIT_MS = 2_000;
 /** A former owner is left after one whole period of this length in which nothing came from it. */
 const QUIET_MS = 500;
+/**
+ * Giving up a write that cannot be repeated only makes it fail. So a busy node gets this long to
+ * accept it or send it back, even if the map names another owner by then.
+ */
+const WRITE_PATIENCE_MS = 5_000;
 
 export interface NodeLegOptions extends LegOptions {
   readonly address: string;
   readonly epoch: number;
   /** Whether the map shows that the node has lost the key. */
   readonly isDeposed: () => boolean;
+  readonly control: AttemptControl | undefined;
 }
 
 export class NodeLeg extends HttpLeg {
@@ -56,6 +63,8 @@ export class NodeLeg extends HttpLeg {
 
   override look(): void {
     super.look();
+    const isPatient = !this.call.isIdempotent && this.ageMs < WRITE_PATIENCE_MS;
+    if (isPatient && this.isReached && !this.isAccepted) this.#options.control?.noteProgress();
     if (this.isOver || !this.isReached || this.ageMs % QUIET_MS !== 0) return;
     if (this.ageMs >= ACCEPT_WAIT_MS) this.call.body?.accept();
     const { socket } = this.outgoing;
