@@ -11,7 +11,7 @@ export function joinSidecar(parts: Parts, options: JoinOptions): Promise<Storage
     const onWait: JoinOptions["onWait"] = (error) => {
       const { message: problem, metadata } = error.refusal;
       if (metadata["cause"] !== "keyRules") return wait.onWait?.(error);
-      if (!isSaid) logger.warn("waitingForOtherSidecarToStop", { problem });
+      if (!isSaid) logger.warn("keyRulesConflict", { problem });
       isSaid = true;
     };
     return cadastre.join({ ...options, ...wait, onWait, key: routing.key });
