@@ -64,8 +64,8 @@ export class NodeQueue extends RequestQueue {
   }
 
   /**
-   * Frees the place of a running long poll, so that idle clients cannot keep all others out. A limit
-   * that the user has set stays strict. Returns what to call when the poll ends.
+   * Frees the place of a running long poll, so that idle clients cannot keep all others out. A
+   * limit that the user has set stays strict. Returns what to call when the poll ends.
    */
   exemptLongPoll(): (() => void) | undefined {
     if (this.#parts.maxInFlight !== undefined || this.idleCount >= LONG_POLLS_MAX) return undefined;
