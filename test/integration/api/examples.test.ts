@@ -58,7 +58,7 @@ async function commandsOf(file: string): Promise<[first: string, second: string,
 /** Runs a command in a process group of its own, as a terminal does. */
 function type(command: string, env: Record<string, string> = {}): Instance {
   // npx would take the signals, and end before the sidecar has.
-  const direct = command.replace(/^npx /, "$(npm root)/.bin/");
+  const direct = command.replace(/^npx /, "../node_modules/.bin/");
   const running = startProgram("sh", ["-c", `exec ${direct}`], {
     cwd: folder,
     detached: true,
