@@ -53,6 +53,7 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
   #instance: string | undefined;
   /** Some servers never close a connection that has brought no request. */
   #closesProbes = false;
+  #wasSilent = false;
   #isAbsent = false;
 
   constructor(options: ServiceHealthOptions) {
@@ -110,24 +111,32 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     }
   }
 
-  /** Waits for the service to close too, so that probes do not fill a busy service's backlog. */
+  /**
+   * Waits for the service to close too, so that probes do not fill a busy service's backlog. A
+   * silent service that has never closed a probe may be hung, or may be waiting for a request. The
+   * next probe tells which, because it brings one.
+   */
   async #probePort(): Promise<void> {
     const { healthPath, signal, upstream } = this.#options;
     const startMs = performance.now();
+    const asks = this.#wasSilent && !this.#closesProbes;
     const socket = connect(splitAddress(upstream.address), () => {
+      if (asks) socket.write(`OPTIONS * HTTP/1.1\r\nHost: ${upstream.address}\r\n\r\n`);
       socket.resume().end();
       if (healthPath === undefined) this.#become("ready");
     });
     socket.on("error", (error) => this.#noteAbsence(error));
     const closed = new Promise((resolve) => socket.once("close", resolve));
+    if (asks) socket.once("data", this.onAnswer);
     const { kind } = await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
-    this.#closesProbes ||= socket.readableEnded;
+    this.#closesProbes ||= !asks && socket.readableEnded;
     socket.destroy();
+    const isWatched = healthPath === undefined && this.state === "ready";
+    this.#wasSilent = isWatched && kind === "timedOut" && this.#answeredAtMs < startMs;
     if (kind === "answered") return this.#noteHang(undefined);
     // A stall of this process would pass for the service's silence.
     const isOnTime = performance.now() - startMs < PORT_PATIENCE_MS + PROBE_EVERY_MS;
-    const isSilent = kind === "timedOut" && isOnTime && this.#answeredAtMs < startMs;
-    if (isSilent && this.#closesProbes && healthPath === undefined && this.state === "ready")
+    if (this.#wasSilent && isOnTime && (asks || this.#closesProbes))
       this.#noteHang(`the service has read no connection for ${PORT_PATIENCE_MS} ms or more`);
   }
 

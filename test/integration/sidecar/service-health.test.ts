@@ -1,15 +1,18 @@
 // How a sidecar tells a dead or frozen service from a slow one (laws 39 and 40).
 
 import { once } from "node:events";
+import { createServer, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import {
   ServiceHealth,
   type ServiceHealthOptions,
 } from "../../../src/cli/sidecar/service-health.ts";
+import { splitAddress } from "../../../src/directory/server/config/schema.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 
-function watch(upstream: Service, options: Partial<ServiceHealthOptions> = {}) {
+function watch(upstream: { address: string }, options: Partial<ServiceHealthOptions> = {}) {
   const stop = new AbortController();
   const defaults = { upstream, healthTimeoutMs: 60_000, watchesRestarts: true };
   const health = new ServiceHealth({ ...defaults, ...options, signal: stop.signal });
@@ -72,4 +75,48 @@ test.each([
   await eventually(() => expect(health.state).toBe("ready"));
   service.handle = (_, response) => response.destroy();
   await eventually(() => expect(states.at(-1)).toBe(end));
+});
+
+/** A server that stops reading after `soundCount` connections. One that `lingers` closes none. */
+async function watchPort(soundCount: number, lingers: boolean) {
+  const [address, sockets, heard] = [await freeAddress(), [] as Socket[], [] as string[]];
+  const serve = (socket: Socket): void => {
+    socket.on("end", () => lingers || socket.end());
+    socket.resume().on("data", (data) => {
+      heard.push(String(data).replace(/\r.*/s, ""));
+      socket.write("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n");
+    });
+  };
+  const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
+    if (sockets.push(socket.on("error", () => {})) <= soundCount) serve(socket);
+  });
+  await once(server.listen(splitAddress(address)), "listening");
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  const { health, states } = watch({ address });
+  const hangs: boolean[] = [];
+  health.on("hang", () => hangs.push(health.hang !== undefined));
+  const thaw = (): void => {
+    for (const socket of sockets.slice(soundCount)) serve(socket);
+    soundCount = Infinity;
+  };
+  return { hangs, heard, states, thaw };
+}
+
+// The cases run side by side, because each waits for several probes to time out.
+test("a hang is reported whenever it begins, and a server that closes nothing is not hung", async () => {
+  const [sound, lingering] = [await watchPort(Infinity, false), await watchPort(Infinity, true)];
+  const [atOnce, later] = [await watchPort(0, false), await watchPort(2, false)];
+  const hung = [atOnce, later, await watchPort(2, true)];
+  await eventually(() => expect(hung.map(({ hangs }) => hangs)).toEqual(hung.map(() => [true])));
+  for (const { thaw } of hung) thaw();
+  for (const { hangs, states } of hung) {
+    await eventually(() => expect(hangs).toEqual([true, false]));
+    expect(states).toEqual(["ready"]);
+  }
+  expect([...sound.hangs, ...lingering.hangs]).toEqual([]);
+  expect([...sound.heard, ...later.heard]).toEqual([]);
+  await eventually(() => expect(lingering.heard).toContain("OPTIONS * HTTP/1.1"));
 });
