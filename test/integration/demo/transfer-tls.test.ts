@@ -69,3 +69,16 @@ test("nothing is sent to a revoked node, on an open connection or on a new one",
   }
   expect(count).toBe(2);
 });
+
+test("a sender that is closed while it waits for the revocation list sends nothing", async () => {
+  const [pki, at] = [await Pki.create(), "127.0.0.1:0"];
+  onTestFinished(() => pki.remove());
+  const files = new TlsFiles(await pki.issue("node/b"));
+  const echo: ServeTransfer = async () => FRAME;
+  const b = await openTransfer(at, echo, files, at, async () => ({}) as never);
+  onTestFinished(() => b.close());
+  const sender = dialOwners(pki.ca, new Publisher().feed);
+  const sent = sender.send({ nodeId: "b", address: b.address }, FRAME, 20_000);
+  await sender.close();
+  await expect(sent).rejects.toThrow("closed");
+});

@@ -38,7 +38,9 @@ export function dialOwners(
   const { path, requestSerialize: write, responseDeserialize: read } = method;
   const files = ca === undefined ? undefined : new TlsFiles({ ca });
   const lines = new Map<string, Line>();
+  let isClosed = false;
   const lineTo = (peer: Peer): Line => {
+    if (isClosed) throw new Error("the transfer endpoint is closed");
     const known = lines.get(peer.nodeId);
     if (known?.connection.target.address === peer.address) return known;
     known?.connection.close();
@@ -66,6 +68,7 @@ export function dialOwners(
       );
     },
     close: async () => {
+      isClosed = true;
       for (const { connection } of lines.values()) connection.close();
     },
   };
