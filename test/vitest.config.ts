@@ -18,7 +18,7 @@ const PROCESSES = tests("{integration,compat}/**/*");
 const QUICK_PROCESSES = tests("integration/demo/tour", "integration/grpc/{unary,watch}");
 const BUSY = tests(
   "integration/{counters,history,sidecar-load,soak,stop,watchers}/*",
-  "integration/{chaos/one-minute,cli/manual}",
+  "integration/{chaos/one-minute,cli/manual,members/operators-path}",
 );
 /** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */
 const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts", "docs/commands/simulations");

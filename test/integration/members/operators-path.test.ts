@@ -72,6 +72,8 @@ test(
         await writer.fill(ENTRIES);
         const checkpoint = `cadastre_last_checkpoint_bytes{group="0"}`;
         await until(async () => ((await cluster.metric(1, checkpoint)) ?? 0) > 0);
+        // The writer has queued behind the fill, which is no cost of the learner.
+        writer.forgetGap();
         const { id, grpc } = await cluster.join();
         // With a file in place of this folder, it cannot store the snapshot, however long we take.
         const snapshots = path.join(cluster.dataDir(id), "snapshots");

@@ -33,6 +33,8 @@ export class Writer {
     const kind = { kind: "range", hashFunction: undefined, leaseMode: "exclusive" } as const;
     const keyspace = { name: "load", ...kind, dataKind: "none", ...lease } as const;
     await this.#client?.keyspaces.createKeyspace(keyspace);
+    // The first write to new servers is slow, whatever the test does next.
+    await this.#register("n0");
     this.#running = this.#run();
   }
 
