@@ -123,7 +123,7 @@ export class MemoryGuard implements RangeParticipant {
     logger.info("restartingService", { why: "keys have come back from another instance" });
     this.#enter("quieting");
     if (!(await requests.untilNone(isAwaited, drainMs))) {
-      const overdue = new Map([...requests.running].filter(([, call]) => !isPoll(call)));
+      const overdue = new Map(requests.running.toArray().filter(([, call]) => !isPoll(call)));
       const isSlow = (leg: Leg, call: Call): boolean => overdue.has(leg) && mayEnd(leg, call);
       const limitMs = Math.max(drainMs, SLOW_REQUEST_MS);
       if ([...overdue].some((one) => isSlow(...one)) && !proceeds("postponed")) return;
@@ -135,9 +135,9 @@ export class MemoryGuard implements RangeParticipant {
       }, limitMs);
     }
     if (!proceeds("replacing")) return;
-    const count = [...requests.running].filter((one) => isAwaited(...one, Infinity)).length;
+    const count = requests.running.toArray().filter((one) => isAwaited(...one, Infinity)).length;
     if (count > 0) logger.warn("requestsCutOff", { count, why: RESTARTING });
-    for (const leg of requests.running.keys()) leg.cut(RESTARTING, true);
+    for (const [leg] of requests.running.toArray()) leg.cut(RESTARTING, true);
     this.#forget();
     this.restartCount++;
     restart();

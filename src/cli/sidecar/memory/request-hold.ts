@@ -3,6 +3,7 @@
  * request has been admitted but has reached nobody, so it can still go to another owner.
  */
 
+import { LinkedList } from "../../../common/base/collections/linked-list.ts";
 import type { Timers } from "../../../library/client/ports.ts";
 import { limited, sleep } from "../../../library/client/wait.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
@@ -34,7 +35,7 @@ export interface RequestHoldParts {
 
 export class RequestHold implements Service {
   /** The requests that have been sent to the service and have not ended. */
-  readonly running: Map<Leg, Call> = new Map();
+  readonly running: LinkedList<readonly [Leg, Call]> = new LinkedList();
   readonly #parts: RequestHoldParts;
   readonly #held = new Set<HeldLeg>();
 
@@ -75,7 +76,7 @@ export class RequestHold implements Service {
     limitMs: number,
   ): Promise<boolean> {
     for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-      const left = [...this.running].filter(([leg, call]) => isAwaited(leg, call, waitedMs));
+      const left = this.running.toArray().filter(([leg, call]) => isAwaited(leg, call, waitedMs));
       if (left.length === 0 || waitedMs >= limitMs) return left.length === 0;
       await sleep(this.#parts.timers, LOOK_MS);
     }
@@ -83,8 +84,8 @@ export class RequestHold implements Service {
 
   #pass(call: Call, options: LegOptions): Leg {
     const { send, upstream } = this.#parts;
-    const leg = send(upstream.address, call, options, (ended) => this.running.delete(ended));
-    if (call.leg === leg) this.running.set(leg, call);
+    const leg = send(upstream.address, call, options);
+    if (call.leg === leg) leg.link = this.running.push([leg, call]);
     return leg;
   }
 }

@@ -4,6 +4,7 @@
 
 import type { RequestOptions } from "node:http";
 import { urlToHttpOptions } from "node:url";
+import type { Link } from "../../../common/base/collections/linked-list.ts";
 import { isAddress } from "../../claim.ts";
 import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
 import { Pool } from "../../http/pool.ts";
@@ -11,7 +12,7 @@ import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import { HttpLeg } from "../http-leg.ts";
-import type { Leg, LegOptions } from "../leg.ts";
+import type { LegOptions } from "../leg.ts";
 import type { ProxyOptions } from "../options.ts";
 import type { Service } from "./service.ts";
 
@@ -24,13 +25,8 @@ const IDLE_CONNECTION_MS = 1_000;
 /** An option of `node.proxy` for the sidecar alone, whose service can restart on another port. */
 export const OWN_SERVICE: unique symbol = Symbol("own service");
 
-/** `onEnded` may be called before this returns. */
-export type SendUpstream = (
-  address: string,
-  call: Call,
-  options: LegOptions,
-  onEnded?: (leg: Leg) => void,
-) => Leg;
+/** The leg may have ended before this returns. */
+export type SendUpstream = (address: string, call: Call, options: LegOptions) => UpstreamLeg;
 
 export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Service }): Service {
   const { upstream, [OWN_SERVICE]: own } = options;
@@ -50,7 +46,7 @@ export function upstreamSender(
   const { onUpstreamError: onError, onUpstreamResponse } = listeners;
   const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   let last: { readonly address: string; readonly to: RequestOptions } | undefined;
-  return (address, call, { admitted, onAccepted, onLongPoll, operation }, onEnded) => {
+  return (address, call, { admitted, onAccepted, onLongPoll, operation }) => {
     if (last?.address !== address)
       last = { address, to: urlToHttpOptions(new URL(`http://${address}`)) };
     const { method, request, socket, url: path } = call;
@@ -70,22 +66,16 @@ export function upstreamSender(
     });
     if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
     const options = { admitted, onAccepted, onError, onLongPoll, operation };
-    return new UpstreamLeg(call, outgoing, options).whenEnded(onEnded);
+    return new UpstreamLeg(call, outgoing, options);
   };
 }
 
 class UpstreamLeg extends HttpLeg {
-  // A leg can end inside its base class's constructor, before a private field would exist.
-  declare private onEnded: ((leg: Leg) => void) | undefined;
-
-  whenEnded(onEnded: ((leg: Leg) => void) | undefined): this {
-    if (this.isOver) onEnded?.(this);
-    else this.onEnded = onEnded;
-    return this;
-  }
+  /** The leg's place in its sender's list, which it leaves when it ends. */
+  link: Link | undefined;
 
   protected override end(): void {
     super.end();
-    this.onEnded?.(this);
+    this.link?.remove();
   }
 }
