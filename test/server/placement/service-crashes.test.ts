@@ -80,6 +80,21 @@ test("ranges leave when the service's last process has ended, and go home after"
   expect(await world.problems()).toEqual([]);
 });
 
+test.each([20, 500, 2_000])(
+  "a port that closes %i ms before a crash delays no return",
+  async (ms) => {
+    const world = await Services.of("abc");
+    world.down.add("a");
+    world.node("a").checkHealth();
+    await world.pass(ms);
+    world.beginCrash("a")();
+    await world.until(() => world.servedCount === 12);
+    world.restart("a");
+    const homeMs = await world.msUntil(() => world.node("a").ranges().length > 0);
+    expect(Math.floor(homeMs / 1_000)).toBe(TUNING.settleMs / 1_000);
+  },
+);
+
 test("the only node serves again as soon as its service is back", async () => {
   const world = await Services.of("a");
   for (const downMs of [20, 200, 1_300, 5_000]) {

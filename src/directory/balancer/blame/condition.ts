@@ -144,6 +144,15 @@ export class Condition {
     else this.#fallSick(first.why, nowMs);
   }
 
+  /**
+   * The node's service has crashed. Its port may have closed first, and the failures that this
+   * caused have left the reports without recovering. The crash is blamed in their place.
+   */
+  noteServiceCrash(): void {
+    this.#steadyAtMs = -Infinity;
+    this.#paused.clear();
+  }
+
   /** A failing range has gone to another node. */
   noteTaken(rangeId: string, nowMs: number): void {
     const wasFailure = this.failing.get(rangeId)?.isSlow === false;

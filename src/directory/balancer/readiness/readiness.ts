@@ -141,6 +141,7 @@ export class Readiness {
       if (hasFailed && condition.sickness?.trial) this.asks.expect(session.nodeId, nowMs);
       hasNews ||= hasFailed || own.ready > condition.readyCount;
       condition.noteReport(own, [...failing.values()], isCutShort, nowMs);
+      if (process.fault?.isCrash === true) condition.noteServiceCrash();
       if (isFirst) condition.restartPace();
     }
     const hasAnswers = this.asks.noteReport(report, nowMs);
