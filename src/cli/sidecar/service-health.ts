@@ -19,7 +19,7 @@ const PROBE_GAP_MS = 50;
 const PORT_PATIENCE_MS = 5_000;
 const ABSENT: readonly unknown[] = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND"];
 
-/** "unready": its health path reports a failure. "silent": that path gives no answer. */
+/** "unready": its health path reports a failure. "silent": a probe gets no answer. */
 export type ServiceState = "ready" | "unready" | "silent" | "gone";
 
 export interface ServiceHealthOptions {
@@ -55,6 +55,8 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
   #closesProbes = false;
   #wasSilent = false;
   #isAbsent = false;
+  /** Without a health path: the child has opened its port, and has read no connection yet. */
+  #isStarting = false;
 
   constructor(options: ServiceHealthOptions) {
     super();
@@ -76,7 +78,7 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
   /** The service has answered a request or a hook. */
   readonly onAnswer = (): void => {
     this.#answeredAtMs = performance.now();
-    if (this.hang !== undefined) this.#noteHang(undefined);
+    this.#noteReading();
   };
 
   /** The sidecar's own child is not listening, so whatever answers at its address is not it. */
@@ -87,10 +89,14 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     this.#instance = undefined;
   }
 
-  /** The child has opened its port. */
+  /**
+   * The child has opened its port. Gunicorn does so before its workers have loaded the application,
+   * and a request that waits in its backlog cannot go to another owner. So a probe comes first.
+   */
   onPresent(): void {
     this.#isAbsent = false;
-    if (this.#options.healthPath === undefined) this.#become("ready");
+    this.#isStarting = this.#options.healthPath === undefined;
+    this.#portWaker.wake();
     this.#pathWaker.wake();
   }
 
@@ -120,10 +126,12 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     const { healthPath, signal, upstream } = this.#options;
     const startMs = performance.now();
     const asks = this.#wasSilent && !this.#closesProbes;
+    let isConnected = false;
     const socket = connect(splitAddress(upstream.address), () => {
+      isConnected = true;
       if (asks) socket.write(`OPTIONS * HTTP/1.1\r\nHost: ${upstream.address}\r\n\r\n`);
       socket.resume().end();
-      if (healthPath === undefined) this.#become("ready");
+      if (healthPath === undefined && !this.#isStarting) this.#become("ready");
     });
     socket.on("error", (error) => this.#noteAbsence(error));
     const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -131,13 +139,22 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     const { kind } = await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
     this.#closesProbes ||= !asks && socket.readableEnded;
     socket.destroy();
-    const isWatched = healthPath === undefined && this.state === "ready";
+    const isWatched = healthPath === undefined && (this.state === "ready" || this.#isStarting);
     this.#wasSilent = isWatched && kind === "timedOut" && this.#answeredAtMs < startMs;
-    if (kind === "answered") return this.#noteHang(undefined);
+    if (kind === "answered") return isConnected ? this.#noteReading() : this.#noteHang(undefined);
+    if (this.#isStarting)
+      return this.#become("silent", "the service has opened its port, but reads no connection yet");
     // A stall of this process would pass for the service's silence.
     const isOnTime = performance.now() - startMs < PORT_PATIENCE_MS + PROBE_EVERY_MS;
     if (this.#wasSilent && isOnTime && (asks || this.#closesProbes))
       this.#noteHang(`the service has read no connection for ${PORT_PATIENCE_MS} ms or more`);
+  }
+
+  #noteReading(): void {
+    this.#noteHang(undefined);
+    if (!this.#isStarting) return;
+    this.#isStarting = false;
+    this.#become("ready");
   }
 
   #noteHang(hang: string | undefined): void {

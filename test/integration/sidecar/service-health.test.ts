@@ -78,7 +78,7 @@ test.each([
 });
 
 /** A server that stops reading after `soundCount` connections. One that `lingers` closes none. */
-async function watchPort(soundCount: number, lingers: boolean) {
+async function watchPort(soundCount: number, lingers: boolean, isChild = false) {
   const [address, sockets, heard] = [await freeAddress(), [] as Socket[], [] as string[]];
   const serve = (socket: Socket): void => {
     socket.on("end", () => lingers || socket.end());
@@ -96,6 +96,10 @@ async function watchPort(soundCount: number, lingers: boolean) {
     server.close();
   });
   const { health, states } = watch({ address });
+  if (isChild) {
+    health.onAbsent("starting");
+    health.onPresent();
+  }
   const hangs: boolean[] = [];
   health.on("hang", () => hangs.push(health.hang !== undefined));
   const thaw = (): void => {
@@ -119,4 +123,15 @@ test("a hang is reported whenever it begins, and a server that closes nothing is
   expect([...sound.hangs, ...lingering.hangs]).toEqual([]);
   expect([...sound.heard, ...later.heard]).toEqual([]);
   await eventually(() => expect(lingering.heard).toContain("OPTIONS * HTTP/1.1"));
+});
+
+test("a child that opens its port early, as gunicorn does, is ready when it reads from it", async () => {
+  const children = [await watchPort(0, false, true), await watchPort(0, true, true)];
+  for (const { hangs, states, thaw } of children) {
+    await eventually(() => expect(states.length).toBeGreaterThan(1));
+    expect(states).toEqual(["gone", "silent"]);
+    thaw();
+    await eventually(() => expect(states).toEqual(["gone", "silent", "ready"]));
+    expect(hangs).toEqual([]);
+  }
 });
