@@ -202,20 +202,29 @@ test("requests that wait for a restart which fails are not applied, and are serv
   expect(await keyed).toBe("2w");
 });
 
-test("requests wait for a slow start beyond their deadline, and follow a range that leaves", async () => {
+test.each([
+  ["POST", 0, 25_000],
+  ["POST", 3, 3_000],
+  ["POST", 3, 25_000],
+  ["PUT", 3, 25_000],
+])("a %s of %i MiB waits %i ms for a start, or follows its range", async (method, size, waitMs) => {
   const { b, bounce, give, guard, other, proxy, state, world } = await setUp();
   state.isSlowToStart = true;
   await bounce();
-  const post = (key: string) => send(other, `/t/${key}`, { method: "POST", body: key });
+  const rest = "x".repeat(size * 2 ** 20 + 1);
+  const post = async (key: string) => {
+    const answer = await send(other, `/t/${key}`, { method, body: rest + key });
+    return { ...answer, body: answer.body.replace(rest, ".") };
+  };
   const [staying, leaving] = [post("apple"), post("pear")];
   await eventually(() => expect(proxy.stats().open).toBe(2));
-  await world.pass(25_000);
+  await world.pass(waitMs);
   const askedAtMs = world.clock.nowMs();
   await give("pear", b);
   expect(world.clock.nowMs() - askedAtMs).toBeLessThan(1_000);
-  expect(await leaving).toMatchObject({ body: "pear", headers: { "cadastre-owner": "b" } });
+  expect(await leaving).toMatchObject({ body: ".pear", headers: { "cadastre-owner": "b" } });
   guard.onReady();
-  expect((await staying).body).toBe("2apple");
+  expect((await staying).body).toBe("2.apple");
 });
 
 test("without a command or hooks, the first return is a warning and nothing waits", async () => {

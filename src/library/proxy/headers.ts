@@ -18,6 +18,8 @@ export const OWNER_HEADER = "cadastre-owner";
 export const REPEAT_HEADER = "cadastre-repeat";
 /** Tells the owner that the caller has chosen the operation id. */
 export const CHOSEN_HEADER = "cadastre-chosen";
+/** Marks an interim response: the owner may still send the request back, so its body is kept. */
+export const HELD_HEADER = "cadastre-held";
 /** CGI, WSGI and PHP read other punctuation in a name as a hyphen. */
 export const OUR_HEADER: RegExp = /^cadastre[^a-z\d]/i;
 /** These describe one connection or the framing on it (RFC 9110 §7.6.1). */

@@ -144,12 +144,16 @@ export abstract class Leg implements OpenLeg {
     this.call.dropSignal();
     // An owner can accept a write, hold it for a restart of its service, and then send it back.
     if (from !== "outside" || (!isIdempotent && this.isServedHere)) body?.forget();
-    body?.accept();
+    this.acceptBody();
     const isLarge =
       body !== undefined &&
       !(Number(request.headers["content-length"]) < request.readableHighWaterMark);
     if (isLarge || isRepeat) this.#announce();
     this.#options.onAccepted?.();
+  }
+
+  protected acceptBody(): void {
+    this.call.body?.accept();
   }
 
   /** The receiver has begun to answer, so a hand-over waits for the rest. */

@@ -13,7 +13,7 @@ import { readBody } from "../http/body.ts";
 import { failureOf } from "../http/fetch.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
 import type { Call } from "./caller/call.ts";
-import { responseHeaders } from "./headers.ts";
+import { HELD_HEADER, responseHeaders } from "./headers.ts";
 import type { LegOptions } from "./leg.ts";
 import { HttpLeg } from "./http-leg.ts";
 
@@ -47,12 +47,16 @@ export class NodeLeg extends HttpLeg {
   #bytesAtLoss: number | undefined;
   /** A response without our mark has begun. Its body may yet show that it is a node's rejection. */
   #mayBeStray = false;
+  /** The request is waiting at the node for a restart of its service. */
+  #isHeld = false;
 
   constructor(call: Call, outgoing: ClientRequest, options: NodeLegOptions) {
     super(call, outgoing, options);
     this.#options = options;
-    outgoing.on("information", ({ statusCode }) => {
+    outgoing.on("information", ({ headers, statusCode }) => {
+      this.#isHeld = HELD_HEADER in headers;
       if (statusCode === PROCESSING) this.accept();
+      if (this.isAccepted && !this.isOver) this.acceptBody();
     });
   }
 
@@ -66,7 +70,7 @@ export class NodeLeg extends HttpLeg {
     const isPatient = !this.call.isIdempotent && this.ageMs < WRITE_PATIENCE_MS;
     if (isPatient && this.isReached && !this.isAccepted) this.#options.control?.noteProgress();
     if (this.isOver || !this.isReached || this.ageMs % QUIET_MS !== 0) return;
-    if (this.ageMs >= ACCEPT_WAIT_MS) this.call.body?.accept();
+    if (this.ageMs >= ACCEPT_WAIT_MS) this.acceptBody();
     const { socket } = this.outgoing;
     // The rest of a finished response may be waiting for a slow caller to read it.
     const isSuspect = this.isAccepted && !this.isHeldBack && this.#options.isDeposed();
@@ -83,6 +87,10 @@ export class NodeLeg extends HttpLeg {
 
   protected override get isServedHere(): boolean {
     return false;
+  }
+
+  protected override acceptBody(): void {
+    if (!this.#isHeld || this.isCommitted) super.acceptBody();
   }
 
   /** A node may still send the request back. */

@@ -7,6 +7,7 @@ import { LinkedList } from "../../../common/base/collections/linked-list.ts";
 import type { Timers } from "../../../library/client/ports.ts";
 import { limited, sleep } from "../../../library/client/wait.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
+import { HELD_HEADER } from "../../../library/proxy/headers.ts";
 import { Leg, type LegOptions, type Outcome } from "../../../library/proxy/leg.ts";
 import type { Service } from "../../../library/proxy/service/service.ts";
 import type { SendUpstream } from "../../../library/proxy/service/upstream.ts";
@@ -110,6 +111,8 @@ class HeldLeg extends Leg {
     this.#onOver = onOver;
     const next = new Promise<Outcome>((resolve) => (this.#follow = resolve));
     this.finalOutcome = Promise.race([this.outcome, next]);
+    // Release 0.3.0 drops a write's body at status 102, and ignores this one.
+    if (call.body !== undefined) this.#tellForwarder("103 Early Hints");
   }
 
   override look(): void {
@@ -117,9 +120,9 @@ class HeldLeg extends Leg {
     const rangeId = this.options.admitted?.contexts[0].rangeId;
     if (rangeId !== undefined && this.#isLeaving(rangeId)) this.refuse();
     if (this.isOver || this.ageMs !== ACCEPT_MS) return;
-    // Accepting drops the kept part of a body, and an outside caller's may have been read before.
-    if (this.call.from === "outside") this.options.onAccepted?.();
-    else this.accept();
+    // `accept` would let go of the body, which the next owner may need.
+    this.#tellForwarder("102 Processing");
+    this.options.onAccepted?.();
   }
 
   refuse(): void {
@@ -134,6 +137,12 @@ class HeldLeg extends Leg {
 
   protected abort(): void {
     this.#onOver();
+  }
+
+  #tellForwarder(status: string): void {
+    const { from, isClosed, reply } = this.call;
+    if (from !== "proxy" || isClosed) return;
+    reply.response.socket?.write(`HTTP/1.1 ${status}\r\n${HELD_HEADER}: 1\r\n\r\n`);
   }
 }
 

@@ -179,7 +179,8 @@ export class RangeTable extends RangeIndex implements RangeEntries {
         return handOver?.hurry();
       case "warnOfRequests": {
         const what = `requests on range ${entry.range.rangeId} outlasted its drain`;
-        const remedy = "they may run again at the next owner; raise drainMs";
+        const remedy =
+          "they may run again at the next owner; raise drainMs, or a sidecar's --drain";
         return this.#parts.warn(new Error(`${what}, so ${remedy}`));
       }
       case "cutStreams":
