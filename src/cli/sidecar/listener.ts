@@ -107,7 +107,10 @@ export class Listener {
   /** Rejects with a ListenError. `onRefused` hears why a connection was not accepted. */
   async open(onRefused: (why: string) => void): Promise<void> {
     const server = this.#server;
-    await listenOn(server, this.#options.listen);
+    const { listen } = this.#options;
+    await once(server.listen(splitAddress(listen)), "listening").catch((error: unknown) => {
+      throw listenErrorOf(listen, "--listen", error);
+    });
     server.on("error", ({ message }) => onRefused(message));
     server.on("connection", (socket) => {
       // Node's parser has answered 400 by then, and gives the socket the reason.
@@ -177,21 +180,6 @@ export class Listener {
     }
     // The HTTP server's own `close` would end the idle connections too.
     NetServer.prototype.close.call(this.#server);
-  }
-}
-
-/** Rejects with a ListenError if the port cannot be opened. Leaves it closed. */
-export async function checkPort(address: string): Promise<void> {
-  const server = new NetServer((socket) => socket.destroy());
-  await listenOn(server, address);
-  await once(server.close(), "close");
-}
-
-async function listenOn(server: NetServer, address: string): Promise<void> {
-  try {
-    await once(server.listen(splitAddress(address)), "listening");
-  } catch (error) {
-    throw listenErrorOf(address, "--listen", error);
   }
 }
 

@@ -13,7 +13,8 @@ import { isLoopback } from "../../directory/server/config/complete.ts";
 import { splitAddress } from "../../directory/server/config/schema.ts";
 import { limitHttpConnections } from "../../directory/server/transport/connection-limit.ts";
 import { systemClock } from "../../directory/server/transport/system.ts";
-import { checkPort, Listener, type ListenerOptions } from "./listener.ts";
+import { checkPort } from "./check-port.ts";
+import { Listener, type ListenerOptions } from "./listener.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
 

@@ -1,8 +1,11 @@
 // The port of a sidecar or gateway, in real time, in front of a proxy that forwards to node a.
 import { once } from "node:events";
 import http2 from "node:http2";
+import { createServer } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
+import { checkPort } from "../../../src/cli/sidecar/check-port.ts";
 import { Listener, type ListenerOptions } from "../../../src/cli/sidecar/listener.ts";
 import { fleet, OPTIONS, send, webSocket } from "../../api/proxy/fleet.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
@@ -52,4 +55,33 @@ test("a caller that speaks HTTP/2 is reported, with what to use", async () => {
   const { port, refusals } = await setUp();
   await once(http2.connect(`http://${port.address}`), "error");
   await eventually(() => expect(refusals).toEqual([expect.stringMatching(/HTTP\/2.*routes.grpc/)]));
+});
+
+test("the check of the port at a start accepts no connection, which it could only reset", async () => {
+  const address = await freeAddress();
+  const dial = `const { parentPort, workerData } = require("node:worker_threads");
+    const dial = () => {
+      const socket = require("node:net").connect(workerData, "127.0.0.1", () => end("accepted"));
+      const end = (how) => (socket.destroy(), parentPort.postMessage(how), dial());
+      socket.on("error", ({ code }) => end(code));
+    };
+    for (let count = 0; count < 8; count++) dial();`;
+  const caller = new Worker(dial, { eval: true, workerData: Number(address.split(":")[1]) });
+  onTestFinished(async () => void (await caller.terminate()));
+  const endings: string[] = [];
+  caller.on("message", (how: string) => endings.push(how));
+  while (endings.length < 5_000) await checkPort(address).then(() => delay(0));
+  expect(new Set(endings)).toEqual(new Set(["ECONNREFUSED"]));
+});
+
+test("the check of the port says what is wrong, and leaves a free port free", async () => {
+  const free = await freeAddress();
+  const [used, number] = [(await setUp()).port.address, free.split(":")[1]];
+  for (const address of [used, used.replace("127.0.0.1", "0.0.0.0")])
+    await expect(checkPort(address)).rejects.toThrow("another process uses the port");
+  await expect(checkPort(`192.0.2.1:${number}`)).rejects.toThrow("has no such address");
+  for (const host of ["localhost", "0.0.0.0", "127.0.0.1"]) await checkPort(`${host}:${number}`);
+  const server = createServer().listen(Number(number), "127.0.0.1");
+  await once(server, "listening");
+  server.close();
 });
