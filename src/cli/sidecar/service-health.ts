@@ -137,11 +137,14 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     const closed = new Promise((resolve) => socket.once("close", resolve));
     if (asks) socket.once("data", this.onAnswer);
     const { kind } = await limited(closed, systemTimers, PORT_PATIENCE_MS, signal);
-    this.#closesProbes ||= !asks && socket.readableEnded;
+    const isClosed = socket.readableEnded;
+    this.#closesProbes ||= !asks && isClosed;
     socket.destroy();
     const isWatched = healthPath === undefined && (this.state === "ready" || this.#isStarting);
-    this.#wasSilent = isWatched && kind === "timedOut" && this.#answeredAtMs < startMs;
-    if (kind === "answered") return isConnected ? this.#noteReading() : this.#noteHang(undefined);
+    // A port that closes resets the connections in its backlog, which nobody has read.
+    const isUnread = kind === "timedOut" || (this.#isStarting && isConnected && !isClosed);
+    this.#wasSilent = isWatched && isUnread && this.#answeredAtMs < startMs;
+    if (kind === "answered") return isClosed ? this.#noteReading() : this.#noteHang(undefined);
     if (this.#isStarting)
       return this.#become("silent", "the service has opened its port, but reads no connection yet");
     // A stall of this process would pass for the service's silence.

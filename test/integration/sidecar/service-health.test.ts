@@ -135,3 +135,22 @@ test("a child that opens its port early, as gunicorn does, is ready when it read
     expect(hangs).toEqual([]);
   }
 });
+
+test("a probe that is reset has not been read, as when gunicorn fails to import", async () => {
+  const [address, service] = [await freeAddress(), { isLoaded: false, probeCount: 0 }];
+  // Some sound servers reset an empty connection too, so this one answers once it has loaded.
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    service.probeCount++;
+    socket.on("error", () => {}).on("end", () => socket.resetAndDestroy());
+    socket.on("data", () => service.isLoaded && socket.end("HTTP/1.1 404 Not Found\r\n\r\n"));
+  });
+  const { health, states } = watch({ address });
+  health.onAbsent("starting");
+  await once(server.listen(splitAddress(address)), "listening");
+  onTestFinished(() => void server.close());
+  health.onPresent();
+  await eventually(() => expect(service.probeCount).toBeGreaterThan(3));
+  expect(states).toEqual(["gone"]);
+  service.isLoaded = true;
+  await eventually(() => expect(states).toEqual(["gone", "ready"]));
+});
