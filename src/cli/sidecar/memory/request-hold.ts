@@ -16,8 +16,10 @@ import type { Tenure } from "./served-keys.ts";
 
 /** A request that has waited so long is taken out of its deadline, which covers only routing. */
 const ACCEPT_MS = 5_000;
-/** Waiting requests are sent at this pace at least, which a small listen backlog can take. */
-const RELEASE_GAP_MS = 2;
+/** How long a released request may stay unanswered before the next one follows it. */
+const RELEASE_GAP = { firstMs: 2, factor: 8, maxMs: 1_024 };
+/** TCP waits a second when a listen backlog is full, and a connection is otherwise much quicker. */
+const BACKLOG_FULL_MS = 500;
 
 const LOOK_MS = 10;
 
@@ -59,15 +61,23 @@ export class RequestHold implements Service {
     return { outcome: leg.finalOutcome };
   }
 
-  /** Judges the waiting requests again, oldest first. */
+  /**
+   * Judges the waiting requests again, oldest first. They connect one at a time, and more slowly
+   * after each that has found the service's listen backlog full. Attempts that TCP repeats together
+   * can all seem to succeed, and Linux then resets those that the backlog has no room for.
+   */
   async review(): Promise<void> {
     const { judge, timers } = this.#parts;
+    let gapMs = RELEASE_GAP.firstMs;
     for (const leg of this.#held) {
       const verdict = judge(tenureOf(leg.options));
       if (verdict === "refuse") leg.refuse();
       if (verdict !== "send") continue;
-      leg.replace((call) => this.#pass(call, leg.options));
-      await limited(leg.finalOutcome, timers, RELEASE_GAP_MS);
+      const connected = this.#release(leg);
+      if ((await limited(connected, timers, BACKLOG_FULL_MS)).kind === "timedOut")
+        gapMs = Math.min(gapMs * RELEASE_GAP.factor, RELEASE_GAP.maxMs);
+      await connected;
+      await limited(leg.finalOutcome, timers, gapMs);
     }
   }
 
@@ -81,6 +91,18 @@ export class RequestHold implements Service {
       if (left.length === 0 || waitedMs >= limitMs) return left.length === 0;
       await sleep(this.#parts.timers, LOOK_MS);
     }
+  }
+
+  /** Resolves when the request has a connection to the service, or has failed. */
+  #release(leg: HeldLeg): Promise<unknown> {
+    return new Promise((resolve) => {
+      const onAccepted = (): void => {
+        leg.options.onAccepted?.();
+        resolve(undefined);
+      };
+      leg.replace((call) => this.#pass(call, { ...leg.options, onAccepted }));
+      void leg.finalOutcome.then(resolve);
+    });
   }
 
   #pass(call: Call, options: LegOptions): Leg {
