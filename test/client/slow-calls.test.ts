@@ -86,6 +86,19 @@ test("a server that has become slow gradually is left for a faster one", async (
 });
 
 test.each([
+  [240, 240],
+  [260, 4],
+  [400, 4],
+  [490, 4],
+  [700, 4],
+])("with one server that answers in %i ms, calls come to take %i ms", async (slowMs, endMs) => {
+  const { first, timed, ways } = await world();
+  ways.ms = (address) => (address === first ? slowMs : 4);
+  for (let count = 0; count < 3; count++) await timed();
+  expect(await timed()).toBe(endMs);
+});
+
+test.each([
   ["a cluster that is busy for 20 s", 20_000, false, "answered"],
   ["a cluster that stays silent", Infinity, false, 30],
   ["a cluster that is down", Infinity, true, 5],

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "../ports.ts";
+import { LATE_MS, LOOK_MS } from "./own-time.ts";
 
 /** While answers are fast, a server that swallows packets costs at most this much of a call. */
 export const ATTEMPT_MS = 2_000;
@@ -11,6 +12,8 @@ export const ATTEMPT_MS = 2_000;
 export const HEDGE_MS = 500;
 /** The longest that a measurement makes an attempt. */
 const ATTEMPT_MS_MAX = 20_000;
+/** Slower answers start a search for a faster server. One pause can count for as much. */
+const SLOW_MS = LOOK_MS + LATE_MS;
 /** How often one call finds out whether another server is faster than a slow one. */
 const COMPARE_MS = 10_000;
 /** A server that another has outrun is asked last for this long, and longer each time. */
@@ -51,19 +54,20 @@ export class AnswerTimes {
     return Math.min(ATTEMPT_MS_MAX, Math.max(leastMs, 3 * this.#lastOf(kind).elapsedMs));
   }
 
-  /** True for one call now and then, while answers are slow: it is to be hedged early. */
-  takeComparison(kind: CallKind): boolean {
-    if (this.usualMs(kind) <= HEDGE_MS) return false;
+  /** While answers are slow, one call now and then is hedged early. Returns after what time. */
+  takeComparison(kind: CallKind): number | undefined {
+    const usualMs = this.usualMs(kind);
+    if (usualMs <= SLOW_MS) return undefined;
     const nowMs = this.#clock.nowMs();
-    if (nowMs - (this.#comparedAtMs[kind] ??= nowMs) < COMPARE_MS) return false;
+    if (nowMs - (this.#comparedAtMs[kind] ??= nowMs) < COMPARE_MS) return undefined;
     this.#comparedAtMs[kind] = nowMs;
-    return true;
+    return usualMs / 2;
   }
 
   noteAnswer(kind: CallKind, address: string, time: AnswerTime): void {
     this.#last[kind] = this.#last.any = time;
     this.#isTooShort = false;
-    if (time.ownMs > HEDGE_MS) return;
+    if (time.ownMs > SLOW_MS) return;
     const nowMs = (this.#comparedAtMs[kind] = this.#clock.nowMs());
     const shunned = kind === "read" ? undefined : this.#shunned.get(address);
     if (shunned !== undefined) shunned.untilMs = Math.min(shunned.untilMs, nowMs);

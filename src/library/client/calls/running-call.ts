@@ -93,13 +93,14 @@ export class RunningCall<Answer extends Headed> {
     this.#endMs = this.#startMs + deadlineMs;
     this.#retry = new Retry(DELAYS.directory, dependencies);
     const isMeasured = spec.mayHedge && hedgeMs === undefined && attemptMs === undefined;
-    const compares = isMeasured && times.takeComparison(kind);
+    const compareMs = isMeasured ? times.takeComparison(kind) : undefined;
+    const leastMs = Math.min(HEDGE_MS, lease?.hedgeMs ?? HEDGE_MS);
     // Many clients with one call each must not double the load of a cluster that is slow for all.
-    const usualMs = compares ? 0 : (lease ? 1.5 : 2) * times.usualMs(kind);
-    const measuredMs = Math.max(Math.min(HEDGE_MS, lease?.hedgeMs ?? HEDGE_MS), usualMs);
+    const patientMs = Math.max(leastMs, (lease ? 1.5 : 2) * times.usualMs(kind));
+    const measuredMs = compareMs === undefined ? patientMs : Math.min(leastMs, compareMs);
     const givenMs = spec.mayHedge && hedgeMs !== undefined && hedgeMs > 0 ? hedgeMs : Infinity;
     this.#hedgeMs = isMeasured ? measuredMs : givenMs;
-    this.#hedgesIfBusy = compares || lease !== undefined;
+    this.#hedgesIfBusy = compareMs !== undefined || lease !== undefined;
   }
 
   /** Takes the first good answer of any attempt, or throws a CoordinationError. */
