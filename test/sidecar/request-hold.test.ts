@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { RequestHold, type Verdict } from "../../src/cli/sidecar/memory/request-hold.ts";
 import type { Call } from "../../src/library/proxy/caller/call.ts";
+import type { LegOptions } from "../../src/library/proxy/leg.ts";
 import type { SendUpstream } from "../../src/library/proxy/service/upstream.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 
@@ -10,13 +11,13 @@ const COUNT = 100;
 /** TCP repeats a connection attempt after so long, if the listen backlog was full. */
 const SYN_RETRY_MS = 1_000;
 
-/** The service takes `acceptMs` for each connection of its backlog, and answers `answerMs` later. */
+/** The service takes `acceptMs` for each connection, and answers `answerMs` after that. */
 async function release(backlog: number, acceptMs: number, answerMs: number) {
   const timers = new VirtualClock();
   const seen = { connecting: 0, connectingMax: 0, connected: 0, lastMs: 0 };
   const startMs = timers.nowMs();
   let freeAtMs = startMs;
-  const send = (_address, _call, { onAccepted }) => {
+  const send = (_address: string, _call: Call, { onAccepted }: LegOptions) => {
     seen.connectingMax = Math.max(seen.connectingMax, ++seen.connecting);
     const outcome = new Promise((resolve) => {
       const connect = (): void => {
