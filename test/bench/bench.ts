@@ -78,6 +78,8 @@ export interface Setting {
   readonly profiles: Profiles;
   readonly cleanups: Cleanups;
   readonly say: (line: string) => void;
+  /** Called after a round. With `--vs RELEASE`, it waits while the other builds have theirs. */
+  readonly endTurn: () => Promise<void>;
 }
 
 export interface Turns<T> {
@@ -147,6 +149,7 @@ export class Bench {
         this.say(`${what}: round ${round} of ${rounds}: ${name} ${turns.show(result)}`);
         results[key].push(result);
       }
+      await this.setting.endTurn();
     }
     return results;
   }
@@ -156,6 +159,7 @@ export class Bench {
       const round = async (): Promise<number> => {
         const result = await run(false);
         this.say(`${turns.what}: warm-up: ${name} ${turns.show(result)}`);
+        await this.setting.endTurn();
         return (result as Partial<Rate>).perSecond ?? 0;
       };
       return { name, round, isPrecompiled: key === "peer" };

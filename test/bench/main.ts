@@ -6,7 +6,9 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { z } from "zod";
+import { releasedBuild } from "../kit/processes/builds.ts";
 import { endOnSignals, progressLines } from "../kit/processes/lifetime.ts";
+import { there } from "../there.ts";
 import type { Scenario } from "./bench.ts";
 import { Cleanups } from "../kit/processes/cleanups.ts";
 import { etcdVersion } from "./clusters/etcd-cluster.ts";
@@ -15,6 +17,7 @@ import { machineFacts } from "./report/machine.ts";
 import { pagesOf } from "./report/pages.ts";
 import { JsonRow, type Row, rowsToJson } from "./report/results.ts";
 import { toReport } from "./report/tables.ts";
+import { runInTurns } from "./run/turns.ts";
 import { type Answer, Worker } from "./run/worker.ts";
 
 const ROOT = new URL("../../", import.meta.url);
@@ -37,25 +40,28 @@ try {
 
 /** Answers the exit code. */
 async function run(options: BenchOptions): Promise<number> {
-  const { sizes, jsonFile, resultsFile, isShort } = options;
+  const { sizes, jsonFile, resultsFile, isShort, releases } = options;
   if (options.withPeer && etcdVersion() === undefined) {
     say("etcd is SKIPPED: install it (Debian: etcd-server)");
   }
   const facts = `${machineFacts(cleanups)}; ${sizes.rounds} rounds of ${sizes.measureMs} ms`;
   const rows: JsonRow[] = [];
-  let worker: Worker | undefined;
+  const builds = [undefined, ...(await Promise.all(releases.map(releasedBuild)))];
+  let workers: Worker[] | undefined;
   for (const scenario of options.scenarios) {
     const startedAtMs = performance.now();
-    worker ??= new Worker(process.argv.slice(2), cleanups);
-    const answer = await worker.run(scenario.name, options.timeoutMs);
+    workers ??= builds.map((build) => new Worker(process.argv.slice(2), cleanups, build));
+    const answers = await runInTurns(workers, scenario.name, options.timeoutMs);
     if (isStopping()) break;
-    rows.push(...rowsToJson(rowsOf(scenario, answer), facts));
+    const answer = there(answers[0]);
+    const [ours = [], ...theirs] = answers.map((one) => rowsToJson(rowsOf(scenario, one), facts));
+    rows.push(...ours.flatMap((row, at) => [row, ...besideRow(at, theirs, releases)]));
     // After each scenario, so that a run that is cut short keeps what it has found.
     if (jsonFile !== undefined) writeFileSync(jsonFile, `${JSON.stringify(rows, undefined, 2)}\n`);
     // The short form shares one worker and its servers, because its numbers mean nothing.
-    if (!isShort || !answer.ok) {
+    if (!isShort || answers.some(({ ok }) => !ok)) {
       await cleanups.run();
-      worker = undefined;
+      workers = undefined;
     }
     const took = `took ${((performance.now() - startedAtMs) / 1_000).toFixed(0)} s`;
     say(`${scenario.name}: ${took}${answer.ok ? "" : ` and FAILED: ${answer.error}`}`);
@@ -64,7 +70,19 @@ async function run(options: BenchOptions): Promise<number> {
   const report = toReport(rows);
   process.stdout.write(report);
   if (resultsFile !== undefined) writeFileSync(resultsFile, report);
-  return rows.some(({ value }) => value === null) ? 1 : 0;
+  return rows.some((row) => isOurs(row) && row.value === null) ? 1 : 0;
+}
+
+/** The same row of each release, as `NAME@RELEASE`. A release may lack what a scenario needs. */
+function besideRow(at: number, rows: readonly JsonRow[][], releases: readonly string[]): JsonRow[] {
+  return releases.map((release, which) => {
+    const row = there(rows[which]?.[at]);
+    return { ...row, name: `${row.name}@${release}`, what: `the same on release ${release}` };
+  });
+}
+
+function isOurs({ name }: JsonRow): boolean {
+  return !name.includes("@");
 }
 
 function writePage(jsonFiles: readonly string[]): void {
@@ -75,7 +93,9 @@ function writePage(jsonFiles: readonly string[]): void {
       throw new UsageError(`--page ${file}: give a file that a run with --json has written`);
     }
   });
-  const pages = pagesOf(rows, SCENARIOS, (file) => readFileSync(new URL(file, ROOT), "utf8"));
+  const pages = pagesOf(rows.filter(isOurs), SCENARIOS, (file) =>
+    readFileSync(new URL(file, ROOT), "utf8"),
+  );
   for (const [file, text] of Object.entries(pages)) {
     writeFileSync(new URL(file, ROOT), text);
     say(`${file} is rewritten`);

@@ -14,6 +14,12 @@ test("named scenarios run in the order given, beside the peer", () => {
   expect(options).toMatchObject({ withPeer: true, jsonFile: "out.json" });
 });
 
+test("releases run beside this build, with or without etcd", () => {
+  const both = parseOptions(["--vs", "0.3.0", "--vs", "etcd", "--vs", "0.2.0"]);
+  expect(both).toMatchObject({ withPeer: true, releases: ["0.2.0", "0.3.0"] });
+  expect(parseOptions(["--vs", "0.3.0"])).toMatchObject({ withPeer: false, releases: ["0.3.0"] });
+});
+
 test("sizes can be given one by one", () => {
   const { sizes } = parseOptions(["--rounds", "7", "--seconds", "2", "--kills", "3"]);
   expect(sizes).toMatchObject({ rounds: 7, measureMs: 2_000, kills: 3 });
@@ -21,7 +27,7 @@ test("sizes can be given one by one", () => {
 
 test.each([
   [["no-such-scenario"], "there is no scenario no-such-scenario"],
-  [["--vs", "zookeeper"], "--vs zookeeper: there is only etcd"],
+  [["--vs", "zookeeper"], "--vs zookeeper: give one of etcd, 0.1.0"],
   [["--rounds", "0"], "--rounds 0: must be a whole number from 1"],
   [["--rounds", "many"], "--rounds many: must be a whole number from 1"],
   [["--no-such-flag"], "Unknown option '--no-such-flag'"],

@@ -1,6 +1,7 @@
 /** The command line of the benchmark, and the sizes of its three forms. */
 
 import { parseArgs } from "node:util";
+import { type Release, RELEASES } from "../kit/processes/builds.ts";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
 import { deploy } from "./outages/deploy.ts";
@@ -133,6 +134,7 @@ export const USAGE: string = [
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
   "--vs etcd       the same load on a three-member etcd, in turns",
+  "--vs RELEASE    the same on a release, such as 0.3.0, in turns; --vs may be repeated",
   "--json FILE     the results as JSON",
   "--results FILE  the results as a table",
   "--rounds N      recorded rounds of each contestant (5)",
@@ -151,6 +153,7 @@ export const USAGE: string = [
 export interface BenchOptions {
   readonly scenarios: readonly Scenario[];
   readonly withPeer: boolean;
+  readonly releases: readonly Release[];
   readonly isShort: boolean;
   readonly jsonFile: string | undefined;
   readonly resultsFile: string | undefined;
@@ -166,8 +169,11 @@ export class UsageError extends Error {}
 
 export function parseOptions(args: readonly string[]): BenchOptions {
   const { values, positionals } = parse(args);
-  const { vs, short: isShort = false } = values;
-  if (vs !== undefined && vs !== "etcd") throw new UsageError(`--vs ${vs}: there is only etcd`);
+  const { vs = [], short: isShort = false } = values;
+  const rivals = ["etcd", ...RELEASES];
+  const unknown = vs.find((name) => !rivals.includes(name));
+  if (unknown !== undefined)
+    throw new UsageError(`--vs ${unknown}: give one of ${rivals.join(", ")}`);
   const scenarios = positionals.map((name) => {
     const found = SCENARIOS.find((scenario) => scenario.name === name);
     if (found === undefined) throw new UsageError(`there is no scenario ${name}`);
@@ -185,7 +191,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   };
   return {
     scenarios: scenarios.length === 0 ? SCENARIOS : scenarios,
-    withPeer: vs !== undefined,
+    withPeer: vs.includes("etcd"),
+    releases: RELEASES.filter((release) => vs.includes(release)),
     isShort,
     jsonFile: values.json,
     resultsFile: values.results,
@@ -203,7 +210,7 @@ function parse(args: readonly string[]) {
       args: [...args],
       allowPositionals: true,
       options: {
-        vs: text,
+        vs: { type: "string", multiple: true },
         json: text,
         results: text,
         rounds: text,

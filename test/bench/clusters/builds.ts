@@ -11,8 +11,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { COMMITS, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import type { Setting } from "../bench.ts";
 import type { Steps } from "./build-program.ts";
-
-const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+import { SUBJECT } from "./subject.ts";
 
 export const RELEASE: string = `${LAST_RELEASE} (${COMMITS[LAST_RELEASE]})`;
 
@@ -20,6 +19,7 @@ export interface Programs<S> {
   readonly ours: S;
   /** Undefined in the short form, and without the git history. */
   readonly released: S | undefined;
+  readonly endTurn: Setting["endTurn"];
 }
 
 export async function startPrograms<S extends Steps<S>>(
@@ -32,12 +32,16 @@ export async function startPrograms<S extends Steps<S>>(
       })
     : undefined;
   const start = (root: string): S => startProgram(program, root, setting) as S;
-  return { ours: start(ROOT), released: build ? start(build.root) : undefined };
+  return {
+    ours: start(SUBJECT.root),
+    released: build ? start(build.root) : undefined,
+    endTurn: setting.endTurn,
+  };
 }
 
 /** Ours, theirs, ours, theirs, after one round that is not recorded. */
 export async function alternate<S, T>(
-  { ours, released }: Programs<S>,
+  { ours, released, endTurn }: Programs<S>,
   rounds: number,
   run: (program: S) => Promise<T>,
 ): Promise<Record<"ours" | "peer", T[]>> {
@@ -45,6 +49,7 @@ export async function alternate<S, T>(
   for (let round = 0; round <= rounds; round++) {
     results.ours.push(await run(ours));
     if (released !== undefined) results.peer.push(await run(released));
+    await endTurn();
   }
   return { ours: results.ours.slice(1), peer: results.peer.slice(1) };
 }

@@ -16,10 +16,10 @@ import { systemClock, systemTimers } from "../../../src/directory/server/transpo
 import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import type { ClusterStatus, GroupStatus } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
-import { BINARY } from "../../kit/processes/builds.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster, type ServerAddresses } from "../../kit/processes/cluster.ts";
 import { eventually } from "../../kit/processes/waiting.ts";
+import { SUBJECT } from "./subject.ts";
 
 /** The metadata shard in which all ranges of the benchmark are. */
 export const SHARD: GroupId = (ROOT_GROUP + 1) as GroupId;
@@ -52,7 +52,7 @@ export class OurCluster {
   static async start(
     cleanups: Cleanups,
     nodeOptions: readonly string[] = [],
-    { withTls = false, shards = 1, binary = BINARY } = {},
+    { withTls = false, shards = 1, binary = SUBJECT.binary } = {},
   ): Promise<OurCluster> {
     const tlsOf = withTls ? await issueCertificates(cleanups) : undefined;
     const NODE_OPTIONS = [process.env["NODE_OPTIONS"] ?? "", ...nodeOptions].join(" ");

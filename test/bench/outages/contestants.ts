@@ -8,9 +8,10 @@ import { pathToFileURL } from "node:url";
 import type { Fleet } from "../../../src/cli/verbs/demo/tour/fleet.ts";
 import type { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import type { connect } from "../../../src/index.ts";
-import { buildAt, COMMITS, LAST_RELEASE, releasedBuild, ROOT } from "../../kit/processes/builds.ts";
+import { COMMITS, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import type { Finding, Setting } from "../bench.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
+import { SUBJECT } from "../clusters/subject.ts";
 import { atMost, type Measured, type RowHead } from "../report/results.ts";
 import { median, percentile, spreadOf } from "../statistics.ts";
 import { modulePath } from "../../kit/processes/module-path.ts";
@@ -49,7 +50,7 @@ export async function withContestants<Rig>(
   const onEnd: Contestant["onEnd"] = (close) => void closes.unshift(cleanups.add(close));
   try {
     const rigs: Rig[] = [];
-    for (const { binary, root } of [buildAt(ROOT), ...(released ? [released] : [])]) {
+    for (const { binary, root } of [SUBJECT, ...(released ? [released] : [])]) {
       const cluster = await OurCluster.start(cleanups, [], { binary });
       closes.unshift(() => cluster.stop());
       const endpoints = cluster.endpoints;

@@ -37,7 +37,7 @@ export const lookupStream: Scenario = {
       what: `linearizable lookups on streams, ${KEYS} random keys a batch`,
       unit: "keys/s",
       against: "etcd Range",
-      floor: atLeast(10, "peer"),
+      floor: atLeast(15, "peer"),
       aim: atLeast(50, "peer"),
     },
     {
@@ -45,7 +45,7 @@ export const lookupStream: Scenario = {
       what: "linearizable lookups on streams, against batched reads",
       unit: "keys/s",
       against: `etcd Txn of ${TXN_OPERATIONS} Ranges`,
-      floor: atLeast(1, "peer"),
+      floor: atLeast(1.5, "peer"),
       aim: atLeast(3, "peer"),
     },
     {

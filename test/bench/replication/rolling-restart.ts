@@ -22,7 +22,7 @@ export const rollingRestart: Scenario = {
       name: "rolling-restart",
       what: "five replicated nodes restarted in turn under light writes: bytes copied",
       unit: "% of the data",
-      floor: atMost(10),
+      floor: atMost(2),
     },
     {
       name: "rolling-restart-recopied",

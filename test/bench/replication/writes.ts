@@ -32,7 +32,7 @@ export const replicatedWrites: Scenario = {
       what: "256 writers, 64 ranges, three nodes on `cadastre/level` with three replicas",
       unit: "writes/s",
       against: "etcd Put from grpc-js",
-      floor: atLeast(0.4, "peer"),
+      floor: atLeast(0.6, "peer"),
       aim: atLeast(1, "peer"),
     },
     {

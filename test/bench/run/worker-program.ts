@@ -1,29 +1,33 @@
 /** The process that runs scenarios for worker.ts. It gets the benchmark's own command line. */
 
+import path from "node:path";
 import { there } from "../../there.ts";
 import { Bench, type Finding, type Setting } from "../bench.ts";
 import { Cleanups } from "../../kit/processes/cleanups.ts";
 import { EtcdCluster, etcdVersion } from "../clusters/etcd-cluster.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { Profiles } from "../clusters/profiles.ts";
+import { IS_TODAY, SUBJECT } from "../clusters/subject.ts";
 import { parseOptions } from "../options.ts";
 import { endOnSignals, progressLines } from "../../kit/processes/lifetime.ts";
 import type { Answer, Order } from "./worker.ts";
 
-const say = progressLines("bench");
+const say = progressLines(IS_TODAY ? "bench" : `bench ${path.basename(SUBJECT.root)}`);
 const cleanups = new Cleanups();
 const isStopping = endOnSignals(cleanups, say);
 const options = parseOptions(process.argv.slice(2));
 const setting: Setting = {
   sizes: options.sizes,
-  withPeer: options.withPeer && etcdVersion() !== undefined,
-  withRelease: !options.isShort,
-  profiles: new Profiles(options.profileFolder, say),
+  withPeer: IS_TODAY && options.withPeer && etcdVersion() !== undefined,
+  withRelease: IS_TODAY && !options.isShort,
+  profiles: new Profiles(IS_TODAY ? options.profileFolder : undefined, say),
   cleanups,
   say,
+  endTurn,
 };
 let pair: Promise<Bench> | undefined;
 let isEnding = false;
+let resume: (() => void) | undefined;
 
 process.channel?.ref();
 process.on("message", (order: Order) => {
@@ -32,6 +36,7 @@ process.on("message", (order: Order) => {
     void cleanups.run().then(() => process.exit());
     return;
   }
+  if (resume !== undefined) return resume();
   run(order.name).then(
     (findings) => answer({ ok: true, value: findings }),
     (error: Error) => {
@@ -43,8 +48,17 @@ process.on("message", (order: Order) => {
   );
 });
 
-function answer(message: Answer): void {
+function answer(message: Answer | "paused"): void {
   process.send?.(message);
+}
+
+async function endTurn(): Promise<void> {
+  if (options.releases.length === 0) return;
+  await new Promise<void>((resolve) => {
+    resume = resolve;
+    answer("paused");
+  });
+  resume = undefined;
 }
 
 async function run(name: string): Promise<readonly Finding[]> {

@@ -73,6 +73,7 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
   for (let round = 1 - sizes.warmUpRounds; round <= sizes.rounds; round++) {
     const [ours, peer] = [await grantCostUs(four, ofFour), await grantCostUs(one, ofOne)];
     say(`shards: a grant takes ${ours.toFixed(0)} us, with one shard ${peer.toFixed(0)} us`);
+    await setting.endTurn();
     if (round < 1) continue;
     turns.ours.push(ours);
     turns.peer.push(peer);

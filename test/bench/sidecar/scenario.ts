@@ -6,7 +6,7 @@
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/index.ts";
 import { type Bench, cpuText, type Finding, findingOf, type Scenario } from "../bench.ts";
-import { BINARY } from "../../kit/processes/builds.ts";
+import { SUBJECT } from "../clusters/subject.ts";
 import { outputOf, type Running, startProgram } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freeBasePort } from "../../kit/processes/ports.ts";
@@ -114,7 +114,7 @@ function startSidecar(bench: Bench, id: string, service: Listener): Promise<List
 }
 
 export function verb({ ours }: Bench, line: string): string[] {
-  return [BINARY, ...line.split(" "), `--endpoints=${ours.endpoints.join()}`];
+  return [SUBJECT.binary, ...line.split(" "), `--endpoints=${ours.endpoints.join()}`];
 }
 
 /** Starts a Node program on a free port, and waits until a request through it succeeds. */

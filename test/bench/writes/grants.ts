@@ -4,7 +4,6 @@
  * etcd's request as long as ours.
  */
 
-import { connect } from "../../../src/library/client/grpc/index.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import {
   type Bench,
@@ -18,6 +17,7 @@ import {
 import { KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import type { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { SHARD } from "../clusters/our-cluster.ts";
+import { connect } from "../clusters/subject.ts";
 import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
 import type { PipeKind } from "../load/pipes.ts";
 import { atLeast, atMost, type RowHead } from "../report/results.ts";
@@ -46,7 +46,7 @@ export const RAW_GRANTS: GrantShape = {
   poolShare: 1,
 };
 const RATE = { unit: "grants/s", against: "etcd Put" };
-const LATENCY = { ...RATE, unit: "ms", floor: atMost(1.5, "peer"), aim: atMost(0.8, "peer") };
+const LATENCY = { ...RATE, unit: "ms", floor: atMost(1.3, "peer"), aim: atMost(0.8, "peer") };
 
 export const GRANT_SCENARIOS: readonly Scenario[] = [
   scenario(
@@ -54,7 +54,7 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
     {
       name: "grants-client",
       what: "256 concurrent single grants through `cadastre/client`; etcd from raw HTTP/2",
-      ...rate(1.2, 3),
+      ...rate(1.5, 3),
     },
   ),
   scenario(
@@ -62,7 +62,7 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
     {
       name: "grants-batch",
       what: `${TXN_OPERATIONS} grants a call, 8 calls in flight, from raw HTTP/2`,
-      ...rate(1, 2),
+      ...rate(1.2, 2),
       against: `etcd Txn of ${TXN_OPERATIONS} Puts`,
     },
   ),

@@ -15,6 +15,7 @@ import {
 } from "../bench.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 import { type LoadReading, runCalls } from "../load/load.ts";
+import { atLeast } from "../report/results.ts";
 import { GrantRounds, RAW_GRANTS } from "./grants.ts";
 
 const AGAINST = "without TLS";
@@ -29,6 +30,8 @@ export const tlsCost: Scenario = {
       what: "`grants-client` with TLS, roles and the audit log",
       unit: "grants/s",
       against: AGAINST,
+      floor: atLeast(0.8, "peer"),
+      aim: atLeast(0.95, "peer"),
     },
     {
       name: "tls-lookups",
@@ -42,7 +45,11 @@ export const tlsCost: Scenario = {
 
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const start = async (withTls: boolean): Promise<Bench> =>
-    new Bench(setting, await OurCluster.start(setting.cleanups, [], { withTls }), undefined);
+    new Bench(
+      setting,
+      await OurCluster.start(setting.cleanups, setting.profiles.nodeOptions, { withTls }),
+      undefined,
+    );
   const [secured, plain] = [await start(true), await start(false)];
   const findings: Finding[] = [];
   for (const [what, roundOf] of Object.entries({ "tls-grants": grants, "tls-lookups": lookups })) {
