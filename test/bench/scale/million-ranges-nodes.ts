@@ -1,17 +1,19 @@
 /**
  * The part of million-ranges.ts with real storage nodes: the planner spreads an imported map over
  * `cadastre node run` processes, which watch, store, accept and renew every range. The servers and
- * the leases have their default options.
+ * the leases have their default options, and servers and nodes are of the same build.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
-import { BINARY } from "../../kit/processes/builds.ts";
+import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { memoryMbOf } from "../../kit/processes/usage.ts";
 import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
 import type { Setting } from "../bench.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
+import { Profiles } from "../clusters/profiles.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
 
 const KEYSPACE = "large";
@@ -28,11 +30,30 @@ export interface NodesReading {
   readonly lapses: number;
 }
 
-export async function withRealNodes(setting: Setting, ranges: number): Promise<NodesReading> {
+/** undefined: in the short form, and without the git history. */
+export async function withReleasedNodes(
+  setting: Setting,
+  ranges: number,
+): Promise<NodesReading | undefined> {
+  if (!setting.withRelease) return undefined;
+  const build = await releasedBuild(LAST_RELEASE).catch((error: Error) => {
+    setting.say(`the release is SKIPPED: ${error.message}`);
+  });
+  if (build === undefined) return undefined;
+  const say = (line: string): void => setting.say(`${line} (release ${LAST_RELEASE})`);
+  const profiles = new Profiles(undefined, say);
+  return withRealNodes({ ...setting, profiles, say }, ranges, build.binary);
+}
+
+export async function withRealNodes(
+  setting: Setting,
+  ranges: number,
+  binary: string = BINARY,
+): Promise<NodesReading> {
   const { cleanups, profiles, say } = setting;
-  const cluster = await OurCluster.start(cleanups, profiles.nodeOptions);
+  const cluster = await OurCluster.start(cleanups, profiles.nodeOptions, { binary });
   const nodeCount = Math.ceil(ranges / RANGES_PER_NODE);
-  const nodes = startNodes(setting, cluster, nodeCount);
+  const nodes = startNodes(setting, cluster, nodeCount, binary);
   const until = (what: string, isDone: () => boolean | Promise<boolean>) =>
     eventually(what, STEP_TIMEOUT_MS, async () => {
       await delay(POLL_MS);
@@ -47,13 +68,14 @@ export async function withRealNodes(setting: Setting, ranges: number): Promise<N
   const leader = await cluster.leader();
   const metric = async (name: string) => (await cluster.metrics(leader))(name, `group="${SHARD}"`);
 
-  const ownedS = await profiles.during("nodes", cluster, () =>
+  const own = (): Promise<number> =>
     secondsOf(async () => {
       await importRanges(cluster, { name: KEYSPACE, nodeIds: [], ranges, ...TERMS });
       await cluster.client.keyspaces.updateKeyspace({ keyspace: KEYSPACE, placement: "auto" });
       await until("all are owned", async () => (await metric("cadastre_unowned_ranges")) === 0);
-    }),
-  );
+    });
+  const profiled = { node: there(nodes[0]?.child.pid) };
+  const ownedS = await profiles.during("nodes", cluster, own, profiled);
   await until(
     "the nodes renew all ranges",
     () => nodes.reduce((sum, node) => sum + renewedCount(node), 0) >= ranges,
@@ -69,12 +91,18 @@ export async function withRealNodes(setting: Setting, ranges: number): Promise<N
   return { nodeCount, ownedS, residentMb: Math.max(...resident), elections, lapses };
 }
 
-function startNodes({ cleanups }: Setting, cluster: OurCluster, length: number): Running[] {
+function startNodes(
+  { cleanups, profiles }: Setting,
+  cluster: OurCluster,
+  length: number,
+  binary: string,
+): Running[] {
+  const NODE_OPTIONS = [process.env["NODE_OPTIONS"] ?? "", ...profiles.nodeOptions].join(" ");
   const folder = temporaryFolder("nodes", cleanups);
   const endpoints = `--endpoints=${cluster.endpoints.join()}`;
   return Array.from({ length }, (_, at) => {
     const args = ["node", "run", `n${at}`, `--data-dir=${folder}/${at}`, endpoints];
-    return start(BINARY, args, { cleanups, ipc: true, keepsTail: true });
+    return start(binary, args, { cleanups, env: { NODE_OPTIONS }, ipc: true, keepsTail: true });
   });
 }
 

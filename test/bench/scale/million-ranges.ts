@@ -7,6 +7,7 @@
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
+import { RELEASE } from "../clusters/builds.ts";
 import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
@@ -16,7 +17,7 @@ import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds, type RowHead } from "../report/results.ts";
 import { inParallel, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
-import { withRealNodes } from "./million-ranges-nodes.ts";
+import { withRealNodes, withReleasedNodes } from "./million-ranges-nodes.ts";
 
 const HEAP_LIMIT = "--max-old-space-size=512";
 const KEYSPACE = "large";
@@ -62,6 +63,9 @@ const ROWS: readonly RowHead[] = [
     name: "million-ranges-nodes",
     what: "1,000,000 ranges: import, until real nodes own them all",
     unit: "s",
+    against: RELEASE,
+    floor: atMost(0.6, "peer"),
+    aim: atMost(0.2, "peer"),
   },
   {
     name: "million-ranges-restart",
@@ -97,6 +101,7 @@ export const millionRanges: Scenario = { name: "million-ranges", rows: ROWS, run
 async function measure(setting: Setting): Promise<readonly Finding[]> {
   const { largeRanges } = setting.sizes;
   const real = await withRealNodes(setting, largeRanges);
+  const released = await withReleasedNodes(setting, largeRanges);
   const small = await onOwnCluster(setting, Math.ceil(largeRanges / 10));
   const large = await onOwnCluster(setting, largeRanges);
   const etcd = setting.withPeer ? await etcdFootprint(setting, largeRanges) : undefined;
@@ -110,7 +115,7 @@ async function measure(setting: Setting): Promise<readonly Finding[]> {
       ...finding(real.residentMb, etcd?.residentMb),
       note: `${largeRanges} ranges, real nodes: ${real.nodeCount}`,
     },
-    finding(real.ownedS),
+    finding(real.ownedS, released?.ownedS),
     finding(large.restartS, etcd?.restartS),
     ...GROWTH.map(([, field]) => finding(large[field], small[field])),
     finding(real.elections + small.elections + large.elections),
