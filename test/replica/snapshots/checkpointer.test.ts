@@ -76,6 +76,40 @@ test("a small log that takes long to apply is not left to a restart", async () =
   expect(fixture.takenAt).toEqual([2]);
 });
 
+test.each([
+  { encodedMs: 700, replayMs: 1_400 },
+  { encodedMs: 60_000, replayMs: 2_000 },
+])(
+  "a large state's log holds twice the work of writing it: %o",
+  async ({ encodedMs, replayMs }) => {
+    const fixture = new Fixture();
+    const { clock, store } = fixture;
+    const create = store.create.bind(store);
+    store.create = (name) => {
+      const writer = create(name);
+      let leftMs = encodedMs;
+      return {
+        append: (piece) => {
+          clock.freeze(leftMs);
+          leftMs = 0;
+          return writer.append(piece);
+        },
+        publish: () => writer.publish().then(() => 20_000_000),
+        abort: () => writer.abort(),
+      };
+    };
+    for (const [ms, takenAt] of [
+      [1_000, [1]],
+      [replayMs - 1, [1]],
+      [1, [1, 3]],
+    ] as const) {
+      fixture.apply(1, ms);
+      await clock.advance(100_000);
+      expect(fixture.takenAt).toEqual(takenAt);
+    }
+  },
+);
+
 test("a checkpoint is taken when the entries applied since the last one reach the bound", async () => {
   const fixture = new Fixture();
   fixture.apply(60);

@@ -26,8 +26,10 @@ const REST_SHARE = 1;
  * much work: one entry grants a thousand ranges.
  */
 const REPLAY_MS_MAX = 1_000;
-/** A large state takes longer to write than that: states are written at twice this rate or more. */
-const BYTES_PER_REPLAY_MS = 10_000;
+/** A large state takes too long to write for that, so its log may hold this many times as much. */
+const REPLAY_PER_WRITE = 2;
+/** States are written at this rate or more. A measured time above it includes a pause. */
+const BYTES_PER_WRITE_MS = 20_000;
 
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 60_000;
@@ -82,6 +84,8 @@ export class Checkpointer {
   #work: AppliedWork = NO_WORK;
   /** Of the present snapshot, about. */
   #fileBytes = 0;
+  /** How long this thread took to encode it; Infinity: another process did. */
+  #encodedMs = Infinity;
   #run: AbortController | undefined;
   #running: Promise<void> = Promise.resolve();
   readonly #backoff = new Backoff({ firstMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX });
@@ -101,6 +105,7 @@ export class Checkpointer {
   /** The machine's state was replaced by a snapshot of this size. */
   replaced(fileBytes: number): void {
     this.#work = NO_WORK;
+    this.#encodedMs = Infinity;
     this.#fileBytes = fileBytes;
   }
 
@@ -142,7 +147,8 @@ export class Checkpointer {
   #isDue(): boolean {
     const { bytes, ms } = this.#work;
     if (bytes >= Math.max(this.#options.bytesMin, this.#fileBytes)) return true;
-    return ms >= Math.max(REPLAY_MS_MAX, this.#fileBytes / BYTES_PER_REPLAY_MS);
+    const writeMs = Math.min(this.#encodedMs, this.#fileBytes / BYTES_PER_WRITE_MS);
+    return ms >= Math.max(REPLAY_MS_MAX, REPLAY_PER_WRITE * writeMs);
   }
 
   async #take(signal: AbortSignal): Promise<void> {
@@ -171,8 +177,8 @@ export class Checkpointer {
     try {
       await files.hold(position);
       file.writer = files.store.create(files.nameOf(position));
-      const isWhole = await this.#writePieces(cut, file.writer, signal);
-      const fileBytes = isWhole ? await file.writer.publish() : undefined;
+      const encodedMs = await this.#writePieces(cut, file.writer, signal);
+      const fileBytes = encodedMs === undefined ? undefined : await file.writer.publish();
       if (fileBytes === undefined) await abandon(file.writer);
       if (fileBytes === undefined || signal.aborted) {
         files.release(position);
@@ -181,6 +187,7 @@ export class Checkpointer {
       const durationMs = Math.round(clock.nowMs() - startedAtMs);
       this.#work = { bytes: this.#work.bytes - atCut.bytes, ms: this.#work.ms - atCut.ms };
       this.#fileBytes = fileBytes;
+      this.#encodedMs = encodedMs ?? Infinity;
       this.#backoff.reset();
       this.stats.taken++;
       this.stats.durationMs += durationMs;
@@ -198,20 +205,25 @@ export class Checkpointer {
     }
   }
 
-  /** False when it was given up. */
+  /** Returns how long it held the thread. undefined: it was given up. */
   async #writePieces(
     cut: SnapshotCut,
     writer: SnapshotWriter,
     signal: AbortSignal,
-  ): Promise<boolean> {
+  ): Promise<number | undefined> {
+    const { clock } = this.#options;
     const pace = this.#pace(signal);
+    let encodedMs = 0;
     while (!signal.aborted) {
+      const startMs = clock.nowMs();
       const piece = cut.next();
-      if (piece === undefined) return true;
-      await writer.append(piece);
+      if (piece === undefined) return encodedMs;
+      const appended = writer.append(piece);
+      encodedMs += clock.nowMs() - startMs;
+      await appended;
       if (pace.isSliceOver) await pace.rest();
     }
-    return false;
+    return undefined;
   }
 
   #pace(signal: AbortSignal): Pace {
