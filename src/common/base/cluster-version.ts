@@ -8,7 +8,7 @@
  *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
- *      closing sessions, forgetting unused nodes
+ *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  */
 
 export const FIRST_VERSION = 1;

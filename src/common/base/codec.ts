@@ -94,7 +94,8 @@ export class ByteWriter {
     this.uint(length);
     this.#reserve(length);
     const [from, to, start] = [other.#buffer, this.#buffer, this.#length];
-    for (let at = 0; at < length; at++) to[start + at] = from[at] as number;
+    if (length > GROWN_BUFFER_BYTES_MIN) to.set(from.subarray(0, length), start);
+    else for (let at = 0; at < length; at++) to[start + at] = from[at] as number;
     this.#length += length;
     other.clear();
   }

@@ -46,8 +46,9 @@ async function addRanges(): Promise<void> {
     { name: keyspace, ...kind, dataKind: "none", ...lease },
     patient,
   );
+  // They differ early, because a snapshot does not repeat what neighbouring keys begin with.
   const splitKeys = Array.from({ length: KEYS }, (_, at) =>
-    utf8ToBytes(`${keyspace}/${String(at).padStart(KEY_BYTES, "0")}`),
+    utf8ToBytes(`${keyspace}/${String(at).padStart(4, "0").padEnd(KEY_BYTES, "0")}`),
   );
   await client.keyspaces.defineRanges({ keyspace, splitKeys }, patient);
 }

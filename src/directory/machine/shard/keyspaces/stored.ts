@@ -7,7 +7,11 @@
 import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, Revision } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  GROWTH_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import {
   bool,
   byteString,
@@ -17,11 +21,12 @@ import {
   text,
   uint,
 } from "../../../../common/base/codec.ts";
-import { type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
+import { compareEndKeys, type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
 import { RangeIndexer } from "../ranges/indexer.ts";
 import { isClosed } from "../ranges/ranges.ts";
 import { recordFieldsCodec } from "../ranges/record-codec.ts";
+import { opened } from "../ranges/store/range-rows.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
 import type { RecordFields } from "../ranges/store/statuses.ts";
 import { BASE_KEYSPACE_ID, type Keyspace, type ShardState } from "../state.ts";
@@ -34,6 +39,13 @@ import {
   revisionCodec,
   sameOwner,
 } from "../types.ts";
+import { HolderNumbers } from "./holder-numbers.ts";
+import {
+  ColumnReader,
+  ColumnWriter,
+  type RangeColumns,
+  rangeColumnsCodec,
+} from "./range-columns.ts";
 
 /** Without its holder, which has records of its own. */
 interface StoredRange extends Pick<RangeStatus, "ownDeadlineMs" | "ownCapMs"> {
@@ -65,14 +77,16 @@ type StoredKeyspace =
    * their first use; 0 is none.
    */
   | { readonly kind: "holder"; readonly number: number; readonly first: Holder | undefined }
-  | ({ readonly kind: "range" } & StoredRange);
+  | ({ readonly kind: "range" } & StoredRange)
+  /** In place of the two above, from cluster version 5. */
+  | ({ readonly kind: "columns" } & RangeColumns);
 
 export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspace>({
   position: 7,
   records: {
     keyspace: {
       tag: 6,
-      after: ["start", "range"],
+      after: ["start", "range", "columns"],
       fields: struct({ terms: keyspaceTermsCodec, everGranted: bool, importedBy: optional(text) }),
     },
     update: { tag: 16, after: ["keyspace"], fields: struct({ updatedRevision: revisionCodec }) },
@@ -99,8 +113,14 @@ export const KEYSPACES_TABLE: Table<ShardState> = table<ShardState, StoredKeyspa
       after: ["keyspace", "update", "lifecycle", "span", "holder", "range"],
       fields: rangeCodec,
     },
+    columns: {
+      tag: 220,
+      version: GROWTH_VERSION,
+      after: ["keyspace", "update", "lifecycle", "span", "columns"],
+      fields: rangeColumnsCodec,
+    },
   },
-  last: ["start", "range"],
+  last: ["start", "range", "columns"],
   cut: cutKeyspaces,
   load: (state) => new KeyspaceLoader(state),
 });
@@ -116,19 +136,27 @@ function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
       orders: orders.slice(0, statuses.length),
     };
   });
+  const hasColumns = state.version >= GROWTH_VERSION;
   function* records(): Generator<StoredKeyspace> {
-    const holders = new HolderRecords();
+    const holders = new HolderNumbers();
+    let holderNumber = 0;
     for (const keyspace of keyspaces) {
       const { terms, everGranted, importedBy, updatedRevision, isClosed, epochFloor } = keyspace;
       yield { kind: "keyspace", terms, everGranted, importedBy };
       if (updatedRevision !== 0) yield { kind: "update", updatedRevision };
       if (isClosed || epochFloor !== 0) yield { kind: "lifecycle", isClosed, epochFloor };
       if (!spansEqual(keyspace.span, WHOLE_SPAN)) yield { kind: "span", ...keyspace.span };
+      if (hasColumns) {
+        const writer = new ColumnWriter(keyspace.ranges, keyspace.orders, holders);
+        while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
+        continue;
+      }
       const { listed, statuses } = keyspace.ranges;
       for (let at = 0; at < statuses.length; at++) {
         const [row, status] = [listed.rows[at] as number, statuses[at] as RangeStatus];
-        const holder = holders.before(status);
-        if (holder !== undefined) yield holder;
+        const number = holders.of(status.holder);
+        if (number !== holderNumber) yield { kind: "holder", number, first: holders.takeNew()[0] };
+        holderNumber = number;
         const [rangeId, startKey] = [listed.keys.id(row), listed.keys.key(row)];
         yield {
           kind: "range",
@@ -145,41 +173,12 @@ function cutKeyspaces(state: ShardState): Iterable<StoredKeyspace> {
   return records();
 }
 
-const SEEN_MAX = 20_000;
-
-function nameOf(holder: Holder | undefined): string {
-  return `${holder?.nodeId} ${holder?.dataUuid}`;
-}
-
-/** Numbers holders in the order of their first use. */
-class HolderRecords {
-  readonly #numbers = new Map<string, number>();
-  #present = 0;
-  /** The same by object, which saves building the name. */
-  readonly #seen = new Map<Holder | undefined, number>([[undefined, 0]]);
-
-  /** The record that must come before this range, if it has another holder than the last one. */
-  before({ holder }: RangeStatus): StoredKeyspace | undefined {
-    const seen = this.#seen.get(holder);
-    const known = seen ?? this.#numbers.get(nameOf(holder));
-    const number = known ?? this.#numbers.size + 1;
-    if (known === undefined) this.#numbers.set(nameOf(holder), number);
-    if (seen === undefined && this.#seen.size < SEEN_MAX) this.#seen.set(holder, number);
-    if (number === this.#present) return undefined;
-    this.#present = number;
-    return {
-      kind: "holder",
-      number: this.#present,
-      first: known === undefined ? holder : undefined,
-    };
-  }
-}
-
 class KeyspaceLoader implements Loader<StoredKeyspace> {
   readonly #state: ShardState;
   /** Whose ranges are being loaded. */
   #keyspace: Keyspace | undefined;
   #indexer: RangeIndexer | undefined;
+  #columns: ColumnReader | undefined;
   /** By their numbers, and that of the ranges that come next. */
   readonly #holders: (Holder | undefined)[] = [undefined];
   #holder: Holder | undefined;
@@ -211,6 +210,8 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
         return stored.number < this.#holders.length ? undefined : "a holder is unknown";
       case "range":
         return this.#addRange(stored);
+      case "columns":
+        return this.#addColumns(stored);
     }
   }
 
@@ -236,9 +237,14 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const ranges = this.#state.rangesById.newMap(keyspaceId);
     const updatedRevision = 0 as Revision;
     const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
-    this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted };
-    keyspaces.set(keyspaceId, this.#keyspace);
-    this.#indexer = new RangeIndexer(this.#state, this.#keyspace);
+    const keyspace = (this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted });
+    keyspaces.set(keyspaceId, keyspace);
+    this.#indexer = new RangeIndexer(this.#state, keyspace);
+    this.#columns = new ColumnReader({
+      pool: this.#state.rangesById.caches.statuses,
+      holders: this.#holders,
+      judge: (status) => this.#judge(status, keyspace),
+    });
     return undefined;
   }
 
@@ -266,7 +272,27 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const id = splitId(stored.rangeId);
     const slot = id && keyspace.ranges.push(id, stored.startKey, status, stored.detachedOrder);
     if (slot === undefined) return "MS2: range ids are not repeated";
-    return this.#indexer?.add(slot);
+    return this.#indexer?.add(opened(slot).row);
+  }
+
+  #addColumns(columns: RangeColumns): string | undefined {
+    const { ranges } = defined(this.#keyspace, "ranges follow their keyspace");
+    const indexer = defined(this.#indexer, "a keyspace has an indexer");
+    const block = defined(this.#columns, "a keyspace has a reader").read(columns);
+    if (!block.ok) return block.error;
+    const { bytes, ends } = block.value.keys;
+    const lastKey = bytes.subarray(ends.at(-2) ?? 0);
+    const isInOrder =
+      ranges.isNextKey(bytes.subarray(0, ends[0])) &&
+      compareEndKeys(lastKey, ranges.span.endKey) < 0;
+    if (!isInOrder) return "MS1: ranges are in order";
+    const first = ranges.pushBlock(block.value);
+    if (first === undefined) return "MS2: range ids are not repeated";
+    for (let row = first; row < first + ends.length; row++) {
+      const wrong = indexer.add(row);
+      if (wrong !== undefined) return wrong;
+    }
+    return undefined;
   }
 
   #judge(record: RangeStatus, keyspace: Keyspace): string | undefined {

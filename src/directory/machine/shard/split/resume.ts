@@ -12,7 +12,6 @@ import { numberMap } from "../../../../common/base/collections/ordered-map.ts";
 import { type Deadline, effectiveMs } from "../leases/grace.ts";
 import { remindOfStanding } from "../leases/leases.ts";
 import { RangeIndexer } from "../ranges/indexer.ts";
-import { Slot } from "../ranges/store/range-rows.ts";
 import { type Keyspace, type Session, ShardState } from "../state.ts";
 import type { CarriedSession, Inbound, Manifest } from "./records.ts";
 
@@ -44,7 +43,7 @@ export function resumeLeases(
     return { ownDeadlineMs: own.deadlineMs, ownCapMs: own.capMs };
   });
   for (const row of draft.rows.subarray(draft.indexedCount, count)) {
-    const wrong = draft.indexer.add(new Slot(ranges.rows, row));
+    const wrong = draft.indexer.add(row);
     assert(wrong === undefined, wrong ?? "");
   }
   draft.indexedCount = count;

@@ -18,7 +18,7 @@ import {
 } from "../../../../../common/base/span.ts";
 import type { RangeSlot, RangeStatus } from "../../types.ts";
 import { OrdinalRows } from "./ordinal-rows.ts";
-import { opened, RangeCaches, RangeRows, Slot } from "./range-rows.ts";
+import { opened, type RangeBlock, RangeCaches, RangeRows, Slot } from "./range-rows.ts";
 import { RangeSet } from "./range-set.ts";
 import { splitId, type SplitId } from "./row-keys.ts";
 import { NO_ROW } from "./range-list.ts";
@@ -66,6 +66,26 @@ export class RangeMap extends RangeSet {
     this.append(row);
     this.#enter(id, row);
     return new Slot(this.rows, row);
+  }
+
+  /**
+   * The same for a block of ranges. Returns the first of their rows. undefined: an id is taken, and
+   * the map is of no more use.
+   */
+  pushBlock(block: RangeBlock): number | undefined {
+    const [last, first] = [this.lastRow, this.rows.addBlock(block)];
+    if (last !== undefined) this.rows.ends[last] = first;
+    let row = first;
+    for (const { prefix, ordinal: from, count } of block.keys.ids) {
+      const run = this.#runOf(prefix);
+      for (let ordinal = from; ordinal < from + count; ordinal++, row++) {
+        if (run.rowByOrdinal.get(ordinal) !== undefined) return undefined;
+        run.rowByOrdinal.set(ordinal, row);
+        this.append(row);
+      }
+      run.count += count;
+    }
+    return first;
   }
 
   /** Ends the range at the key. The new range after it has the same status and lease. */
@@ -170,13 +190,18 @@ export class RangeMap extends RangeSet {
   }
 
   #enter({ prefix, ordinal }: SplitId, row: number): Run {
+    const run = this.#runOf(prefix);
+    run.rowByOrdinal.set(ordinal, row);
+    run.count++;
+    return run;
+  }
+
+  #runOf(prefix: string): Run {
     let run = this.runs.get(prefix);
     if (run === undefined) {
       run = { map: this.rows, rowByOrdinal: new OrdinalRows(), count: 0, next: undefined };
       this.runs.set(prefix, run);
     }
-    run.rowByOrdinal.set(ordinal, row);
-    run.count++;
     return run;
   }
 }

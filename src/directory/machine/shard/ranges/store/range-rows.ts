@@ -7,7 +7,7 @@ import { assert } from "../../../../../common/base/assert.ts";
 import type { Bytes } from "../../../../../common/base/bytes.ts";
 import type { Holder, RangeRecord, RangeSlot, RangeStatus } from "../../types.ts";
 import { identityOf, type ListedRows, NO_ROW, RangeList } from "./range-list.ts";
-import { RowKeys, type SplitId, withRoom } from "./row-keys.ts";
+import { type KeyBlock, RowKeys, type SplitId, withRoom } from "./row-keys.ts";
 import { arrayOf, FIRST_STATUS, recordOf, StatusPool } from "./statuses.ts";
 
 interface KeptRecord {
@@ -38,6 +38,13 @@ export class RangeCaches {
     this.recent.fill(undefined);
     this.#hot = undefined;
   }
+}
+
+/** At least one range, in key order. All columns have the same length. */
+export interface RangeBlock {
+  readonly keys: KeyBlock;
+  readonly statuses: readonly RangeStatus[];
+  readonly orders: Float64Array;
 }
 
 /** Statuses that a bulk change remembers, before it starts afresh. */
@@ -73,6 +80,20 @@ export class RangeRows {
     this.ends = withRoom(this.ends, row + 1, Int32Array);
     this.ends[row] = NO_ROW;
     return row;
+  }
+
+  /** Adds neighbouring ranges in consecutive rows, and returns the first of those. */
+  addBlock({ keys, statuses, orders }: RangeBlock): number {
+    const first = this.statuses.length;
+    const end = first + statuses.length;
+    this.keys.putBlock(first, keys);
+    for (const status of statuses) this.statuses.push(status);
+    this.orders = withRoom(this.orders, end, Float64Array);
+    this.orders.set(orders, first);
+    const ends = (this.ends = withRoom(this.ends, end, Int32Array));
+    for (let row = first; row < end; row++) ends[row] = row + 1;
+    ends[end - 1] = NO_ROW;
+    return first;
   }
 
   /** Returns how many rows wait for a compaction. */

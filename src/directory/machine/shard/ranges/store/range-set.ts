@@ -192,7 +192,7 @@ export class RangeSet {
   }
 
   /** The row's key must be above all others. */
-  protected append(row: number): void {
+  append(row: number): void {
     const last = this.#chunks.length - 1;
     const rows = this.#chunks[last];
     if (rows === undefined || rows.length >= CHUNK_ROWS_MAX) this.#chunks.push([row]);

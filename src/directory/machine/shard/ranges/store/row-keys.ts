@@ -4,6 +4,7 @@
  */
 
 import { type Bytes, copyOfBytes } from "../../../../../common/base/bytes.ts";
+import type { ByteWriter } from "../../../../../common/base/codec.ts";
 
 /** Blocks double up to this size, so that a small map stays small. */
 const BLOCK_BYTES_MAX: number = 1024 * 1024;
@@ -15,6 +16,20 @@ const [BLOCK, START, END, PREFIX, ORDINAL, CELLS] = [0, 1, 2, 3, 4, 5];
 export interface SplitId {
   readonly prefix: string;
   readonly ordinal: number;
+}
+
+/** Ids with one prefix and consecutive ordinals, from `ordinal` on. */
+export interface IdRun extends SplitId {
+  readonly count: number;
+}
+
+/** The start keys and the ids of consecutive rows. */
+export interface KeyBlock {
+  /** The keys, one after the other. */
+  readonly bytes: Bytes;
+  /** Where each key ends. */
+  readonly ends: Int32Array;
+  readonly ids: readonly IdRun[];
 }
 
 export class RowKeys {
@@ -40,6 +55,45 @@ export class RowKeys {
     cells[at + END] = this.#usedBytes += key.length;
     cells[at + PREFIX] = this.#prefixes.length - 1;
     cells[at + ORDINAL] = ordinal;
+  }
+
+  /** Takes the bytes over. */
+  putBlock(firstRow: number, { bytes, ends, ids }: KeyBlock): void {
+    const block = this.#blocks.push(bytes) - 1;
+    this.#usedBytes = bytes.length;
+    const cellCount = (firstRow + ends.length) * CELLS;
+    const cells = (this.#cells = withRoom(this.#cells, cellCount, Int32Array));
+    let [position, start] = [0, 0];
+    for (const { prefix, ordinal, count } of ids) {
+      if (this.#prefixes[this.#prefixes.length - 1] !== prefix) this.#prefixes.push(prefix);
+      for (let step = 0; step < count; step++, position++) {
+        const at = (firstRow + position) * CELLS;
+        cells[at + BLOCK] = block;
+        cells[at + START] = start;
+        cells[at + END] = start = ends[position] as number;
+        cells[at + PREFIX] = this.#prefixes.length - 1;
+        cells[at + ORDINAL] = ordinal + step;
+      }
+    }
+  }
+
+  /** How many bytes the keys of two rows have in common at their start. */
+  sharedLength(a: number, b: number): number {
+    const blockA = this.#block(a);
+    const blockB = this.#block(b);
+    const startA = this.#cell(a, START);
+    const startB = this.#cell(b, START);
+    const length = Math.min(this.keyLength(a), this.keyLength(b));
+    let at = 0;
+    while (at < length && blockA[startA + at] === blockB[startB + at]) at++;
+    return at;
+  }
+
+  /** Writes the row's key from a position on, without a length. */
+  writeSuffix(row: number, from: number, writer: ByteWriter): void {
+    const block = this.#block(row);
+    const end = this.#cell(row, END);
+    for (let at = this.#cell(row, START) + from; at < end; at++) writer.byte(block[at] as number);
   }
 
   /** A copy. */
