@@ -7,12 +7,11 @@
 const fs = require("node:fs");
 const path = require("node:path");
 const v8 = require("node:v8");
-const { pathToFileURL } = require("node:url");
 const { nodeVersionRefusal } = require("./node-version.cjs");
 const { onNpmGone } = require("./npm-parent.cjs");
 
 const THREAD_POOL_SIZE_MIN = 16;
-const MAIN = path.resolve(__dirname, "../../dist/cli/main.js");
+const MAIN = path.resolve(__dirname, "../../dist/bundle/cli-main.js");
 
 function run() {
   const refusal = nodeVersionRefusal(process.versions.node);
@@ -25,8 +24,8 @@ function run() {
   growThreadPool();
   boundGarbage();
   endWithParent();
-  import(pathToFileURL(MAIN).href)
-    .then((cli) => cli.main(process.argv.slice(2)))
+  Promise.resolve()
+    .then(() => require(MAIN).main(process.argv.slice(2)))
     .then((exitCode) => {
       if (typeof exitCode === "number") process.exitCode = exitCode;
     })

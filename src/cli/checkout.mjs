@@ -3,11 +3,11 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
-import { pathToFileURL } from "node:url";
 import { ROOT, run, StepFailed } from "./child-processes.mjs";
 import { step } from "./progress.mjs";
 
 const BUILD_INPUTS = ["src", "proto", "tsconfig.json", "package.json", "package-lock.json"];
+const BUNDLE = path.join(ROOT, "src/cli/bundle.mjs");
 export const TOOLS = {
   tsc: "node_modules/typescript/bin/tsc",
   oxlint: "node_modules/oxlint/bin/oxlint",
@@ -71,9 +71,10 @@ export async function compile() {
     // Into a folder of its own, so that files of deleted sources do not stay behind.
     const fresh = path.join(ROOT, `dist.${process.pid}`);
     try {
-      const exitCode = await runTool("tsc", ["-p", "tsconfig.json", "--outDir", fresh]);
+      const declare = ["-p", "tsconfig.json", "--emitDeclarationOnly", "--outDir", fresh];
+      const exitCode =
+        (await runTool("tsc", declare)) || (await run(process.execPath, [BUNDLE, fresh]));
       if (exitCode !== 0) throw new StepFailed("cadastre: the build failed; the errors are above");
-      await inlineExports(path.join(fresh, "common/wire/package-files.js"));
       if (hasConsole()) await bundleConsole(path.join(fresh, "directory/console"));
       fs.writeFileSync(path.join(fresh, ".stamp"), stamp);
       replaceFolder(dist, fresh);
@@ -82,16 +83,6 @@ export async function compile() {
     }
   });
   return true;
-}
-
-/** Replaces a compiled module with the values of its exports, so that it reads no files. */
-async function inlineExports(file) {
-  if (!fs.existsSync(file)) return;
-  const lines = Object.entries(await import(pathToFileURL(file).href)).map(
-    ([name, value]) => `export const ${name} = ${JSON.stringify(value, undefined, 2)};\n`,
-  );
-  fs.writeFileSync(file, lines.join(""));
-  fs.rmSync(`${file}.map`, { force: true });
 }
 
 export function hasConsole() {

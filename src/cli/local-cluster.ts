@@ -3,6 +3,7 @@
 // the folder of this package. A file whose processes are all gone does not count.
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { PACKAGE_URL } from "../common/package-root.ts";
 import { EXIT } from "../common/wire/errors.ts";
 import { parseEndpoints } from "./flags/arguments.ts";
 import type { CliContext } from "./context.ts";
@@ -72,8 +73,7 @@ export function noClusterError(message: string): CliError {
   });
 }
 
-/** Of this package, from src/cli as from dist/cli. */
-export const PACKAGE_ROOT: string = fileURLToPath(new URL("../../", import.meta.url));
+export const PACKAGE_ROOT: string = fileURLToPath(PACKAGE_URL);
 
 function foldersUpFrom(start: string): readonly string[] {
   const folders = [path.resolve(start)];

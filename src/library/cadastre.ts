@@ -13,7 +13,7 @@ import { toError } from "./errors.ts";
 import type { Host } from "./host.ts";
 import type { KeyspaceOptions } from "./keyspace-terms.ts";
 import type { JoinOptions } from "./node/join-options.ts";
-import { StorageNode } from "./node/storage-node.ts";
+import type { StorageNode } from "./node/storage-node.ts";
 import {
   warnOfDeduplication,
   warnOfJoinOptions,
@@ -27,7 +27,7 @@ import { proxyListener } from "./proxy/listeners.ts";
 import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
 import type { WorkFunction } from "./work/runs.ts";
-import { Worker } from "./work/worker.ts";
+import type { Worker } from "./work/worker.ts";
 import type { WorkOptions } from "./work/work-options.ts";
 
 /**
@@ -76,8 +76,9 @@ export class Cadastre {
   async join(options: JoinOptions): Promise<StorageNode> {
     warnOfJoinOptions(options, this.#host.log);
     warnOfDeduplication(options.deduplication, this.#host.log);
-    return this.#add(options, (signal, forget) =>
-      StorageNode.join(this.#host, { ...options, signal }, forget),
+    const given = { ...options };
+    return this.#add(given, async (signal, forget) =>
+      (await this.#host.loadOwners()).join(this.#host, { ...given, signal }, forget),
     );
   }
 
@@ -94,9 +95,11 @@ export class Cadastre {
    */
   async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
     warnOfWorkOptions(options, this.#host.log);
-    return this.#add({ ...options }, (signal, forget) =>
-      Worker.start(this.#host, { keyspace, work, options: { ...options, signal } }, forget),
-    );
+    const given = { ...options };
+    return this.#add(given, async (signal, forget) => {
+      const owners = await this.#host.loadOwners();
+      return owners.work(this.#host, { keyspace, work, options: { ...given, signal } }, forget);
+    });
   }
 
   #add<Node extends StorageNode | Worker>(

@@ -10,9 +10,7 @@ import { connect as connectClient, processTimers } from "./client/grpc/process-c
 import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
 import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
-import { openNodeData } from "./fence/stores/node-data.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
-import { openTransfer } from "./replication/grpc/transfer.ts";
 import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
 import { Cadastre } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
@@ -91,9 +89,12 @@ export function connect(
     tls: files,
     member: randomUUID(),
     sharesPorts: cluster.isWorker,
-    openNodeData,
-    openTransfer: (address, serve, bound, checkPass) =>
-      openTransfer(address, serve, files, bound, checkPass, revocations),
+    loadOwners: async () => (await import("./owners.ts")).OWNERS,
+    openNodeData: async (dir) => (await import("./fence/stores/node-data.ts")).openNodeData(dir),
+    openTransfer: async (address, serve, bound, checkPass) => {
+      const { openTransfer } = await import("./replication/grpc/transfer.ts");
+      return openTransfer(address, serve, files, bound, checkPass, revocations);
+    },
     startRenewalThread: () => startRenewalThread(servers, { tls }),
     onSignals,
     onHttpListener: () => {},

@@ -9,6 +9,7 @@ import type { ConnectOptions } from "../library/connect.ts";
 import type { StorageNode } from "../library/node/storage-node.ts";
 import type { JoinOptions } from "../library/node/join-options.ts";
 import { openLog } from "../library/observe/log.ts";
+import { OWNERS } from "../library/owners.ts";
 import { Prng } from "../common/base/prng.ts";
 import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
 import { Client } from "../library/client/client.ts";
@@ -77,6 +78,7 @@ export function createTestCluster(options: TestClusterOptions = {}): TestCluster
         openTransfer: transfers.open,
         startRenewalThread: () => undefined,
         onSignals: () => () => {},
+        loadOwners: () => Promise.resolve(OWNERS),
         onHttpListener: (address, listener) => http.serve(address, listener),
       });
       connections.push(connection);

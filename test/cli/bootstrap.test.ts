@@ -89,7 +89,7 @@ describe("a start", () => {
     clone.write("tsc-fails", "");
     clone.write("src/base/new.ts", "export {};");
     expect((await clone.run("bootstrap.mjs", "start")).exitCode).toBe(1);
-    expect(clone.has("dist/cli/main.js")).toBe(true);
+    expect(clone.has("dist/bundle/cli-main.js")).toBe(true);
     expect((await clone.run("bootstrap.mjs", "start")).exitCode).toBe(1);
     expect(clone.calls()).toEqual([NPM_CI, "tsc", "tsc", "tsc"]);
   });

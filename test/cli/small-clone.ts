@@ -23,14 +23,19 @@ const PARTS: Record<string, string> = {
     fs.copyFileSync("package-lock.json", "node_modules/.package-lock.json");
   `,
 
-  // "Compiles" by copying.
   "tools/typescript/bin/tsc": `
     const fs = require("node:fs");
     fs.appendFileSync("calls.txt", "tsc\\n");
     const outDir = process.argv[process.argv.indexOf("--outDir") + 1];
     fs.mkdirSync(outDir + "/cli", { recursive: true });
     if (fs.existsSync("tsc-fails")) process.exit(2);
-    fs.copyFileSync("src/cli/main.ts", outDir + "/cli/main.js");
+  `,
+
+  // "Bundles" by copying.
+  "src/cli/bundle.mjs": `
+    import fs from "node:fs";
+    fs.cpSync("src/cli/main.ts", process.argv[2] + "/bundle/cli-main.js");
+    fs.writeFileSync(process.argv[2] + "/package.json", "{}");
   `,
 
   // Writes the report that the test prepared, and ends as it says.
@@ -81,8 +86,8 @@ const PARTS: Record<string, string> = {
 
   // Says what it was given, fills the thread pool, then does what its arguments ask for.
   "src/cli/main.ts": `
-    import fs from "node:fs";
-    export async function main(argv) {
+    const fs = require("node:fs");
+    exports.main = async (argv) => {
       await Promise.all(Array.from({ length: 16 }, () => fs.promises.readFile(process.argv[1])));
       const threads = process.platform === "linux" ? fs.readdirSync("/proc/self/task").length : 99;
       console.log(JSON.stringify({ argv, threads, poolSize: process.env.UV_THREADPOOL_SIZE }));

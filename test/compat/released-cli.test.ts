@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import * as commandTable from "../../src/cli/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
-import type * as settings from "../../src/directory/server/config/settings.ts";
-import type * as errors from "../../src/common/wire/errors.ts";
-import { type Build, moduleOf, releasedBuild, RELEASES, TODAY } from "../kit/processes/builds.ts";
+import * as settings from "../../src/directory/server/config/settings.ts";
+import * as errors from "../../src/common/wire/errors.ts";
+import { type Build, moduleOf, releasedBuild, RELEASES } from "../kit/processes/builds.ts";
 
 interface Syntax {
   /** One line for each thing that a script may rely on. */
@@ -81,10 +81,9 @@ test.each(RELEASES)(
   "%s: every released setting keeps its path, variable and flag",
   async (release) => {
     const released = await releasedBuild(release);
-    const load = (build: Build) => moduleOf<typeof settings>(build, "server/config/settings.js");
-    const [old, today] = [load(released), load(TODAY)];
+    const old = moduleOf<typeof settings>(released, "server/config/settings.js");
     for (const { help: _help, kind: _kind, ...names } of old.SETTINGS) {
-      expect(today.SETTINGS).toContainEqual(expect.objectContaining(names));
+      expect(settings.SETTINGS).toContainEqual(expect.objectContaining(names));
     }
   },
 );
@@ -93,8 +92,7 @@ test.each(RELEASES)(
   "%s: error reasons keep their statuses and exit codes, and none is added",
   async (release) => {
     const released = await releasedBuild(release);
-    const load = (build: Build) => moduleOf<typeof errors>(build, "wire/errors.js");
-    const [old, today] = [load(released), load(TODAY)];
+    const [old, today] = [moduleOf<typeof errors>(released, "wire/errors.js"), errors];
     expect(today.EXIT).toMatchObject(old.EXIT);
     // The released library cannot read a reason that it does not know.
     expect(today.REASON_NAMES).toEqual(old.REASON_NAMES);

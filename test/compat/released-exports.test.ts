@@ -55,8 +55,14 @@ test.each(RELEASES)(
   "%s: every released entry point exports every value that it did",
   async (release) => {
     const released = await releasedBuild(release);
-    const moved = JSON.stringify(exportsOf(TODAY)).replaceAll(/dist\/(common|library)/g, "dist");
-    expect(JSON.parse(moved)).toMatchObject(exportsOf(released));
+    for (const [name, target] of Object.entries(exportsOf(released))) {
+      const file = typeof target === "string" ? "" : target.default.replace("./dist/", "");
+      const today = file && {
+        types: `./${todaysPath(file, "dist").replace(/js$/, "d.ts")}`,
+        default: `./${path.relative(TODAY.root, modulePath(path.join(TODAY.root, "dist"), file))}`,
+      };
+      expect(exportsOf(TODAY)[name]).toEqual(today || target);
+    }
     const kindsIn = (build: Build, file: string): object => {
       const values = Object.entries(moduleOf<object>(build, file));
       return Object.fromEntries(values.map(([name, value]) => [name, typeof value]));
@@ -101,9 +107,10 @@ function copyDeclarations({ root }: Build, target: string): void {
 }
 
 /** Where the copy of today's declarations has a module that a release has at this path. */
-function todaysPath(file: string): string {
-  const dist = path.join(TODAY.root, "dist");
-  return path.join("today", path.relative(dist, modulePath(dist, file)));
+function todaysPath(file: string, copy = "today"): string {
+  const isIn = (part: string): boolean =>
+    existsSync(path.join(TODAY.root, "dist", part, file.replace(/js$/, "d.ts")));
+  return path.join(copy, ["library", "common"].find(isIn) ?? "", file);
 }
 
 /** Adds today's members to a union, if the release has it. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { serviceOf } from "../../src/common/wire/public-protos.ts";
+import { serviceOf } from "./loaded.ts";
 import { methodRows } from "../../src/common/wire/methods.ts";
 
 // A request in the form that goes into the serializer: what any client in any language can send.

@@ -10,11 +10,11 @@ import { Flaw, toSnakeCase } from "../../src/common/wire/protobuf/codec.ts";
 import { inferred, serializer } from "../../src/common/wire/protobuf/messages.ts";
 import { string, uint32, uint64 } from "../../src/common/wire/protobuf/scalars.ts";
 import { ProtoType } from "../../src/common/wire/protobuf/schema.ts";
-import { messageIn, PUBLIC_PROTOS } from "../../src/common/wire/public-protos.ts";
+import { messageIn, PUBLIC_PROTOS } from "./loaded.ts";
 import { SAMPLES } from "./arbitraries/arbitraries.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 
-const OWNER = ProtoType.find(PUBLIC_PROTOS, "cadastre.v1.Owner");
+const OWNER = new ProtoType("cadastre.v1.Owner");
 const ours = serializer(OWNER, inferred({ nodeId: string, incarnation: uint64() }));
 const loaders = messageIn(PUBLIC_PROTOS, OWNER.fullName);
 
@@ -102,7 +102,7 @@ test.each([
     "has a field zone",
   ],
 ])("a codec that %s fails when it is bound to its message", (_, codec, why) => {
-  expect(() => serializer(OWNER, codec as never)).toThrow(why);
+  expect(() => serializer(OWNER, codec as never).decode(Buffer.of())).toThrow(why);
 });
 
 test("two epochs next to each other below 2^53 stay distinct and ordered", () => {

@@ -9,7 +9,7 @@ import { failed, ok } from "../../src/common/base/result.ts";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { methodRows, METHODS } from "../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
-import { PROTO_TEXTS } from "../../src/common/wire/package-files.ts";
+import { PROTO_TEXTS } from "../../src/common/wire/precomputed/proto-texts.ts";
 import {
   FORWARDED_ANSWERS,
   FORWARDED_COMMANDS,

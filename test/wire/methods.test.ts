@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { methodRows, publicServices } from "../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
-import { serviceOf } from "../../src/common/wire/public-protos.ts";
+import { serviceOf } from "./loaded.ts";
 import { WATCH_MANY } from "../../src/common/wire/streams/watch-many.ts";
 import { there } from "../there.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";

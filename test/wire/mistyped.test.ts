@@ -9,8 +9,11 @@ import { type MethodCore, stubs } from "../../src/library/client/methods.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
 import { encodeExactly } from "../../src/common/wire/exact-request.ts";
 import { byMethod, methodRows, type NamedRow } from "../../src/common/wire/methods.ts";
-import { type ProtoField, ProtoType } from "../../src/common/wire/protobuf/schema.ts";
-import { PUBLIC_PROTOS, serviceOf } from "../../src/common/wire/public-protos.ts";
+import {
+  type ProtoField,
+  protoMethod,
+  type ProtoType,
+} from "../../src/common/wire/protobuf/schema.ts";
 import { there } from "../there.ts";
 import { processWarnings } from "../warnings.ts";
 import { samplesOf } from "./arbitraries/arbitraries.ts";
@@ -88,10 +91,9 @@ async function arriving(named: NamedRow, input: unknown, path: Path): Promise<un
 /** Each field, and what arrives for a value in the first sample request that goes with it. */
 const FIELDS = methodRows().flatMap((named) => {
   const [, service = "", method = ""] = named.row.path.split("/");
-  const { name } = there(serviceOf(service)[method]).requestType.type;
   const { request } = samplesOf(named.service, named.method);
   const samples = fc.sample(request, { seed: 1, numRuns: 60 });
-  return [...fieldsOf(ProtoType.find(PUBLIC_PROTOS, name, service))].map(([path, kind]) => {
+  return [...fieldsOf(protoMethod(service, method).requestType)].map(([path, kind]) => {
     const having = (part: Path) => samples.filter((one) => valueAt(one, part) !== undefined);
     const fitting = [
       ...having(path).slice(0, 3),

@@ -12,6 +12,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { fileURLToPath } from "node:url";
+import { PACKAGE_URL } from "../../common/package-root.ts";
 import {
   callNode,
   CHANNEL_OPTIONS,
@@ -45,7 +46,7 @@ const NO_BYTES = new Uint8Array(0);
 
 const loaded = loadPackageDefinition(
   loadSync("cadastre/demo/v1/demo.proto", {
-    includeDirs: [fileURLToPath(new URL("../../../proto", import.meta.url))],
+    includeDirs: [fileURLToPath(new URL("proto", PACKAGE_URL))],
     defaults: true,
     // As numbers, 64 bits would be rounded before they are checked.
     longs: String,

@@ -6,7 +6,7 @@
 import { fromJSON, type Options, type PackageDefinition } from "@grpc/proto-loader";
 import protobuf from "protobufjs";
 import { defined } from "../base/assert.ts";
-import { PROTO_TEXTS } from "./package-files.ts";
+import { PROTO_TEXTS } from "./precomputed/proto-texts.ts";
 
 export const LOADER_OPTIONS: Readonly<Options> = {
   /** Fields are camelCase in the program, whatever the proto says. */
@@ -22,35 +22,25 @@ export const LOADER_OPTIONS: Readonly<Options> = {
   oneofs: true,
 };
 
-const parsedFiles = new WeakMap<PackageDefinition, protobuf.Root>();
-
 /** The definitions of proto files, such as "cadastre/peer/v1/peer.proto". */
 export function loadProto(...paths: readonly string[]): PackageDefinition {
   return loadProtoWith(LOADER_OPTIONS, paths);
 }
 
 export function loadProtoWith(options: Options, paths: readonly string[]): PackageDefinition {
+  return fromJSON(parseProtos(paths).toJSON(), options);
+}
+
+/** These files, and all that they import. */
+export function parseProtos(paths: readonly string[]): protobuf.Root {
   const root = new protobuf.Root();
   const files = new Set(paths);
   for (const file of files) {
     for (const imported of protobuf.parse(protoText(file), root).imports ?? []) files.add(imported);
   }
-  const loaded = fromJSON(root.toJSON(), options);
-  parsedFiles.set(loaded, root);
-  return loaded;
+  return root;
 }
 
 export function protoText(path: string): string {
   return defined(PROTO_TEXTS[path], `${path} is one of the proto files`);
-}
-
-/**
- * Returns the field numbers in each oneof of a message. The loader's descriptors cannot tell them,
- * because a field outside any oneof has the index 0 there, like a member of the first.
- */
-export function oneofsIn(loaded: PackageDefinition, message: string): readonly number[][] {
-  const type = defined(parsedFiles.get(loaded), "the files were loaded here").lookup(`.${message}`);
-  // The parser has no type for the entries of a map.
-  if (!(type instanceof protobuf.Type)) return [];
-  return type.oneofsArray.map(({ fieldsArray }) => fieldsArray.map(({ id }) => id));
 }

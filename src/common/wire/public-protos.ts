@@ -1,11 +1,10 @@
 /**
- * The public proto files, loaded once per process. The loader types its definitions loosely, and
- * this file is where a name is tied to a shape.
+ * The messages of the public port as plain objects, for the JSON API and for reflection. Their
+ * files are parsed when a message is first needed, which in most processes is never.
  */
 
-import type { MessageTypeDefinition, PackageDefinition } from "@grpc/proto-loader";
-import { defined } from "../base/assert.ts";
-import { loadProto } from "./load.ts";
+import type protobuf from "protobufjs";
+import { LOADER_OPTIONS, parseProtos } from "./load.ts";
 
 /** What the public port serves or attaches to errors; what these import is loaded with them. */
 export const PUBLIC_PROTO_FILES: readonly string[] = [
@@ -19,8 +18,9 @@ export const PUBLIC_PROTO_FILES: readonly string[] = [
   "google/rpc/error_details.proto",
 ];
 
-/** In one call, so that the imports they share are parsed once. */
-export const PUBLIC_PROTOS: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);
+export const REFLECTION_PROTO_FILE = "grpc/reflection/v1/reflection.proto";
+
+let parsed: protobuf.Root | undefined;
 
 /** The two ways between a message's plain form and bytes. Deserializing throws on bad bytes. */
 export interface Serializer<In, Out> {
@@ -28,33 +28,14 @@ export interface Serializer<In, Out> {
   readonly deserialize: (bytes: Buffer) => Out;
 }
 
-/** The loader's serializer of a message; the caller names its plain forms. */
-export function messageIn<In extends object, Out extends object>(
-  loaded: PackageDefinition,
+/** Converts as the loader does, without building its descriptors. The caller names the forms. */
+export function plainMessage<In extends object, Out extends object>(
   fullName: string,
 ): Serializer<In, Out> {
-  const definition = defined(loaded[fullName], `${fullName} is in the proto files`);
-  return definition as unknown as MessageTypeDefinition<In, Out>;
-}
-
-/** The loader's definition of a method, with its path and both of its messages. */
-export interface LoadedMethod {
-  readonly path: string;
-  readonly requestStream: boolean;
-  readonly responseStream: boolean;
-  readonly requestType: Serializer<object, object> & { readonly type: { readonly name: string } };
-  readonly responseType: Serializer<object, object> & { readonly type: { readonly name: string } };
-}
-
-export type LoadedService = Readonly<Record<string, LoadedMethod>>;
-
-/** The methods of a service by name. */
-export function serviceOf(fullName: string): LoadedService {
-  return serviceIn(PUBLIC_PROTOS, fullName);
-}
-
-/** The same of another file than the public ones. */
-export function serviceIn(loaded: PackageDefinition, fullName: string): LoadedService {
-  const definition = defined(loaded[fullName], `${fullName} is in the proto files`);
-  return definition as unknown as LoadedService;
+  parsed ??= parseProtos([...PUBLIC_PROTO_FILES, REFLECTION_PROTO_FILE]);
+  const type = parsed.lookupType(`.${fullName}`);
+  return {
+    serialize: (value) => type.encode(type.fromObject(value)).finish() as Buffer,
+    deserialize: (bytes) => type.toObject(type.decode(bytes), LOADER_OPTIONS) as Out,
+  };
 }

@@ -3,15 +3,12 @@
  * service interfaces, the client's stubs and the server's handlers are derived from that.
  */
 
-import type { PackageDefinition } from "@grpc/proto-loader";
-import { defined } from "../base/assert.ts";
 import type { GroupId, Revision } from "../base/brands.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { failed, ok, type Result } from "../base/result.ts";
 import { type Codec, Flaw } from "./protobuf/codec.ts";
 import { serializer } from "./protobuf/messages.ts";
-import { ProtoType } from "./protobuf/schema.ts";
-import { PUBLIC_PROTOS, serviceIn } from "./public-protos.ts";
+import { protoMethod } from "./protobuf/schema.ts";
 import { type Masker, masker } from "./read-mask.ts";
 import { invalidField, refusal } from "./refusal.ts";
 import type { Refusal } from "./rpcs/records.ts";
@@ -229,18 +226,15 @@ export function methodRow<Request, Answer>(
   service: string,
   method: string,
   declaration: MethodDeclaration<Request, Answer>,
-  protos: PackageDefinition = PUBLIC_PROTOS,
 ): MethodRow<Request, Answer> {
   const { role, scope, ownerMay, limitTo, isRoutine } = declaration;
   const { retry = "read", admission = "other", masks } = declaration;
-  const loaded = defined(serviceIn(protos, service)[method], `${service} has a method ${method}`);
-  const requestType = ProtoType.find(protos, loaded.requestType.type.name, service);
-  const answerType = ProtoType.find(protos, loaded.responseType.type.name, service);
+  const { answerType, path, requestType, streamsAnswers } = protoMethod(service, method);
   const request = serializer(requestType, declaration.request);
   const answer = serializer(answerType, declaration.answer);
   return {
-    path: loaded.path,
-    kind: loaded.responseStream ? "serverStream" : "unary",
+    path,
+    kind: streamsAnswers ? "serverStream" : "unary",
     role,
     scope,
     ownerMay,

@@ -21,7 +21,6 @@ import {
 } from "./protobuf/messages.ts";
 import { bytes, string, varint } from "./protobuf/scalars.ts";
 import { ProtoType } from "./protobuf/schema.ts";
-import { PUBLIC_PROTOS } from "./public-protos.ts";
 import { refusal as refuse } from "./refusal.ts";
 import { type Descriptor, descriptor, type Refusal } from "./rpcs/records.ts";
 
@@ -79,8 +78,7 @@ interface Detail<T> extends Serializer<T> {
 }
 
 function detail<T>(fullName: string, codec: Codec<T>): Detail<T> {
-  const type = ProtoType.find(PUBLIC_PROTOS, fullName);
-  return { ...serializer(type, codec), url: TYPE_PREFIX + fullName };
+  return { ...serializer(new ProtoType(fullName), codec), url: TYPE_PREFIX + fullName };
 }
 
 const statusProto = detail("google.rpc.Status", rpcStatus);

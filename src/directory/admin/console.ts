@@ -2,9 +2,9 @@
 // page then reads the JSON API with the visitor's own credential.
 import { readFile } from "node:fs/promises";
 import type { FastifyInstance } from "fastify";
+import { PACKAGE_URL } from "../../common/package-root.ts";
 
-/** The same folder from src/directory/admin and from dist/directory/admin. */
-const FOLDER = new URL("../../../dist/directory/console/", import.meta.url);
+const FOLDER = new URL("dist/directory/console/", PACKAGE_URL);
 
 export const CONSOLE_ROUTES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   "/": ["index.html", "text/html"],

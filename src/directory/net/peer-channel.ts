@@ -9,9 +9,10 @@ import type {
   PeerDefinition,
   ProtoGrpcType,
 } from "../../common/wire/generated/peer.ts";
-import { PEER_PROTO } from "./wire/schema.ts";
+import { loadProto } from "../../common/wire/load.ts";
 
-const loaded = loadPackageDefinition(PEER_PROTO) as unknown as ProtoGrpcType;
+const definitions = loadProto("cadastre/peer/v1/peer.proto");
+const loaded = loadPackageDefinition(definitions) as unknown as ProtoGrpcType;
 
 const { Peer } = loaded.cadastre.peer.v1;
 

@@ -1,7 +1,7 @@
 // `cadastre dev ...` with the stub server in the place of `cadastre serve`.
 import { fileURLToPath } from "node:url";
-import { devCommand } from "../../../dist/cli/verbs/dev/dev.js";
-import { runCli } from "../../../dist/cli/program.js";
+import { devCommand } from "../../../dist/bundle/cli-dev.js";
+import { runCli } from "../../../dist/bundle/cli-program.js";
 
 const stub = fileURLToPath(new URL("stub-server.mjs", import.meta.url));
 const sinkOf = (stream) => ({ write: (text) => void stream.write(text), columns: undefined });

@@ -1,10 +1,12 @@
 // `cadastre serve` around a stand-in for the server: runServeProcess as it is, and a `startServer`
 // that does what the first argument says.
 import { pbkdf2 } from "node:crypto";
-import { InvariantError } from "../../../dist/common/base/assert.js";
-import { runCli } from "../../../dist/cli/program.js";
-import { runServeProcess } from "../../../dist/cli/process/serve-process.js";
-import { loadConfig } from "../../../dist/directory/server/config/load.js";
+import "../../typescript.mjs";
+
+const { InvariantError } = await import("../../../src/common/base/assert.ts");
+const { runCli } = await import("../../../src/cli/program.ts");
+const { runServeProcess } = await import("../../../src/cli/process/serve-process.ts");
+const { loadConfig } = await import("../../../src/directory/server/config/load.ts");
 
 const [mode, format] = process.argv.slice(2);
 const address = "127.0.0.1:0";

@@ -1,14 +1,14 @@
 // A storage node whose event loop stands still when it is told to: `node busy-owner.mjs ENDPOINTS
 // NODE_ID DATA_DIR MS`. It says a line for each event of its seat. Once it serves a range it blocks
 // for MS right after a renewal, and says what its guard answers before anything else of it has run.
-import { connect, processTimers } from "../../../dist/library/client/grpc/index.js";
-import { startRenewalThread } from "../../../dist/library/fence/grpc/index.js";
+import { connect, processTimers } from "cadastre/client/grpc";
+import { startRenewalThread } from "cadastre/fence/grpc";
 import {
   freshNonce,
   openNodeData,
   OwnerClock,
   takeSeat,
-} from "../../../dist/library/fence/index.js";
+} from "cadastre/fence";
 
 const [endpoints, nodeId, dataDir, blockMs] = process.argv.slice(2);
 const servers = endpoints.split(",");

@@ -8,14 +8,14 @@ import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts"
 import type { Descriptor } from "../../../src/common/wire/api.ts";
 import { there } from "../../there.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
-import { ROOT } from "../../kit/processes/builds.ts";
+import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { cleanUp } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
-const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
+const { connect } = moduleOf<typeof library>(TODAY, "index.js");
 // The cluster trusts one of two sibling intermediates, and never their root.
 const root = await Pki.create();
 const [pki, next] = [await Pki.create({ by: root }), await Pki.create({ by: root })];

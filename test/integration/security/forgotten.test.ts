@@ -5,12 +5,12 @@ import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
 import { Pki } from "../../tls/pki.ts";
 import { startRelay } from "../net/relay.ts";
-import { ROOT } from "../../kit/processes/builds.ts";
+import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { until } from "../../kit/processes/waiting.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
-const { connect } = (await import(path.join(ROOT, "dist/index.js"))) as typeof library;
+const { connect } = moduleOf<typeof library>(TODAY, "index.js");
 const LEASE_MS = 10_000;
 
 test("a node with a renewal thread keeps its leases, and calls go on", async () => {

@@ -149,8 +149,10 @@ test("a group that ignores SIGTERM is killed when its time is up", async () => {
 });
 
 test("without a shell, Node is the watchdog", async () => {
-  const module = new URL("../../../dist/cli/sidecar/child/process-group.js", import.meta.url);
-  const script = `const { ProcessGroup } = await import(${JSON.stringify(module)});
+  const module = new URL("../../../src/cli/sidecar/child/process-group.ts", import.meta.url);
+  const hooks = new URL("../../typescript.mjs", import.meta.url);
+  const script = `await import(${JSON.stringify(hooks)});
+    const { ProcessGroup } = await import(${JSON.stringify(module)});
     const command = { program: "sleep", args: ["600"], cwd: ".", env: process.env };
     console.log((await ProcessGroup.start(command, false)).id, "started");`;
   const parent = start("--input-type=module", ["-e", script]);

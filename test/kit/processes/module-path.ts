@@ -1,12 +1,12 @@
-// Up to release 0.3.0, the folders of dist lay side by side. Later builds group them.
+// Up to release 0.3.0, dist held one file for each module. Later builds hold a bundle, with a file
+// for each entry point of src/cli/bundle.mjs.
 import { existsSync } from "node:fs";
 import path from "node:path";
 
-const GROUPS = ["", "common", "directory", "library", "cli", "cli/verbs"];
-
-/** Finds a compiled module, such as "client/index.js", in the dist folder of any build. */
+/** Finds a compiled module, by a path of release 0.3.0 such as "client/index.js", in any build. */
 export function modulePath(dist: string, file: string): string {
-  const found = GROUPS.map((group) => path.join(dist, group, file)).find((one) => existsSync(one));
+  const entry = file.replace(/\/index\.js$/, ".js").replaceAll("/", "-");
+  const found = [path.join(dist, "bundle", entry), path.join(dist, file)].find(existsSync);
   if (found === undefined) throw new Error(`${dist} has no ${file}`);
   return found;
 }

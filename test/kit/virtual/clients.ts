@@ -2,6 +2,7 @@
 // servers. A call takes 1 ms each way, ends with its server, and can be tampered with on its way
 // back, after it took effect. Watches are the server's own, with nothing in between.
 import { Cadastre } from "../../../src/library/cadastre.ts";
+import { OWNERS } from "../../../src/library/owners.ts";
 import type { Host } from "../../../src/library/host.ts";
 import type { ServerId } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
@@ -141,6 +142,7 @@ export function cadastreOf(client: Client, clock: Time, more: Partial<Host> = {}
     openTransfer: new MemoryTransfers(clock).open,
     startRenewalThread: () => undefined,
     onSignals: () => () => {},
+    loadOwners: () => Promise.resolve(OWNERS),
     onHttpListener: () => {},
     ...more,
   });

@@ -5,7 +5,7 @@ import type {
   ServerReflectionResponse__Output,
 } from "../../../src/common/wire/generated/reflection.ts";
 import { loadProto } from "../../../src/common/wire/load.ts";
-import { messageIn } from "../../../src/common/wire/public-protos.ts";
+import { messageIn } from "../loaded.ts";
 import {
   publicDescriptors,
   REFLECTION_PATHS,

@@ -7,7 +7,7 @@ import type { Level } from "level";
 
 export async function loadLevel(): Promise<typeof Level> {
   try {
-    return (await import("level")).Level;
+    return (await import("./native.ts")).NativeLevel;
   } catch (cause) {
     const remedy = "install it for this platform, and mark it as external in a bundle";
     throw new Error(`cannot load the native package "level"; ${remedy}`, { cause });

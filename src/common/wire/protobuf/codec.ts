@@ -1,6 +1,6 @@
 /**
  * Codecs between protobuf bytes and internal types, with no plain object in between. A codec states
- * a value's type and bounds. It is bound to a field of the proto files when its module loads, and
+ * a value's type and bounds. It is bound to a field of the proto files when it is first used, and
  * any disagreement with them fails an assertion then.
  *
  * Decoding checks bounds and returns a {@link Flaw} that names the field. Encoding checks only the

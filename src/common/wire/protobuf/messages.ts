@@ -253,14 +253,16 @@ export interface Serializer<T> {
   readonly decode: (bytes: Uint8Array) => T | Flaw;
 }
 
+/** Binds and compiles the codec when it is first used, because a process uses few of them. */
 export function serializer<T>(type: ProtoType, codec: Codec<T>): Serializer<T> {
   const { fullName, name } = type;
   const shape = { number: OUTERMOST, type: "TYPE_MESSAGE", isRepeated: false };
   const outermost: ProtoField = { name, fullName, ...shape, target: () => type };
-  const field = codec(outermost);
+  let bound: Field<T> | undefined;
   return {
-    encode: (value) => WRITER.collect(field.write, value),
+    encode: (value) => WRITER.collect((bound ??= codec(outermost)).write, value),
     decode: (bytes) => {
+      const field = (bound ??= codec(outermost));
       try {
         return field.finish(field.read(new Reader(bytes), LENGTH_DELIMITED, undefined));
       } catch (error) {

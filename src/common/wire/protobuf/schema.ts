@@ -1,28 +1,10 @@
 /**
- * Field numbers and types from the proto files, as the loader describes them. Codecs take them from
- * here, so the proto files stay the only place that numbers a field.
+ * Field numbers, types and methods from the proto files. Codecs take them from here, so the proto
+ * files stay the only place that numbers a field.
  */
 
-import type { PackageDefinition } from "@grpc/proto-loader";
-import { assert, defined } from "../../base/assert.ts";
-import { oneofsIn } from "../load.ts";
-
-/** The parts of the loader's descriptors that are used here. */
-interface Descriptor {
-  readonly name: string;
-  readonly field?: readonly FieldDescriptor[];
-  readonly nestedType?: readonly Descriptor[];
-  readonly enumType?: readonly Descriptor[];
-  readonly value?: readonly { readonly name: string; readonly number: number }[];
-}
-
-interface FieldDescriptor {
-  readonly name: string;
-  readonly number: number;
-  readonly label: string;
-  readonly type: string;
-  readonly typeName: string;
-}
+import { defined } from "../../base/assert.ts";
+import { type DeclaredType, SERVICE_METHODS, TYPES } from "../precomputed/declarations.ts";
 
 export interface ProtoField {
   /** In camelCase. */
@@ -40,60 +22,66 @@ export interface ProtoField {
 /** A message or an enum. */
 export class ProtoType {
   readonly fullName: string;
-  readonly #loaded: PackageDefinition;
-  readonly #descriptor: Descriptor;
+  readonly #declared: DeclaredType;
 
-  private constructor(loaded: PackageDefinition, fullName: string, descriptor: Descriptor) {
-    this.#loaded = loaded;
+  /** Takes a name such as "cadastre.v1.Owner". */
+  constructor(fullName: string) {
     this.fullName = fullName;
-    this.#descriptor = descriptor;
-  }
-
-  /** Resolves a name as protoc does: in `scope`, and then in each scope around it. */
-  static find(loaded: PackageDefinition, name: string, scope = ""): ProtoType {
-    const parts = scope === "" ? [] : scope.split(".");
-    for (let depth = parts.length; ; depth--) {
-      assert(depth >= 0, `${name} is in the proto files`);
-      const fullName = [...parts.slice(0, depth), name].join(".");
-      const descriptor = descriptorOf(loaded, fullName);
-      if (descriptor !== undefined) return new ProtoType(loaded, fullName, descriptor);
-    }
+    this.#declared = defined(TYPES[fullName], `${fullName} is in the proto files`);
   }
 
   get name(): string {
-    return this.#descriptor.name;
+    return this.fullName.slice(this.fullName.lastIndexOf(".") + 1);
   }
 
   /** In the order of the proto file. */
   get fields(): readonly ProtoField[] {
-    return (this.#descriptor.field ?? []).map(({ label, name, number, type, typeName }) => ({
+    return (this.#declared.fields ?? []).map(([name, number, type, isRepeated = false]) => ({
       name,
       fullName: `${this.fullName}.${name}`,
       number,
-      type,
-      isRepeated: label === "LABEL_REPEATED",
-      target: () => ProtoType.find(this.#loaded, typeName, this.fullName),
+      type: kindOf(type),
+      isRepeated,
+      target: () => new ProtoType(type),
     }));
   }
 
   /** The field numbers in each oneof. */
   get oneofs(): readonly (readonly number[])[] {
-    return oneofsIn(this.#loaded, this.fullName);
+    return this.#declared.oneofs ?? [];
   }
 
   /** An enum's values by name. */
   get values(): ReadonlyMap<string, number> {
-    const values = defined(this.#descriptor.value, `${this.fullName} is an enum`);
-    return new Map(values.map(({ name, number }) => [name, number]));
+    return new Map(Object.entries(defined(this.#declared.values, `${this.fullName} is an enum`)));
   }
 }
 
-function descriptorOf(loaded: PackageDefinition, fullName: string): Descriptor | undefined {
-  const definition = loaded[fullName];
-  // The loader types a descriptor as `object`.
-  if (definition !== undefined && "format" in definition) return definition.type as Descriptor;
-  const dot = fullName.lastIndexOf(".");
-  const outer = dot === -1 ? undefined : descriptorOf(loaded, fullName.slice(0, dot));
-  const nested = [...(outer?.nestedType ?? []), ...(outer?.enumType ?? [])];
-  return nested.find(({ name }) => name === fullName.slice(dot + 1));
+function kindOf(type: string): string {
+  const declared = TYPES[type];
+  if (declared === undefined) return `TYPE_${type.toUpperCase()}`;
+  return declared.values === undefined ? "TYPE_MESSAGE" : "TYPE_ENUM";
+}
+
+export interface ProtoMethod {
+  /** `/cadastre.v1.Directory/Lookup` */
+  readonly path: string;
+  readonly requestType: ProtoType;
+  readonly answerType: ProtoType;
+  readonly streamsAnswers: boolean;
+}
+
+export function protoMethod(service: string, method: string): ProtoMethod {
+  const declared = defined(SERVICE_METHODS[service]?.[method], `${service} has a method ${method}`);
+  return {
+    path: `/${service}/${method}`,
+    requestType: new ProtoType(declared.request),
+    answerType: new ProtoType(declared.answer),
+    streamsAnswers: declared.streamsAnswers,
+  };
+}
+
+export function protoMethodsOf(service: string): readonly ProtoMethod[] {
+  const methods = defined(SERVICE_METHODS[service], `${service} is in the proto files`);
+  return Object.keys(methods).map((method) => protoMethod(service, method));
 }

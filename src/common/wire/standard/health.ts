@@ -4,7 +4,6 @@
  */
 
 import type { ServerStream, Unary } from "../api-services.ts";
-import { loadProto } from "../load.ts";
 import { type Codec, mapped } from "../protobuf/codec.ts";
 import { inferred, mapOf, message } from "../protobuf/messages.ts";
 import { enumOf, text } from "../protobuf/scalars.ts";
@@ -50,14 +49,12 @@ const listAnswer: Codec<ReadonlyMap<string, ServingStatus>> = mapped(
   (statuses) => ({ statuses: Object.fromEntries(statuses) }),
 );
 
-const protos = loadProto(HEALTH_PROTO_FILE);
-
 function row<Request, Answer>(
   method: string,
   request: Codec<Request>,
   answer: Codec<Answer>,
 ): MethodRow<Request, Answer> {
-  return methodRow("grpc.health.v1.Health", method, { role: "anyone", request, answer }, protos);
+  return methodRow("grpc.health.v1.Health", method, { role: "anyone", request, answer });
 }
 
 export const HEALTH: {

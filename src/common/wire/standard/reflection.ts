@@ -11,33 +11,35 @@ import type {
   ServerReflectionResponse,
   ServerReflectionResponse__Output,
 } from "../generated/reflection.ts";
-import { loadProto } from "../load.ts";
-import { messageIn, PUBLIC_PROTO_FILES, type Serializer, serviceIn } from "../public-protos.ts";
+import { protoMethod } from "../protobuf/schema.ts";
+import {
+  plainMessage,
+  PUBLIC_PROTO_FILES,
+  REFLECTION_PROTO_FILE,
+  type Serializer,
+} from "../public-protos.ts";
 import { DescriptorSet } from "./descriptor-set.ts";
 import { HEALTH_PROTO_FILE } from "./health.ts";
 
-const V1 = "grpc/reflection/v1/reflection.proto";
 const V1_ALPHA = "grpc/reflection/v1alpha/reflection.proto";
 const METHOD = "ServerReflectionInfo";
 
 /** Of a request. The longest name that is declared has a hundred. */
 export const REFLECTION_REQUEST_BYTES_MAX: number = 16 * 1024;
 
-const v1 = loadProto(V1);
-const requestProto: Serializer<ServerReflectionRequest, ServerReflectionRequest__Output> =
-  messageIn(v1, "grpc.reflection.v1.ServerReflectionRequest");
-const answerProto: Serializer<ServerReflectionResponse, ServerReflectionResponse__Output> =
-  messageIn(v1, "grpc.reflection.v1.ServerReflectionResponse");
-
 /** Both names of the one method. */
-export const REFLECTION_PATHS: readonly string[] = [
-  serviceIn(v1, "grpc.reflection.v1.ServerReflection"),
-  serviceIn(loadProto(V1_ALPHA), "grpc.reflection.v1alpha.ServerReflection"),
-].flatMap((service) => service[METHOD]?.path ?? []);
+export const REFLECTION_PATHS: readonly string[] = ["v1", "v1alpha"].map(
+  (version) => protoMethod(`grpc.reflection.${version}.ServerReflection`, METHOD).path,
+);
 
 /** The descriptors of everything that the public port serves or attaches to errors. */
 export function publicDescriptors(): DescriptorSet {
-  return DescriptorSet.of([...PUBLIC_PROTO_FILES, HEALTH_PROTO_FILE, V1, V1_ALPHA]);
+  return DescriptorSet.of([
+    ...PUBLIC_PROTO_FILES,
+    HEALTH_PROTO_FILE,
+    REFLECTION_PROTO_FILE,
+    V1_ALPHA,
+  ]);
 }
 
 type Answer = Omit<ServerReflectionResponse, "validHost" | "originalRequest">;
@@ -46,6 +48,10 @@ type Answer = Omit<ServerReflectionResponse, "validHost" | "originalRequest">;
 export class Reflector {
   readonly #descriptors: DescriptorSet;
   readonly #services: readonly string[];
+  readonly #requests: Serializer<ServerReflectionRequest, ServerReflectionRequest__Output> =
+    plainMessage("grpc.reflection.v1.ServerReflectionRequest");
+  readonly #answers: Serializer<ServerReflectionResponse, ServerReflectionResponse__Output> =
+    plainMessage("grpc.reflection.v1.ServerReflectionResponse");
 
   constructor(descriptors: DescriptorSet, services: readonly string[]) {
     this.#descriptors = descriptors;
@@ -56,17 +62,17 @@ export class Reflector {
   answer(bytes: Buffer): Buffer {
     if (bytes.length > REFLECTION_REQUEST_BYTES_MAX) {
       const text = `the request has ${bytes.length} bytes, at most ${REFLECTION_REQUEST_BYTES_MAX}`;
-      return answerProto.serialize(error(status.INVALID_ARGUMENT, text));
+      return this.#answers.serialize(error(status.INVALID_ARGUMENT, text));
     }
     let request: ServerReflectionRequest__Output;
     try {
-      request = requestProto.deserialize(bytes);
+      request = this.#requests.deserialize(bytes);
     } catch {
       const text = "the request is not a ServerReflectionRequest";
-      return answerProto.serialize(error(status.INVALID_ARGUMENT, text));
+      return this.#answers.serialize(error(status.INVALID_ARGUMENT, text));
     }
     const answer = this.#answerTo(request);
-    return answerProto.serialize({
+    return this.#answers.serialize({
       validHost: request.host,
       originalRequest: request,
       ...answer,

@@ -2,7 +2,7 @@
  * The version of this product, from its package file.
  */
 
-import { VERSION } from "../../../common/wire/package-files.ts";
+import { VERSION } from "../../../common/wire/precomputed/version.ts";
 
 export function productVersion(): string {
   return VERSION;

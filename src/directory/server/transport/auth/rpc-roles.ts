@@ -7,7 +7,7 @@ import { assert } from "../../../../common/base/assert.ts";
 import { LOOKUP_STREAM } from "../../../../common/wire/streams/lookup-stream.ts";
 import { methodRows, METHODS, publicServices } from "../../../../common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../../common/wire/streams/mutation-stream.ts";
-import { PUBLIC_PROTOS, serviceIn } from "../../../../common/wire/public-protos.ts";
+import { protoMethodsOf } from "../../../../common/wire/protobuf/schema.ts";
 import type { Role } from "../../../../common/wire/rpc.ts";
 import { HEALTH } from "../../../../common/wire/standard/health.ts";
 import { REFLECTION_PATHS } from "../../../../common/wire/standard/reflection.ts";
@@ -36,7 +36,7 @@ export function rulesByPath(
 ): ReadonlyMap<unknown, PathRule> {
   const byPath = new Map(rules.map((rule) => [rule.path, rule]));
   for (const service of publicServices()) {
-    for (const { path } of Object.values(serviceIn(PUBLIC_PROTOS, service))) {
+    for (const { path } of protoMethodsOf(service)) {
       assert(byPath.get(path)?.role !== undefined, `${path} declares the role that it needs`);
     }
   }

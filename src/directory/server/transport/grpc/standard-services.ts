@@ -71,7 +71,8 @@ function addReflection(server: Server, options: StandardServicesOptions): void {
     ...publicServices(),
     ...[HEALTH.check.path, ...REFLECTION_PATHS].map(serviceOfPath),
   ];
-  const reflector = new Reflector(publicDescriptors(), services);
+  let made: Reflector | undefined;
+  const reflector = (): Reflector => (made ??= new Reflector(publicDescriptors(), services));
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
   const handlers: UntypedServiceImplementation = {};
   for (const path of REFLECTION_PATHS) {

@@ -15,6 +15,7 @@ import {
 } from "../../../../common/wire/api-services.ts";
 import { CallScope } from "../../../../common/wire/call-scope.ts";
 import { DEADLINE_MS_DEFAULT } from "../../../../common/wire/limits.ts";
+import { plainMessage } from "../../../../common/wire/public-protos.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { guardedServices } from "../auth/guarded-services.ts";
 import type { CallerGuard } from "../auth/http-guard.ts";
@@ -141,7 +142,11 @@ class JsonApi {
       admissionClass: "other",
       reports: this.#options,
     } as const;
-    const answer = await serveCall(method, route.loaded.requestType.serialize(message), scope);
+    const answer = await serveCall(
+      method,
+      plainMessage(route.requestType.fullName).serialize(message),
+      scope,
+    );
     scope.settle();
     if (answer.ok) sendJson(response, answerToJson(route, answer.value));
     else sendRefusal(response, answer.error);
@@ -155,7 +160,7 @@ class JsonApi {
       return sendRefusal(response, refusal("INVALID", why));
     }
     const resumed = lastId === "" ? {} : { resumeToken: Buffer.from(lastId, "hex") };
-    const bytes = route.loaded.requestType.serialize({
+    const bytes = plainMessage(route.requestType.fullName).serialize({
       ...message,
       ...resumed,
       severalShards: true,
@@ -206,6 +211,6 @@ class JsonApi {
   }
 }
 
-function answerToJson({ answerType, loaded }: ApiRoute, bytes: Buffer): Plain {
-  return messageToJson(answerType, loaded.responseType.deserialize(bytes));
+function answerToJson({ answerType }: ApiRoute, bytes: Buffer): Plain {
+  return messageToJson(answerType, plainMessage(answerType.fullName).deserialize(bytes));
 }

@@ -8,18 +8,12 @@ import { defined } from "../../../../common/base/assert.ts";
 import { ROOT_GROUP } from "../../../../common/base/brands.ts";
 import type { Unary } from "../../../../common/wire/api-services.ts";
 import { methodRows, type NamedRow, serviceOfPath } from "../../../../common/wire/methods.ts";
-import { ProtoType } from "../../../../common/wire/protobuf/schema.ts";
-import {
-  type LoadedMethod,
-  PUBLIC_PROTOS,
-  serviceOf,
-} from "../../../../common/wire/public-protos.ts";
+import { protoMethodsOf, type ProtoType } from "../../../../common/wire/protobuf/schema.ts";
 import { inDefaultShard } from "../../../../common/wire/rpcs/copies.ts";
 
 export interface ApiRoute extends NamedRow {
   /** `/v1/directory/lookup` */
   readonly path: string;
-  readonly loaded: LoadedMethod;
   readonly requestType: ProtoType;
   readonly answerType: ProtoType;
 }
@@ -48,16 +42,9 @@ function isOffered({ method, row }: NamedRow): boolean {
 }
 
 function routeOf(named: NamedRow): ApiRoute {
-  const service = serviceOfPath(named.row.path);
-  const loaded = defined(
-    Object.values(serviceOf(service)).find(({ path }) => path === named.row.path),
+  const { answerType, requestType } = defined(
+    protoMethodsOf(serviceOfPath(named.row.path)).find(({ path }) => path === named.row.path),
     "a declared method is in the proto files",
   );
-  return {
-    ...named,
-    path: `/v1/${named.service}/${named.method}`,
-    loaded,
-    requestType: ProtoType.find(PUBLIC_PROTOS, loaded.requestType.type.name, service),
-    answerType: ProtoType.find(PUBLIC_PROTOS, loaded.responseType.type.name, service),
-  };
+  return { ...named, path: `/v1/${named.service}/${named.method}`, requestType, answerType };
 }

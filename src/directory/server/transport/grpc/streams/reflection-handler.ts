@@ -13,7 +13,8 @@ import type { OpenStream } from "./watch-handler.ts";
 
 export interface ReflectionHandlerOptions {
   readonly path: string;
-  readonly reflector: Reflector;
+  /** Made for the first request, because few servers ever get one. */
+  readonly reflector: () => Reflector;
   readonly admission: Admission;
   readonly reports: BugReports;
   readonly streams: Set<OpenStream>;
@@ -30,7 +31,7 @@ export function reflectionHandler(
       if (stream.isOver) return;
       try {
         call.pause();
-        stream.write(options.reflector.answer(request), () => call.resume());
+        stream.write(options.reflector().answer(request), () => call.resume());
       } catch (error) {
         stream.refuse(bugToRefusal(error, options.path, options.reports));
       }

@@ -1,0 +1,106 @@
+// Bundles the source (decision 0087): `node bundle.mjs FOLDER` writes FOLDER/bundle.
+// All entry points share their parts, and all are CommonJS, so a process has one copy of each class
+// however it loads them. Dependencies stay outside, and nothing is minified.
+import fs from "node:fs";
+import path from "node:path";
+import { pathToFileURL } from "node:url";
+import { build } from "rolldown";
+import { ROOT } from "./child-processes.mjs";
+
+/** Beside the package's exports: what is started by its path, and what tests load by itself. */
+const PRIVATE_ENTRIES = {
+  "cli-main": "cli/main",
+  "renewal-worker": "library/fence/grpc/renewal-worker",
+  "cli-command-loaders": "cli/command-loaders",
+  "cli-program": "cli/program",
+  "cli-dev": "cli/verbs/dev/dev",
+  "demo-client": "cli/demo/client",
+  "demo-node": "cli/demo/node",
+  "demo-fenced-table": "cli/demo/fenced-table",
+  "demo-tour-fleet": "cli/verbs/demo/tour/fleet",
+  "demo-tour-local-fleet": "cli/verbs/demo/tour/local-fleet",
+};
+
+/** Modules that run now, and are replaced with the values of their exports. */
+const PRECOMPUTED = /[\\/]precomputed[\\/][^\\/]+\.ts$/;
+
+/** In a user's own bundle there may be no file name, and then there is no URL. */
+const OWN_URL =
+  'typeof __filename === "string" ? require("node:url").pathToFileURL(__filename).href : undefined';
+
+const EXPORT_GETTER =
+  /^Object\.defineProperty\(exports, .([\w$]+)., \{[^}]*return ([\w$]+);\s*\}\s*\}\);$/gm;
+
+const SHARED = { cwd: ROOT, platform: "node", external: isPackage };
+
+function isPackage(id) {
+  return !id.startsWith(".") && !path.isAbsolute(id);
+}
+
+function entries() {
+  const { exports } = JSON.parse(fs.readFileSync(path.join(ROOT, "package.json"), "utf8"));
+  const exported = Object.values(exports)
+    .filter((target) => typeof target === "object")
+    .map(({ types, default: file }) => [
+      path.basename(file, ".js"),
+      types.replace(/^\.\/dist\/(.*)\.d\.ts$/, "$1"),
+    ]);
+  const all = [...exported, ...Object.entries(PRIVATE_ENTRIES)];
+  return Object.fromEntries(all.map(([name, file]) => [name, path.join(ROOT, `src/${file}.ts`)]));
+}
+
+/** V8 parses JSON faster than the same value as code. */
+async function valuesOf(module, folder) {
+  const file = path.join(folder, `${path.basename(module)}.mjs`);
+  const sources = {
+    name: "urls-of-sources",
+    transform: (code, id) => code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id))),
+  };
+  await build({ ...SHARED, input: module, plugins: [sources], output: { file } });
+  const values = Object.entries(await import(pathToFileURL(file).href));
+  fs.rmSync(file);
+  const textOf = (value) => JSON.stringify(JSON.stringify(value));
+  return values.map(([name, value]) => `export const ${name} = JSON.parse(${textOf(value)});\n`);
+}
+
+/**
+ * Rolldown exports through getters, which V8 calls at every use in another part. Plain properties
+ * cost nothing there. They stand at the end of a part, so its source map still holds.
+ */
+function withPlainExports(code) {
+  const plain = code.replaceAll(EXPORT_GETTER, (getter, name, local) =>
+    code.includes(`\nlet ${local}`) ? getter : `exports.${name} = ${local};`,
+  );
+  return { code: plain, map: null };
+}
+
+async function bundle(folder) {
+  const precompute = {
+    name: "precompute",
+    load: {
+      filter: { id: PRECOMPUTED },
+      handler: async (id) => (await valuesOf(id, folder)).join(""),
+    },
+  };
+  await build({
+    ...SHARED,
+    input: entries(),
+    plugins: [precompute, { name: "plain-exports", renderChunk: withPlainExports }],
+    transform: { define: { "import.meta.url": OWN_URL } },
+    checks: { pluginTimings: false },
+    output: {
+      dir: path.join(folder, "bundle"),
+      format: "cjs",
+      strict: true,
+      chunkFileNames: "[name].part.js",
+      keepNames: true,
+      comments: false,
+      sourcemap: true,
+      sourcemapExcludeSources: true,
+    },
+  });
+  // This also makes the declarations those of CommonJS, which both kinds of project can import.
+  fs.writeFileSync(path.join(folder, "package.json"), '{ "type": "commonjs" }\n');
+}
+
+await bundle(path.resolve(process.argv[2]));
