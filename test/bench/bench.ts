@@ -40,6 +40,11 @@ export interface Sizes {
   readonly replicatedRanges: number;
   /** The nodes that `deploy` restarts, at most six. */
   readonly deployedNodes: number;
+  /** The real nodes of the larger fleet. The smaller has a tenth. */
+  readonly fleetNodes: number;
+  readonly idleNodes: number;
+  /** Of the idle cluster that has many. A multiple of five. */
+  readonly keyspaces: number;
 }
 
 export interface Finding {

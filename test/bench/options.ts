@@ -4,6 +4,8 @@ import { parseArgs } from "node:util";
 import { type Release, RELEASES } from "../kit/processes/builds.ts";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
+import { idle } from "./fleet/idle.ts";
+import { fleet } from "./fleet/scenario.ts";
 import { deploy } from "./outages/deploy.ts";
 import { failover } from "./outages/failover.ts";
 import { grayFailures } from "./outages/gray/scenario.ts";
@@ -40,6 +42,8 @@ export const SCENARIOS: readonly Scenario[] = [
   millionRanges,
   shards,
   largeNode,
+  fleet,
+  idle,
   watchFanout,
   failover,
   grayFailures,
@@ -84,6 +88,9 @@ const FULL: Sizes = {
   largeRanges: 1_000_000,
   replicatedRanges: 64,
   deployedNodes: 6,
+  fleetNodes: 1_000,
+  idleNodes: 20,
+  keyspaces: 500,
 };
 
 /** For tuning: about 20 s a scenario. */
@@ -97,6 +104,7 @@ const QUICK: Sizes = {
   ownerLeaseMs: 3_000,
   overloadMs: 8_000,
   largeRanges: 100_000,
+  fleetNodes: 200,
 };
 
 /** To see that everything works. Its numbers mean nothing. */
@@ -120,6 +128,9 @@ const SHORT: Sizes = {
   largeRanges: 2_000,
   replicatedRanges: 5,
   deployedNodes: 2,
+  fleetNodes: 10,
+  idleNodes: 2,
+  keyspaces: 10,
 };
 
 const TIMEOUT_S = 600;
@@ -140,7 +151,7 @@ export const USAGE: string = [
   "--rounds N      recorded rounds of each contestant (5)",
   "--seconds N     measured in each round (1.5)",
   "--kills N       leaders or services killed (5)",
-  "--nodes N       storage nodes that renew, watchers, and clients that route (1000)",
+  "--nodes N       storage nodes that renew or join, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
   "--large N       ranges of the scenarios with a million (1000000)",
   `--timeout N     seconds after which a scenario counts as failed (${TIMEOUT_S})`,
@@ -186,6 +197,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     measureMs: (count("seconds", values.seconds) ?? base.measureMs / 1_000) * 1_000,
     kills: count("kills", values.kills) ?? base.kills,
     nodes: count("nodes", values.nodes) ?? base.nodes,
+    fleetNodes: count("nodes", values.nodes) ?? base.fleetNodes,
     rangesPerNode: count("ranges", values.ranges) ?? base.rangesPerNode,
     largeRanges: count("large", values.large) ?? base.largeRanges,
   };

@@ -5,7 +5,7 @@ import { leftOutOf } from "../../chaos/host/instruments.ts";
 import { expectMeasured } from "./measured.ts";
 
 const SLOW = SCENARIOS.filter(({ name }) =>
-  /^(shards|sidecar|service-.*|gray-failures|balance|deploy|replicated-.*|rolling-restart)$/.test(
+  /^(shards|fleet|idle|sidecar|service-.*|gray-failures|balance|deploy|replicated-.*|rolling-restart)$/.test(
     name,
   ),
 );
