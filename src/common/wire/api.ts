@@ -12,6 +12,7 @@ export type * from "./rpcs/cluster/data-passes.ts";
 export type * from "./rpcs/grants.ts";
 export type * from "./rpcs/history.ts";
 export type * from "./rpcs/imports.ts";
+export type * from "./rpcs/keyspace-deletion.ts";
 export type * from "./rpcs/keyspaces.ts";
 export type * from "./rpcs/leases.ts";
 export type * from "./rpcs/load.ts";

@@ -12,6 +12,7 @@ import * as dataPasses from "./rpcs/cluster/data-passes.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as history from "./rpcs/history.ts";
 import * as imports from "./rpcs/imports.ts";
+import * as keyspaceDeletion from "./rpcs/keyspace-deletion.ts";
 import * as keyspaces from "./rpcs/keyspaces.ts";
 import * as leases from "./rpcs/leases.ts";
 import * as load from "./rpcs/load.ts";
@@ -35,6 +36,7 @@ type Exports = typeof backups &
   typeof dataPasses &
   typeof grants &
   typeof imports &
+  typeof keyspaceDeletion &
   typeof keyspaces &
   typeof leases &
   typeof load &
@@ -60,6 +62,7 @@ const EXPORTS: Exports = {
   ...dataPasses,
   ...grants,
   ...imports,
+  ...keyspaceDeletion,
   ...keyspaces,
   ...leases,
   ...load,

@@ -109,6 +109,8 @@ export interface SeatOptions extends WaitOptions {
   readonly copies?: RangeCopies | undefined;
   /** Set by `cadastre.join`, whose listeners and workers use the ranges too. */
   readonly users?: RangeUsers | undefined;
+  /** Called a few minutes after a keyspace was deleted, to drop what is kept by its name. */
+  readonly onGone?: ((keyspace: string) => void) | undefined;
   /** Set by `cadastre.join`, which measures sizes and bytes for the load reports. */
   readonly measures?: OwnMeasures | undefined;
   /** Deadline of the registration, in ms. Default: 30,000. */
@@ -146,6 +148,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   isHealthy: true,
   copies: true,
   users: true,
+  onGone: true,
   measures: true,
   registerDeadlineMs: true,
   signal: true,

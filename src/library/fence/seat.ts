@@ -16,6 +16,7 @@ import { untilAvailable } from "../client/until-available.ts";
 import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
 import type { Owner, RangeRecord, Refusal, RegisterAnswer } from "../../common/wire/api.ts";
 import type { Reason } from "../../common/wire/errors.ts";
+import { forgetDeletedKeyspaces } from "./forgetting.ts";
 import { type DrainLeft, tellAll, untilDrained } from "./group/giving-up.ts";
 import { refusedHere } from "./group/group-context.ts";
 import type { GroupSeat } from "./group/group-seat.ts";
@@ -132,7 +133,8 @@ export class Seat {
     const { incarnation, predecessor, proven, shardGroups } = registered;
     const registration = { incarnation, predecessor, proven, groups: shardGroups };
     this.#emit({ kind: "registered", nodeId, ...registration });
-    const runs = [groups.run()];
+    const forgetting = { ...world, ...seat, tables: this.#positions, onGone: options.onGone };
+    const runs = [groups.run(), forgetDeletedKeyspaces(forgetting)];
     if (meter) runs.push(reportLoads(options, { meter, groups: this.#groups, owner, stopped }));
     this.#running = Promise.all([unknown.run(), this.#positions.run(), ...runs]);
     const { signal } = options;

@@ -10,6 +10,7 @@ import {
   spanKey,
   textToEpoch,
 } from "../fence/index.ts";
+import type { EpochMapChange } from "../fence/epochs/epoch-map.ts";
 import type { Database, Rows } from "./database.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import { EPOCH_BOUNDS } from "./layout.ts";
@@ -18,38 +19,56 @@ export async function loadEpochs(database: Database, commits: GroupCommit): Prom
   let map = await readMarks(database);
   let isInDoubt = false;
   let gathered: (readonly RememberedEpoch[])[] = [];
+  /** The write of what has been gathered, and the last write of any kind. */
   let writing = Promise.resolve();
+  let last = writing;
 
-  const write = async (): Promise<void> => {
-    const epochs = gathered.flat();
-    gathered = [];
-    if (isInDoubt) {
-      // The write that failed may have reached the disk after all.
-      await database.recover();
-      map = await readMarks(database);
-    }
-    const change = map.changeFor(epochs);
+  const recover = async (): Promise<void> => {
+    // The write that failed may have reached the disk after all.
+    await database.recover();
+    map = await readMarks(database);
+  };
+
+  const store = async ({ drop, put }: EpochMapChange): Promise<void> => {
     const rows: Rows = new Map();
-    for (const old of change.drop) rows.set(nameOf(old), undefined);
-    for (const next of change.put) rows.set(nameOf(next), Buffer.from(epochToText(next)));
+    for (const old of drop) rows.set(nameOf(old), undefined);
+    for (const next of put) rows.set(nameOf(next), Buffer.from(epochToText(next)));
     isInDoubt = true;
     await commits.submit({
       names: [...rows.keys()],
       addTo: (batch) => rows.forEach((stored, name) => batch.set(name, stored)),
     });
     isInDoubt = false;
+  };
+
+  const write = async (): Promise<void> => {
+    const epochs = gathered.flat();
+    gathered = [];
+    if (isInDoubt) await recover();
+    const change = map.changeFor(epochs);
+    await store(change);
     map.apply(change);
   };
 
   return {
     remember: async (epochs) => {
       if (map.changeFor(epochs).put.length === 0) return;
-      if (gathered.push(epochs) === 1) writing = writing.then(write, write);
+      if (gathered.push(epochs) === 1) writing = last = last.then(write, write);
       await writing;
     },
     highWater: (keyspace, span) => map.highWater(keyspace, span),
     lowWater: (keyspace, span) => map.lowWater(keyspace, span),
     marks: () => map.marks(),
+    markedKeyspaces: () => map.keyspaces(),
+    dropMarks: (keyspaces, isGone) => {
+      const drop = async (): Promise<void> => {
+        if (isInDoubt) await recover();
+        const gone = map.marksOf(keyspaces).filter(isGone);
+        if (gone.length > 0) await store({ put: [], drop: gone });
+        map.remove(gone);
+      };
+      return (last = last.then(drop, drop));
+    },
   };
 }
 

@@ -91,9 +91,7 @@ export async function openNode<Node>(
       measures,
       ...placeOf(host, options, hooks),
       epochs: options.epochs ?? data,
-      users: life,
-      isHealthy: life.health?.isRenewed,
-      decideBounds: life.decideBounds,
+      ...usersOf(life, observer),
       ...attachment?.seatOptions,
       voidProof: () => data.voidProof(),
       openSender: renewals?.openSender,
@@ -111,6 +109,18 @@ export async function openNode<Node>(
     await release();
     throw error;
   }
+}
+
+function usersOf(
+  life: RangeLife,
+  observer: NodeObserver,
+): Pick<SeatOptions, "decideBounds" | "isHealthy" | "onGone" | "users"> {
+  return {
+    users: life,
+    isHealthy: life.health?.isRenewed,
+    decideBounds: life.decideBounds,
+    onGone: (keyspace) => observer.onKeyspaceGone(keyspace),
+  };
 }
 
 /** A worker states its process, and a storage node its address and key rules. */

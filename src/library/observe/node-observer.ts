@@ -73,6 +73,10 @@ export class NodeObserver {
     if (this.#host.log !== undefined) logSeatEvent(this.#host.log, this.#nodeId, event);
   }
 
+  onKeyspaceGone(keyspace: string): void {
+    this.#keyspaces.delete(keyspace);
+  }
+
   /** `detail` undefined: the range passes `isHealthy` again. */
   onHealth({ keyspace, rangeId }: Range, detail: string | undefined): void {
     const fields = { nodeId: this.#nodeId, keyspace, rangeId, detail };

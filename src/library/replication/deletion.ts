@@ -2,12 +2,12 @@
  * Carries out the cluster's orders to delete data: a retired copy, or all of a purged keyspace.
  */
 
-import { gapsIn } from "../../common/base/span.ts";
+import { gapsIn, spansOverlap } from "../../common/base/span.ts";
 import type { Deletion } from "../../common/wire/api.ts";
 import { exchange, expectReply, OldPeer } from "./exchange.ts";
 import { type HeldRange } from "./holdings/holding.ts";
 import type { MoverContext } from "./ports.ts";
-import type { KeyRange } from "./range-mover.ts";
+import { type KeyRange, namespaceOf } from "./range-mover.ts";
 import { mayHaveOnlyWrites } from "./store/damage.ts";
 import { keepIfPassedOver, keptPrefix } from "./store/kept-copies.ts";
 import { type Fork, UNWRITTEN } from "./holdings/version.ts";
@@ -29,8 +29,41 @@ export async function deleteData(parts: DeletionParts, deletion: Deletion): Prom
     const forks = await forksOfOwner(parts, deletion, range);
     if (forks === undefined) return false;
     await parts.holdings.locked(range, () => dropRange(parts, deletion, range, forks));
+    if (deletion.isPurge === true)
+      await parts.holdings.locked(range, () => forgetPurged(parts, deletion, range));
   }
   return true;
+}
+
+/**
+ * Leaves the node as if it had never had the keyspace (law 45). The marks go first: without the
+ * record that its data was dropped, a mark would vouch for that data after a restore (law 17).
+ * The order stands until it is confirmed, so a crash in between only repeats this.
+ */
+async function forgetPurged(
+  { epochs, holdings, tail }: DeletionParts,
+  { deletionId }: Deletion,
+  range: HeldRange,
+): Promise<void> {
+  const { keyspace, namespace, span } = range;
+  if (holdings.within(range).some(({ role }) => role !== "dropped")) return;
+  if (!namespace.startsWith("#")) {
+    const floor = Number(namespace.slice(keyspace.length + 1));
+    // These marks have replaced those of an earlier keyspace, so they fence its data too.
+    const fencesMore = holdings
+      .floorsOf(keyspace)
+      .filter((epochFloor) => epochFloor < floor)
+      .flatMap((epochFloor) =>
+        holdings.within({ namespace: namespaceOf({ keyspace, epochFloor }), span }),
+      )
+      .some(({ role }) => role !== "dropped");
+    if (fencesMore || epochs.dropMarks === undefined) return;
+    await epochs.dropMarks(
+      [keyspace],
+      (mark) => mark.epoch > floor && mark.epoch <= deletionId && spansOverlap(mark.span, span),
+    );
+  }
+  await holdings.erase(range, tail ? [await tail.erasure(range)] : []);
 }
 
 /** A server of 0.2.0 names no namespace, and means the latest one. */

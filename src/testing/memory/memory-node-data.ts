@@ -9,6 +9,7 @@ import {
   foreignKeyspaces,
   type Origins,
   withOrigin,
+  withoutOrigins,
 } from "../../library/fence/epochs/epoch-origins.ts";
 import type { NodeData } from "../../library/fence/stores/node-data.ts";
 import { NodeDataError } from "../../library/fence/epochs/node-data-error.ts";
@@ -54,6 +55,12 @@ export class MemoryNodeData {
       highWater: (keyspace, span) => epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
       marks: () => epochs.marks(),
+      markedKeyspaces: () => epochs.keyspaces(),
+      dropMarks: async (keyspaces, isGone) => {
+        epochs.remove(epochs.marksOf(keyspaces).filter(isGone));
+        const emptied = keyspaces.filter((name) => epochs.marksOf([name]).length === 0);
+        directory.origins = withoutOrigins(directory.origins, emptied);
+      },
       origins: {
         note: async (keyspaces, clusterId) =>
           void (directory.origins = withOrigin(directory.origins, keyspaces, clusterId)),
@@ -62,9 +69,7 @@ export class MemoryNodeData {
           const foreign = foreignKeyspaces(directory.origins, clusterId);
           const dropped = keyspaces.filter((name) => foreign.includes(name));
           for (const name of dropped) epochs.forget(name);
-          directory.origins = new Map(
-            [...directory.origins].filter(([name]) => !dropped.includes(name)),
-          );
+          directory.origins = withoutOrigins(directory.origins, dropped);
         },
       },
       storeSerial: directory.storeSerial,

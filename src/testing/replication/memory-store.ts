@@ -97,5 +97,6 @@ export class MemoryStore implements RangeMover {
       if (value === undefined) values.delete(key);
       else values.set(key, value);
     }
+    if (values.size === 0) this.#namespaces.delete(namespace);
   }
 }

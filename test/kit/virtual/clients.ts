@@ -12,6 +12,7 @@ import type { ClientOptions } from "../../../src/library/client/options/client-o
 import { Client } from "../../../src/library/client/client.ts";
 import { localRefusal } from "../../../src/library/client/errors.ts";
 import type { Clock, Timers } from "../../../src/directory/replica/ports.ts";
+import type { HistoryBounds } from "../../../src/directory/fanout/history.ts";
 import { routerServices } from "../../../src/directory/router/services.ts";
 import { RouterShards } from "../../../src/directory/router/shards.ts";
 import { calledServices } from "../../../src/testing/called-services.ts";
@@ -149,9 +150,9 @@ export function cadastreOf(client: Client, clock: Time, more: Partial<Host> = {}
 }
 
 /** A router that follows the cluster through `upstream`, once `shards.run()` is called. */
-export function routerOver(upstream: Client, clock: Time) {
+export function routerOver(upstream: Client, clock: Time, more: { history?: HistoryBounds } = {}) {
   const { signal } = new AbortController();
-  const shards = new RouterShards({ client: upstream, clock, timers: clock, signal });
+  const shards = new RouterShards({ client: upstream, clock, timers: clock, signal, ...more });
   const services = routerServices(shards.reads, shards.watch, clock);
   const channel = { address: "router:1", services, close: () => {} };
   const connect = (more?: ClientChoices) => clientOf(clock, [channel.address], () => channel, more);

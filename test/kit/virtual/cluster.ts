@@ -70,6 +70,7 @@ export interface VirtualClusterOptions {
   readonly peerDelayMs?: number;
   /** When checkpoints are taken, and how much of the log is kept; by default none are. */
   readonly storage?: ServerConfig["storage"];
+  readonly raft?: ServerConfig["raft"];
   readonly splitAboveRanges?: number;
   readonly nodes?: ServerConfig["nodes"];
   readonly integrity?: ServerConfig["integrity"];
@@ -276,6 +277,10 @@ export class VirtualCluster {
     return replicas.find((replica) => replica.group === group)?.entries ?? [];
   }
 
+  disk(id: ServerId): Disk {
+    return there(this.#running.get(id));
+  }
+
   restart(id: ServerId): void {
     const disk = this.#crashed.get(id);
     if (disk === undefined) throw new Error(`server ${id} has not crashed`);
@@ -385,13 +390,14 @@ export class VirtualCluster {
         return hosted.core?.onForward(call) ?? Promise.resolve(refused);
       },
     });
-    const { backupPortsOf, integrity, nodes, onError, storage = ROOMY, versionOf } = this.#options;
+    const { backupPortsOf, integrity, nodes, onError, raft, versionOf } = this.#options;
     const config = {
       ...configOf(id, this.ids),
       shards: this.#options.shards ?? 1,
       shardReplicas: this.#options.shardReplicas ?? 0,
-      storage,
+      storage: this.#options.storage ?? ROOMY,
       splitAboveRanges: this.#options.splitAboveRanges ?? 0,
+      ...(raft && { raft }),
       ...(nodes && { nodes }),
       ...(integrity && { integrity }),
     };

@@ -477,8 +477,15 @@ export const SAMPLES: Samples = {
       answer: fc.record({ header, keyspace: keyspaceRecord, replayed: fc.boolean() }),
     },
     listKeyspaces: {
-      request: fc.record({ ...page, allowPartial: flag, skipCounts: flag }),
+      request: fc.record({
+        ...page,
+        allowPartial: flag,
+        skipCounts: flag,
+        checkNames: fc.tuple(name),
+      }),
       answer: fc.record({
+        missingNames: fc.tuple(name),
+        deletedWithoutData: fc.tuple(name),
         unavailableGroups: fc.tuple(uint32<GroupId>(1)),
         header,
         keyspaces: list(keyspaceRecord),

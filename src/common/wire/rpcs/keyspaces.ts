@@ -12,6 +12,7 @@ import {
   PLACEMENT_VERSION,
 } from "../../base/cluster-version.ts";
 import {
+  ITEMS_MAX,
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
@@ -310,50 +311,11 @@ function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request |
   return flaw ?? { ...request, renewIntervalMs };
 }
 
-export interface DeleteKeyspaceRequest {
-  readonly keyspace: string;
-  /** Makes a repeat safe: only the keyspace with this id is meant. */
-  readonly keyspaceId?: number | undefined;
-  /** Ends the leases of owned ranges instead of refusing. */
-  readonly force?: boolean | undefined;
-  /** Storage nodes with movers also delete the keyspace's data. */
-  readonly purgeData?: boolean | undefined;
-}
-
-export interface DeleteKeyspaceAnswer {
-  readonly header: Header;
-  readonly keyspaceId: number;
-  readonly deleted: boolean;
-  readonly waitMs: number;
-}
-
-/** Starts a deletion. Call it again with the answer's `keyspaceId` until `deleted` is true. */
-export const deleteKeyspace: Rpc<"keyspaces", DeleteKeyspaceRequest, DeleteKeyspaceAnswer> = unary(
-  "keyspaces",
-  "DeleteKeyspace",
-  {
-    role: "operator",
-    scope: inKeyspace,
-    retry: "idempotent",
-    group: "root",
-    needs: ({ purgeData }) =>
-      purgeData
-        ? [COPIES_VERSION, "purging a keyspace's data"]
-        : [PLACEMENT_VERSION, "deleting a keyspace"],
-    onSplit: "byHandler",
-    request: message({
-      keyspace: name,
-      keyspaceId: optional(uint64()),
-      force: flag,
-      purgeData: flag,
-    }),
-    answer: message({ header, keyspaceId: uint64(), deleted: bool, waitMs: uint64() }),
-  },
-);
-
 export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
   /** Asks only for the settings, which need no shard. The records may then be `uncounted`. */
   readonly skipCounts?: boolean | undefined;
+  /** Asks which of these names are gone. Routers and servers before 0.4.0 ignore it. */
+  readonly checkNames?: readonly string[] | undefined;
 }
 
 export interface ListKeyspacesAnswer extends PartialAnswer {
@@ -364,7 +326,13 @@ export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly staleness?: Staleness | undefined;
   /** The metadata shards in use. Absent while the cluster uses only the first. */
   readonly shardGroups?: readonly GroupId[] | undefined;
+  /** Those of `checkNames` that no keyspace has. */
+  readonly missingNames?: readonly string[] | undefined;
+  /** Those of `missingNames` that are known to have been deleted, and had no local data. */
+  readonly deletedWithoutData?: readonly string[] | undefined;
 }
+
+const checkedNames = optional(list(name, { max: ITEMS_MAX }));
 
 export const listKeyspaces: Rpc<
   "keyspaces",
@@ -377,11 +345,18 @@ export const listKeyspaces: Rpc<
   limitTo: (answer, names) => ({
     ...answer,
     keyspaces: answer.keyspaces.filter((one) => names.includes(one.name)),
+    missingNames: answer.missingNames?.filter((one) => names.includes(one)),
+    deletedWithoutData: answer.deletedWithoutData?.filter((one) => names.includes(one)),
   }),
   retry: "read",
   group: "root",
   onSplit: "byHandler",
-  request: partOf({ ...pageFields, allowPartial: flag, skipCounts: flag }),
+  request: partOf({
+    ...pageFields,
+    allowPartial: flag,
+    skipCounts: flag,
+    checkNames: checkedNames,
+  }),
   answer: message({
     header,
     keyspaces: list(keyspaceRecord),
@@ -389,6 +364,8 @@ export const listKeyspaces: Rpc<
     staleness,
     shardGroups: optional(numbers({ min: 1 })),
     unavailableGroups,
+    missingNames: checkedNames,
+    deletedWithoutData: checkedNames,
   }),
   masks: "keyspaces",
   complete: pageRequest,

@@ -50,6 +50,23 @@ export class EpochMap {
     for (const keyspace of this.#keyspaces.keys()) yield* this.#startingIn(keyspace, WHOLE_SPAN);
   }
 
+  keyspaces(): string[] {
+    return [...this.#keyspaces.keys()];
+  }
+
+  marksOf(keyspaces: readonly string[]): RememberedEpoch[] {
+    return keyspaces.flatMap((keyspace) => [...this.#startingIn(keyspace, WHOLE_SPAN)]);
+  }
+
+  /** Drops the marks of these spans. Their keys fall back to the marks that remain. */
+  remove(gone: readonly RememberedEpoch[]): void {
+    const keys = new Set(gone.map(spanKey));
+    const keyspaces = [...new Set(gone.map(({ keyspace }) => keyspace))];
+    const put = this.marksOf(keyspaces).filter((mark) => !keys.has(spanKey(mark)));
+    for (const keyspace of keyspaces) this.forget(keyspace);
+    this.apply({ put, drop: [] });
+  }
+
   /** Drops all marks of a keyspace. */
   forget(keyspace: string): void {
     this.#keyspaces.delete(keyspace);

@@ -9,6 +9,11 @@ export function foreignKeyspaces(origins: Origins, clusterId: string): string[] 
   return [...origins].flatMap(([keyspace, ids]) => (ids.includes(clusterId) ? [] : [keyspace]));
 }
 
+export function withoutOrigins(origins: Origins, keyspaces: readonly string[]): Origins {
+  const dropped = new Set(keyspaces);
+  return new Map([...origins].filter(([name]) => !dropped.has(name)));
+}
+
 /** Returns `origins` itself if nothing changes. */
 export function withOrigin(
   origins: Origins,

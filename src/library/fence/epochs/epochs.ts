@@ -48,6 +48,16 @@ export interface EpochMemory {
    * ranges with local data wait for the operator after a restore.
    */
   marks?(): Iterable<ReportedEpoch>;
+  /** The keyspaces that have a mark. */
+  markedKeyspaces?(): Iterable<string>;
+  /**
+   * Durably deletes those marks of the keyspaces that `isGone` accepts, in turn with `remember`.
+   * Without it and `markedKeyspaces`, the marks of deleted keyspaces stay for ever.
+   */
+  dropMarks?(
+    keyspaces: readonly string[],
+    isGone: (mark: RememberedEpoch) => boolean,
+  ): Promise<void>;
   /**
    * Records which clusters the marks come from. Without it, a cluster that was created anew is
    * refused even in keyspaces without data. {@link openNodeData} provides it.

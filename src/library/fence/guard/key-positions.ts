@@ -54,6 +54,19 @@ export class KeyPositions {
     if (stated !== undefined) this.#functions.set(keyspace, stated);
   }
 
+  keyspaces(): string[] {
+    const stated = this.#with.groups.flatMap(({ keeper }) => keeper.keyspaces());
+    return [...stated, ...this.#functions.keys(), ...this.#epochFloors.keys()];
+  }
+
+  /** Drops a deleted keyspace here and in the keepers. False: it has a hold, and stays. */
+  forget(keyspace: string): boolean {
+    if (!this.#with.groups.every(({ keeper }) => keeper.forget(keyspace))) return false;
+    this.#functions.delete(keyspace);
+    this.#epochFloors.delete(keyspace);
+    return true;
+  }
+
   /** Runs until the seat stops. */
   async run(): Promise<void> {
     const { stopped, timers } = this.#with;

@@ -103,6 +103,17 @@ export class HoldTable {
     return endKey === undefined || compareBytes(key, endKey) < 0 ? hold : undefined;
   }
 
+  keyspaces(): Iterable<string> {
+    return this.#keyspaces.keys();
+  }
+
+  /** False: the keyspace has a hold. */
+  forget(keyspace: string): boolean {
+    if ((this.#keyspaces.get(keyspace)?.byKey.size ?? 0) > 0) return false;
+    this.#keyspaces.delete(keyspace);
+    return true;
+  }
+
   /** Those that overlap a span, in key order. */
   within(keyspace: string, span: Span, limit: number = Infinity): readonly Hold[] {
     const byKey = this.#keyspaces.get(keyspace)?.byKey;

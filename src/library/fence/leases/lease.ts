@@ -374,6 +374,17 @@ export class LeaseKeeper {
     }
   }
 
+  keyspaces(): string[] {
+    return [...this.#durations.keys(), ...this.#holds.keyspaces()];
+  }
+
+  /** Drops what is known of a deleted keyspace. False: it has a hold here. */
+  forget(keyspace: string): boolean {
+    if (!this.#holds.forget(keyspace)) return false;
+    this.#durations.delete(keyspace);
+    return true;
+  }
+
   #noteDurations(durations: readonly api.LeaseDuration[]): void {
     for (const duration of durations) this.#durations.set(duration.keyspace, duration);
   }

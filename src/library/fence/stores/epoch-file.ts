@@ -148,6 +148,24 @@ class StoredEpochs implements EpochFile {
     return this.#epochs.marks();
   }
 
+  markedKeyspaces(): Iterable<string> {
+    return this.#epochs.keyspaces();
+  }
+
+  dropMarks(
+    keyspaces: readonly string[],
+    isGone: (mark: RememberedEpoch) => boolean,
+  ): Promise<void> {
+    this.#lastWrite = this.#lastWrite.then(async () => {
+      const gone = this.#epochs.marksOf(keyspaces).filter(isGone);
+      if (gone.length === 0) return;
+      const keys = new Set(gone.map(spanKey));
+      await this.write([...this.marks()].filter((mark) => !keys.has(spanKey(mark))));
+      this.#epochs.remove(gone);
+    });
+    return this.#lastWrite;
+  }
+
   remember(epochs: readonly RememberedEpoch[]): Promise<void> {
     this.#lastWrite = this.#lastWrite.then(() => this.#remember(epochs));
     return this.#lastWrite;

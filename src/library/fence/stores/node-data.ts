@@ -20,7 +20,7 @@ import { loadLevel } from "../../../common/disk/level/load-level.ts";
 import { readBytesIfPresent } from "../../../common/disk/paths.ts";
 import { findWalDamage } from "../../../common/disk/level/wal-check.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
-import { foreignKeyspaces, withOrigin } from "../epochs/epoch-origins.ts";
+import { foreignKeyspaces, withOrigin, withoutOrigins } from "../epochs/epoch-origins.ts";
 import { epochToText, textToEpoch } from "../epochs/epoch-text.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
@@ -174,7 +174,14 @@ class LevelNodeData implements NodeData {
         if (origins !== this.#meta.origins) await this.#putMeta({ origins });
       }),
     foreignKeyspaces: (clusterId) => foreignKeyspaces(this.#meta.origins, clusterId),
-    dropForeign: (keyspaces, clusterId) => this.#inTurn(() => this.#drop(keyspaces, clusterId)),
+    dropForeign: (keyspaces, clusterId) =>
+      this.#inTurn(() => {
+        const foreign = foreignKeyspaces(this.#meta.origins, clusterId);
+        return this.#drop(
+          keyspaces.filter((name) => foreign.includes(name)),
+          () => true,
+        );
+      }),
   };
   #meta: Meta;
   readonly #store: Level<string, string>;
@@ -230,6 +237,17 @@ class LevelNodeData implements NodeData {
     return this.#epochs.marks();
   }
 
+  markedKeyspaces(): Iterable<string> {
+    return this.#epochs.keyspaces();
+  }
+
+  dropMarks(
+    keyspaces: readonly string[],
+    isGone: (mark: RememberedEpoch) => boolean,
+  ): Promise<void> {
+    return this.#inTurn(() => this.#drop(keyspaces, isGone));
+  }
+
   #inTurn(write: () => Promise<void>): Promise<void> {
     this.#lastWrite = this.#lastWrite.then(write);
     return this.#lastWrite;
@@ -247,19 +265,19 @@ class LevelNodeData implements NodeData {
   }
 
   /** One batch, because marks that were left without their origin would stay for ever. */
-  async #drop(keyspaces: readonly string[], clusterId: string): Promise<void> {
-    const foreign = foreignKeyspaces(this.#meta.origins, clusterId);
-    const dropped = new Set(keyspaces.filter((name) => foreign.includes(name)));
-    if (dropped.size === 0) return;
-    const origins = new Map([...this.#meta.origins].filter(([name]) => !dropped.has(name)));
-    const meta = { ...this.#meta, origins };
+  async #drop(
+    keyspaces: readonly string[],
+    isGone: (mark: RememberedEpoch) => boolean,
+  ): Promise<void> {
+    const emptied = keyspaces.filter((name) => this.#epochs.marksOf([name]).every(isGone));
+    const gone = this.#epochs.marksOf(keyspaces).filter(isGone);
+    const meta = { ...this.#meta, origins: withoutOrigins(this.#meta.origins, emptied) };
+    if (gone.length === 0 && meta.origins.size === this.#meta.origins.size) return;
     const batch = this.#store.batch().put(META_KEY, sealed(META_KEY, metaToText(meta)));
-    for (const mark of this.#epochs.marks()) {
-      if (dropped.has(mark.keyspace)) batch.del(EPOCH_PREFIX + spanKey(mark));
-    }
+    for (const mark of gone) batch.del(EPOCH_PREFIX + spanKey(mark));
     await batch.write({ sync: true });
     this.#meta = meta;
-    for (const name of dropped) this.#epochs.forget(name);
+    this.#epochs.remove(gone);
   }
 
   async #write(epochs: readonly RememberedEpoch[]): Promise<void> {

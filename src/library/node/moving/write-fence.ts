@@ -65,7 +65,8 @@ export class WriteFence {
     const { clock, holdings, mover, stopped } = this.#with;
     const { keys, namespace, writers } = write;
     // The library copies nothing of these keys: they are being preloaded, or are not local.
-    if (keys.every((key) => holdings.at(namespace, key) === undefined)) return;
+    const isUnknown = keys.every((key) => holdings.at(namespace, key) === undefined);
+    if (isUnknown && !holdings.wasErased(namespace)) return;
     if (stopped.aborted) {
       // The next start reads the log, but only for the spans that were owned last.
       if (keys.every((key) => holdings.at(namespace, key)?.since !== undefined)) return;

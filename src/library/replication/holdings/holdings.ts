@@ -20,6 +20,8 @@ import { entryOf, pagesOf } from "../store/reading.ts";
 import { StoreError } from "../store/watched-store.ts";
 
 const NAMESPACE = "#holdings";
+/** For so many purged namespaces, the ready store still refuses a late write of this process. */
+const ERASED_KEPT = 1_000;
 /**
  * Format 1 was keyed by keyspace, and had neither `wroteAt` nor forks. Format 2 had no horizon, so
  * any receipt from before the upgrade may be missing. `load` migrates both.
@@ -54,6 +56,7 @@ export class Holdings {
   readonly #locks = new SpanIndex<{ readonly span: Span; readonly done: Promise<unknown> }>();
   /** The holdings of writes that failed. Such a write may have taken effect all the same. */
   readonly #inDoubt = new SpanIndex<Holding>();
+  readonly #erased = new Set<string>();
   readonly #gathered: (readonly Change[])[] = [];
   #gathering: Promise<void> = Promise.resolve();
 
@@ -94,6 +97,18 @@ export class Holdings {
 
   namespaces(): string[] {
     return this.#index.names();
+  }
+
+  /** The epoch floors of the keyspaces of this name that are on record. */
+  floorsOf(keyspace: string): number[] {
+    return this.namespaces()
+      .filter((one) => one === keyspace || one.startsWith(`${keyspace}@`))
+      .map((one) => Number(one.slice(keyspace.length + 1)));
+  }
+
+  /** Whether this process has lately erased records of the namespace. */
+  wasErased(namespace: string): boolean {
+    return this.#erased.has(namespace);
   }
 
   at(namespace: string, key: Bytes): Holding | undefined {
@@ -152,6 +167,17 @@ export class Holdings {
       throw error;
     }
     this.#set(holding);
+  }
+
+  /** Deletes the records that say of a purged range that it was dropped. Needs the lock. */
+  async erase(range: DataRange, changes: readonly Change[]): Promise<void> {
+    const gone = this.overlapping(range).filter(({ role }) => role === "dropped");
+    this.#checkSettled(gone);
+    const entries = gone.map((one) => ({ key: keyOf(one), value: undefined }));
+    await this.#applyGathered([...changes, { namespace: NAMESPACE, entries }]);
+    for (const one of gone) this.#index.delete(range.namespace, one);
+    const [oldest = ""] = this.#erased.add(range.namespace);
+    if (this.#erased.size > ERASED_KEPT) this.#erased.delete(oldest);
   }
 
   /** Replaces a holding with the same bounds, in memory only. The stored one must stay true. */

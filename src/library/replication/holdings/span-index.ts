@@ -53,5 +53,6 @@ export class SpanIndex<T extends { readonly span: Span }> {
   delete(name: string, one: T): void {
     const spans = this.#byName.get(name);
     if (spans?.get(one.span.startKey) === one) spans.delete(one.span.startKey);
+    if (spans?.size === 0) this.#byName.delete(name);
   }
 }

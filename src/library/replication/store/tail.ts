@@ -6,15 +6,16 @@
  * checkpoint stores those positions from time to time, and a restart reads the log from there.
  */
 
-import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { concatBytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { decode, encode, struct, text, uint } from "../../../common/base/codec.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
-import { spanContains, WHOLE_SPAN } from "../../../common/base/span.ts";
+import { spanContains, spansOverlap, WHOLE_SPAN } from "../../../common/base/span.ts";
 import { type Holding, SPAN } from "../holdings/holding.ts";
 import type { Holdings } from "../holdings/holdings.ts";
 import { MOVER_LIMITS, type MoverLimits } from "../limits.ts";
 import {
   bytesOf,
+  type Change,
   type DataRange,
   type Entry,
   type LoggedChange,
@@ -137,6 +138,24 @@ export class Tail {
     await this.pull();
     await Promise.all(owned(range).map((one) => holdings.locked(one, () => seal(one))));
     if (isUnused() && owned(range).length === 0) this.#cursors.delete(namespace);
+  }
+
+  /** The change that deletes the stored positions of a purged range. */
+  async erasure({ namespace, span }: DataRange): Promise<Change> {
+    const isGone = (one: DataRange): boolean =>
+      one.namespace === namespace && spansOverlap(one.span, span);
+    for (const one of this.#unsaved) if (isGone(one)) this.#unsaved.delete(one);
+    // A key begins with its namespace. No span's encoding begins with four such bytes.
+    const startKey = encode(text, namespace);
+    const keys = { startKey, endKey: concatBytes(startKey, Uint8Array.of(255, 255, 255, 255)) };
+    const entries: Entry[] = [];
+    for await (const page of pagesOf(this.store, { namespace: NAMESPACE, span: keys })) {
+      for (const { key } of page) {
+        const range = decode(RANGE, key);
+        if (range.ok && isGone(range.value)) entries.push({ key, value: undefined });
+      }
+    }
+    return { namespace: NAMESPACE, entries };
   }
 
   listen(holding: Holding, listener: Listener): void {

@@ -35,9 +35,21 @@ export function provenEpoch(memory: Memory, record: RangeRecord): Epoch {
     known.map((one) => one.span),
   );
   return smallest([
-    ...gaps.map((gap) => (needsHolding ? 0 : remembered(gap))),
+    ...gaps.map((gap) => (needsHolding || isTakenOver(memory, record, gap) ? 0 : remembered(gap))),
     ...known.map((one) => (isComplete(one) ? Math.max(one.epoch, remembered(one.span)) : 0)),
   ]) as Epoch;
+}
+
+/**
+ * Whether the span's marks are those of a later keyspace of the name. After a restore they must not
+ * vouch for the earlier one, which a purge may have erased without a trace.
+ */
+function isTakenOver({ epochs, holdings }: Memory, record: RangeRecord, span: Span): boolean {
+  const { descriptor, epochFloor = 0, mustHoldEpoch } = record;
+  const { keyspace } = descriptor;
+  if (!mustHoldEpoch) return false;
+  const mark = epochs.highWater(keyspace, span);
+  return holdings.floorsOf(keyspace).some((floor) => floor > epochFloor && floor < mark);
 }
 
 /** The node's epoch memory, whose marks also tell of the copies and their data positions. */
@@ -55,6 +67,8 @@ export function withCopies({ emptiedEpoch, epochs, holdings, tail }: Memory): Ep
     highWater: (keyspace, span) => epochs.highWater(keyspace, span),
     lowWater: (keyspace, span) => epochs.lowWater(keyspace, span),
     origins: epochs.origins,
+    markedKeyspaces: () => epochs.markedKeyspaces?.() ?? [],
+    dropMarks: async (keyspaces, isGone) => epochs.dropMarks?.(keyspaces, isGone),
     ...(epochs.marks && {
       marks: () => epochMarks(epochs.marks?.() ?? [], copies(), emptiedEpoch),
     }),

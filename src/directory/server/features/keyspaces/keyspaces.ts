@@ -30,6 +30,7 @@ import { badPageToken, pageLimit } from "../directory/range-pages.ts";
 import { partsOf, partsQuery } from "./keyspace-parts.ts";
 import { toKeyspaceRecord } from "./keyspace-record.ts";
 import { refuseMinInSync } from "./min-in-sync.ts";
+import { missingAmong } from "./missing-names.ts";
 
 /**
  * Records the keyspace at the root, then waits until it is ready: the root's leader has the shard
@@ -168,6 +169,8 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
   const asked = { query: partsQuery(groups), question: 0, allowPartial };
   const survey = skipCounts ? undefined : await surveyShards(groups, asked, context);
   if (survey?.ok === false) return survey;
+  const missing = request.checkNames && (await missingAmong(groups, request.checkNames, context));
+  if (missing?.ok === false) return missing;
   const parts = survey?.value.parts.flat();
   const unavailableGroups = survey?.value.unavailableGroups;
   const after = parseNameToken(request.pageToken);
@@ -191,7 +194,7 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
   }
   const shardGroups = shardsInUse(groups.rootState);
   const header = headerOf(groups, groups.root.group);
-  const page = { header, keyspaces, nextPageToken, unavailableGroups };
+  const page = { header, keyspaces, nextPageToken, unavailableGroups, ...missing?.value };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 };
 
