@@ -1,6 +1,7 @@
 // The lists of written keys, under their common bound.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { type Trail, Trails } from "../../src/library/replication/store/trail.ts";
 import { type Written, WrittenKeys } from "../../src/library/replication/store/written.ts";
 import { textOf } from "./world.ts";
 
@@ -32,4 +33,17 @@ test("a list does not reach back past writes that the log has lost", () => {
   );
   expect(list.after(4)).toBeUndefined();
   expect(list.after(5)?.keys.map(textOf)).toEqual(["k6"]);
+});
+
+test("writers that have left take neither the trails' memory nor a live writer's share", () => {
+  const trails = new Trails(1_000_000);
+  const keep = (nodeId: string): Trail => {
+    const after = { nodeId, epoch: 1, from: 0, to: 1 };
+    return trails.keep({ before: undefined, after, touched: 0, previous: undefined });
+  };
+  const first = Array.from({ length: 1_000 }, () => keep("first"));
+  const departed = Array.from({ length: 6_000 }, (_, at) => keep(`n${at}`));
+  const live = [keep("live"), keep("live"), keep("live")];
+  const kept = (steps: Trail[]): number => steps.filter(({ touched }) => touched === 0).length;
+  expect([first, departed, live].map(kept)).toEqual([0, 1_023, 3]);
 });

@@ -13,6 +13,8 @@ import {
 import type { Bytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { sleep, Waker } from "../../library/client/wait.ts";
+import { hasOutgrown, readDepartures } from "../../library/client/departed-nodes.ts";
+import { asCoordinationError } from "../../library/client/errors.ts";
 import { HISTORY, type HistoryBounds } from "../fanout/history.ts";
 import { ReadSlices } from "../server/groups/read-slices.ts";
 import { Beats } from "../server/groups/beats.ts";
@@ -43,6 +45,7 @@ export const CUT_OFF_MS: number = 3 * PROGRESS_MS;
 const START_TIMEOUT_MS = 4 * PROGRESS_MS;
 /** A watch that is stuck goes unnoticed for so long, and a moment more. */
 export const CONFIRM_MS = 500;
+const DEPARTURES_MS = 60_000;
 /** How long what is on its way is waited for. A healthy watch needs a few round trips. */
 export const MOMENT_MS = 250;
 const KEYSPACES_MS = 1_000;
@@ -75,6 +78,7 @@ export class Relay {
   /** Those that wait for the mirror, each with the revision that it needs. */
   readonly #waiting = new Map<Waker, Revision>();
   /** undefined: before the first snapshot. */
+  #checkedNodeCount = 0;
   #mirror: Mirror | undefined;
   #heardAtMs = -Infinity;
   /** What the directory had has not come in time: frames may keep coming, and all be old. */
@@ -155,7 +159,18 @@ export class Relay {
       this.#rivals.run(),
       this.#options.shard ? undefined : this.#repeat(KEYSPACES_MS, () => this.keyspaces.refresh()),
       this.#repeat(CONFIRM_MS, () => this.#confirm()),
+      this.#repeat(DEPARTURES_MS, () => this.#dropDeparted()),
     ]);
+  }
+
+  async #dropDeparted(): Promise<void> {
+    const { client, signal } = this.#options;
+    const addresses = this.#mirror?.addresses;
+    if (addresses === undefined || !hasOutgrown(addresses.size, this.#checkedNodeCount)) return;
+    const hasLeft = await readDepartures(client.directory, signal).catch(asCoordinationError);
+    if (typeof hasLeft !== "function") return;
+    addresses.drop(hasLeft);
+    this.#checkedNodeCount = addresses.size;
   }
 
   async #repeat(pauseMs: number, step: () => Promise<unknown>): Promise<void> {

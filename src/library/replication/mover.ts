@@ -4,6 +4,7 @@
  * and when its result may leave.
  */
 
+import { thinOut } from "../../common/base/collections/thin-out.ts";
 import type { GroupId } from "../../common/base/brands.ts";
 import type { Bytes } from "../../common/base/bytes.ts";
 import { sleep } from "../client/wait.ts";
@@ -131,11 +132,13 @@ export class Mover implements RangeCopies {
     this.archives = new ArchiveService({ ...context, handlers: this.handlers, owned });
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
-    const received = new Set<string>();
+    const received = new Map<string, true>();
     this.#receiver = new Receiver(context, (range, epoch) => {
       owned.endBefore(range, epoch);
-      if (!received.has(range.namespace)) keyspaces.refresh();
-      received.add(range.namespace);
+      if (received.has(range.namespace)) return;
+      keyspaces.refresh();
+      thinOut(received, (namespace) => parts.holdings.wasErased(namespace));
+      received.set(range.namespace, true);
     });
     const ends = { receiver: this.#receiver, owners: this.#owners, archives: this.archives };
     this.#serving = { ...this.#context, ...ends };

@@ -232,3 +232,30 @@ test("no saved map is read that is cut short or has a byte changed", () => {
     expect(bytesToSavedMap(bytes.with(at, byte ^ 4)).ok).toBe(false);
   }
 });
+
+test("a departed node's number is used again, and older routes and saved maps stay true", () => {
+  const map = new RouteMap("k");
+  const owned = (from: number, epoch: number, nodeIds: readonly string[]): Descriptor => ({
+    ...range(from, from + 1, epoch),
+    owner: { nodeId: nodeIds[0] ?? "", incarnation: 1 as never },
+    replicas: nodeIds.map((nodeId) => ({ nodeId, inSync: true })),
+  });
+  const first = owned(0, 1, ["a", "left"]);
+  map.learn([first], "present");
+  const [early, held] = [map.find(EMPTY_BYTES), map.targets.of("left")];
+  map.learn([owned(0, 2, ["a", "replica"])], "present");
+  map.keepHint(owned(1, 2, ["hinted"]));
+  for (const id of ["registered", "late", "left too"]) map.targets.of(id);
+  Array.from(map.findUnused());
+  map.learn([owned(2, 2, ["late"])], "present");
+  map.dropUnused(({ nodeId }) => nodeId !== "registered");
+  const last = owned(3, 3, ["new"]);
+  map.learn([last], "present");
+  const ids = map.targets.all.map((one) => one?.nodeId);
+  expect(ids).toEqual(["a", undefined, "replica", "hinted", "registered", "late", "new"]);
+  const told = { owner: { nodeId: "newer", incarnation: 1 }, revision: 1, addresses: ["newer:1"] };
+  const read = bytesToSavedMap(Buffer.concat([...toParts(map)]));
+  map.targets.of("newer").learn(told as never);
+  expect([map.targets.all.length, held.address, early?.descriptor]).toEqual([7, undefined, first]);
+  expect(read.ok && read.value.map.find(last.span.startKey)?.descriptor).toEqual(last);
+});

@@ -96,3 +96,19 @@ test("what a server that is behind tells a router does not bring old addresses b
   log.put({ owner, addresses: ["old:1"], revision: 8 as Revision });
   expect(log.get("n1")?.addresses).toEqual(["new:1"]);
 });
+
+test("the log drops nodes without a session, and keeps every other one", () => {
+  const live = new Set(["steady"]);
+  const log = new AddressLog((nodeId) => live.has(nodeId));
+  const put = (nodeId: string): void => {
+    const owner = { nodeId, incarnation: 1 as Incarnation };
+    log.put({ owner, addresses: [`${nodeId}:1`], revision: 1 as Revision });
+  };
+  put("steady");
+  for (let at = 0; at < 100; at++) {
+    live.add(`n${at}`).delete(`n${at - 1}`);
+    put(`n${at}`);
+  }
+  expect(log.size).toBeLessThanOrEqual(4);
+  expect(["steady", "n99"].map((id) => log.get(id)?.addresses)).toEqual([["steady:1"], ["n99:1"]]);
+});

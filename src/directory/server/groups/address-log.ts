@@ -4,7 +4,8 @@
  */
 
 import { numberMap } from "../../../common/base/collections/ordered-map.ts";
-import type { NodeAddresses, WatchFrame } from "../../../common/wire/api.ts";
+import { thinOut } from "../../../common/base/collections/thin-out.ts";
+import type { NodeAddresses, Owner, WatchFrame } from "../../../common/wire/api.ts";
 
 /** With the most and the longest addresses, about as many bytes as a frame has of ranges. */
 export const FRAME_NODES_MAX = 256;
@@ -42,10 +43,27 @@ export class AddressLog {
     if (known !== undefined) {
       if (known.told.revision >= told.revision) return;
       this.#bySequence.delete(known.sequence);
+    } else {
+      // A new session tells its addresses again.
+      const ended = thinOut(this.#byNode, (nodeId) => !this.#hasSession(nodeId));
+      for (const { sequence } of ended) this.#bySequence.delete(sequence);
     }
     const sequence = ++this.#sequence;
     this.#byNode.set(told.owner.nodeId, { sequence, told });
     this.#bySequence.set(sequence, told);
+  }
+
+  get size(): number {
+    return this.#byNode.size;
+  }
+
+  /** For a router, which knows no sessions. */
+  drop(hasLeft: (owner: Owner) => boolean): void {
+    for (const [nodeId, { sequence, told }] of this.#byNode) {
+      if (!hasLeft(told.owner)) continue;
+      this.#byNode.delete(nodeId);
+      this.#bySequence.delete(sequence);
+    }
   }
 
   /** A frame that has a token, with the entries after a sequence; then those that did not fit. */

@@ -158,7 +158,7 @@ export class RouteCache {
   stats(): RouteStats {
     const { heard, map, world } = this.#known;
     const { misroutes, refresher } = this.#routing;
-    const silent = map.targets.all.filter(({ silence }) => silence !== undefined);
+    const silent = map.targets.all.flatMap((one) => (one?.silence === undefined ? [] : one));
     return {
       ranges: map.size,
       watchAgeMs: heard && world.clock.nowMs() - heard.atMs,

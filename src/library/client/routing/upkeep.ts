@@ -7,6 +7,7 @@ import { generationOf, type Revision } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { spansOverlap } from "../../../common/base/span.ts";
 import type { CallOptions } from "../calls/call.ts";
+import { hasOutgrown, readDepartures } from "../departed-nodes.ts";
 import { asCoordinationError, noSuchKeyspace } from "../errors.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { sleep } from "../wait.ts";
@@ -23,11 +24,13 @@ const SURVEY_EVERY_MS = 60_000;
 const FIRST_SAVE_MS = 1_000;
 const SAVE_EVERY_MS = 30_000;
 const NODES_PAUSE_MS = 10_000;
+const LEAVES_PER_TURN = 64;
 
 export class Upkeep {
   readonly #known: Knowledge;
   readonly #refresher: Refresher;
   #isListingNodes = false;
+  #checkedNodeCount = 0;
 
   constructor(known: Knowledge, refresher: Refresher) {
     this.#known = known;
@@ -137,7 +140,24 @@ export class Upkeep {
       await tried(() => world.client.cluster.getStatus({}, limits));
       if (!(await this.#pause(SURVEY_EVERY_MS))) return;
       await tried(() => this.#rereadTerms());
+      await tried(() => this.#dropDeparted());
     }
+  }
+
+  /** A registered node stays even without a range, because its address is not told again. */
+  async #dropDeparted(): Promise<void> {
+    const { map, world } = this.#known;
+    if (!hasOutgrown(map.targets.size, this.#checkedNodeCount)) return;
+    const search = map.findUnused();
+    for (let leaves = 1; search.next().done !== true; leaves++) {
+      if (leaves % LEAVES_PER_TURN === 0 && !(await this.#pause(1))) return;
+    }
+    const hasUnused = map.targets.unused?.size !== 0;
+    const hasLeft = hasUnused && (await readDepartures(world.client.directory, world.closed));
+    const sizeBefore = map.targets.size;
+    map.dropUnused(({ told }) => told === undefined || (hasLeft && hasLeft(told.owner)));
+    if (map.targets.size < sizeBefore) this.#known.isSaved = false;
+    this.#checkedNodeCount = map.targets.size;
   }
 
   /** A keyspace that was deleted and created again may hash its keys in another way. */

@@ -22,6 +22,8 @@ const IDLE_MS = 1_000;
 const REST_MS = 30_000;
 /** No shard has more replicas, so in a larger cluster some servers lack even the first shard. */
 const SHARD_SERVERS_MAX = 5;
+/** As many as a cluster can have. Only a watch tells of deletions, and most clients have none. */
+const KEYSPACES_KEPT = 1_000;
 
 interface Cached extends KeyspaceShards {
   /** Of the root. */
@@ -102,6 +104,10 @@ export class ShardMapCache {
 
   #put(keyspace: Cached): void {
     const known = this.#keyspaces.get(keyspace.name);
-    if ((known?.revision ?? 0) <= keyspace.revision) this.#keyspaces.set(keyspace.name, keyspace);
+    if ((known?.revision ?? 0) > keyspace.revision) return;
+    this.#keyspaces.delete(keyspace.name);
+    if (this.#keyspaces.set(keyspace.name, keyspace).size <= KEYSPACES_KEPT) return;
+    const [oldest = ""] = this.#keyspaces.keys();
+    this.#keyspaces.delete(oldest);
   }
 }

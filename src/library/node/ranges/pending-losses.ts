@@ -25,7 +25,9 @@ export class PendingLosses {
     for (const { span } of earlier) losses.delete(span.startKey);
     const [span = range.span] = joinSpans([range.span, ...earlier.map((loss) => loss.span)]);
     const done = Promise.all([listeners, ...earlier.map((loss) => loss.done)]).then(() => {
-      if (losses.get(span.startKey)?.done === done) losses.delete(span.startKey);
+      if (losses.get(span.startKey)?.done !== done) return;
+      losses.delete(span.startKey);
+      if (losses.size === 0) this.#byKeyspace.delete(range.keyspace);
     });
     losses.set(span.startKey, { span, done });
   }

@@ -18,6 +18,7 @@ import {
   type ServiceDefinition,
   status,
 } from "@grpc/grpc-js";
+import { thinOut } from "../../../common/base/collections/thin-out.ts";
 import { loadProtoWith } from "../../../common/wire/load.ts";
 import { RedialingConnection } from "../../../common/channel/redialing-connection.ts";
 import { TlsAcceptor } from "../../../common/tls/acceptor.ts";
@@ -49,6 +50,8 @@ export const OPTIONS: ChannelOptions = {
 export const CONNECT_TIMEOUT_MS = 3_000;
 /** Expiry is checked in the handshake only, so connections are renewed. */
 const CONNECTION_AGE_MS = 3_600_000;
+/** A peer that has been sent nothing for so long may have left for good. */
+const UNUSED_MS = 600_000;
 
 type Exchange = MethodDefinition<Frame, Frame>;
 type Admit = (socket: Socket) => void;
@@ -192,11 +195,11 @@ function nameIn(subjectAltNames: string | undefined): string {
 }
 
 /** For each node, one channel for live writes and one for bulk copies, to its latest address. */
-class Channels {
+export class Channels {
   readonly #method: Exchange;
   readonly #tls: TlsFiles | undefined;
   readonly #revocations: RevocationSource | undefined;
-  readonly #connections = new Map<string, RedialingConnection>();
+  readonly #connections = new Map<string, { connection: RedialingConnection; usedAtMs: number }>();
 
   constructor(method: Exchange, tls: TlsFiles | undefined, revocations?: RevocationSource) {
     this.#revocations = revocations;
@@ -219,15 +222,21 @@ class Channels {
   }
 
   close(): void {
-    for (const connection of this.#connections.values()) connection.close();
+    for (const { connection } of this.#connections.values()) connection.close();
     this.#connections.clear();
   }
 
   #connectionTo({ address, isBulk, nodeId }: Peer): RedialingConnection {
     const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
     const known = this.#connections.get(name);
-    if (known?.target.address === address) return known;
-    known?.close();
+    const usedAtMs = performance.now();
+    if (known?.connection.target.address === address) {
+      known.usedAtMs = usedAtMs;
+      return known.connection;
+    }
+    known?.connection.close();
+    const unused = thinOut(this.#connections, (_, one) => usedAtMs - one.usedAtMs > UNUSED_MS);
+    for (const one of unused) one.connection.close();
     const expected = expectedNode(nodeId);
     const files = this.#tls;
     const onConnected = (socket: TLSSocket): string | undefined =>
@@ -237,7 +246,7 @@ class Channels {
       { address, credentials, options: OPTIONS },
       CONNECT_TIMEOUT_MS,
     );
-    this.#connections.set(name, connection);
+    this.#connections.set(name, { connection, usedAtMs });
     return connection;
   }
 }

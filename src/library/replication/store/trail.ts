@@ -15,6 +15,8 @@ import type { Touched, Written } from "./written.ts";
 const ITEM_BYTES = 200;
 /** With more keys than this, reading them one by one is no better than comparing pages. */
 const KEYS_MAX = 10_000;
+/** Without a limit, the nodes that have left would shrink the shares of the others to nothing. */
+const WRITERS_MAX = 1_024;
 
 /** A stretch of an owner's log without a write to some range. */
 export type Quiet = Pick<Version, "from" | "to">;
@@ -32,11 +34,17 @@ export interface Trail {
   previous: Trail | undefined;
 }
 
+interface Queue {
+  readonly steps: Trail[];
+  bytes: number;
+}
+
 /**
  * Bounds the trails. Each writer has its own share, so that live owners do not evict a dead one.
  */
 export class Trails {
-  readonly #byWriter = new Map<string, { steps: Trail[]; bytes: number }>();
+  /** The writer that has been silent for longest comes first. */
+  readonly #byWriter = new Map<string, Queue>();
   readonly #maxBytes: number;
 
   constructor(maxBytes: number) {
@@ -44,17 +52,26 @@ export class Trails {
   }
 
   keep(step: Trail): Trail {
-    const queue = this.#byWriter.get(step.after.nodeId) ?? { steps: [], bytes: 0 };
-    this.#byWriter.set(step.after.nodeId, queue);
-    if (queue.bytes > this.#maxBytes / this.#byWriter.size) {
-      for (const old of queue.steps.splice(0, Math.ceil(queue.steps.length / 2))) {
-        old.touched = old.previous = undefined;
-      }
-      queue.bytes = queue.steps.reduce((sum, one) => sum + heapBytes(one), 0);
-    }
+    const { nodeId } = step.after;
+    const queue = this.#byWriter.get(nodeId) ?? { steps: [], bytes: 0 };
+    const isNew = !this.#byWriter.delete(nodeId);
+    this.#byWriter.set(nodeId, queue);
+    // A writer that has left never trims its own queue.
+    if (isNew) for (const [id, other] of this.#byWriter) this.#trim(id, other);
+    else this.#trim(nodeId, queue);
     queue.steps.push(step);
     queue.bytes += heapBytes(step);
     return step;
+  }
+
+  #trim(nodeId: string, queue: Queue): void {
+    const isSurplus = this.#byWriter.size > WRITERS_MAX;
+    if (!isSurplus && queue.bytes <= this.#maxBytes / this.#byWriter.size) return;
+    if (isSurplus) this.#byWriter.delete(nodeId);
+    for (const old of queue.steps.splice(0, Math.ceil(queue.steps.length / (isSurplus ? 1 : 2)))) {
+      old.touched = old.previous = undefined;
+    }
+    queue.bytes = queue.steps.reduce((sum, one) => sum + heapBytes(one), 0);
   }
 }
 

@@ -3,6 +3,7 @@
  * A follower says that it is not the leader, and its header names the leader.
  */
 
+import { thinOut } from "../../../../common/base/collections/thin-out.ts";
 import { LOAD_TUNING } from "../../../balancer/by-load/types.ts";
 import { type KeySample, namedHotKeys } from "../../../balancer/load/key-samples.ts";
 import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
@@ -53,6 +54,7 @@ export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
   const atMs = groups.clock.nowMs();
   const isTooSoon = newest !== undefined && atMs - newest.atMs < ELAPSED_MS_MIN;
   if (isLeader && hasSession && !isRepeat && !isTooSoon) {
+    if (newest === undefined) thinOut(loads.newest, (id) => !shard.state.sessions.has(id));
     loads.newest.set(owner.nodeId, { owner, sequence, atMs });
     loads.windows.add(owner.nodeId, report);
     const demand = (): number =>

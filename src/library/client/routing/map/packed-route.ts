@@ -5,6 +5,7 @@
  *   range id (1 and its three numbers, or 0 and a text), range replicas (2 x number + in sync)
  */
 
+import { defined } from "../../../../common/base/assert.ts";
 import type { Epoch, GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../../common/base/codec.ts";
@@ -28,8 +29,9 @@ export interface CachedRoute {
 
 /** What all rows of a map have in common. */
 export interface Legend {
-  readonly keyspace: string;
   readonly targets: Targets;
+  /** Replaced when a node's number is freed, so a route keeps the names that it was made with. */
+  readonly names: { readonly keyspace: string; readonly nodeIds: Targets["nodeIds"] };
 }
 
 /** As the directory makes them; as numbers they take half the room. */
@@ -62,6 +64,18 @@ export function ownerOfValue(value: Bytes): [epoch: number, node: number] | unde
   return [reader.uint(), reader.uint()];
 }
 
+/** The numbers of the owner and the range replicas. */
+export function nodesOfValue(value: Bytes): number[] {
+  const reader = new ByteReader(value);
+  reader.uint();
+  const numbers = [reader.uint()];
+  for (let field = 0; field < 3; field++) reader.uint();
+  if (reader.uint() === 0) reader.text();
+  else for (let part = 0; part < 3; part++) reader.uint();
+  while (reader.remaining > 0) numbers.push(reader.uint() >> 1);
+  return numbers;
+}
+
 /** Along the log it rises with every change to a key's descriptor, a new epoch included (law 4). */
 export function revisionOfValue(value: Bytes): Revision {
   return afterOwner(value).uint() as Revision;
@@ -72,7 +86,7 @@ export class PackedRoute implements CachedRoute {
   readonly nodeId: string | undefined;
   readonly address: string | undefined;
   readonly addresses: readonly string[];
-  readonly #legend: Legend;
+  readonly #names: Legend["names"];
   readonly #leaf: Block;
   readonly #row: number;
 
@@ -82,14 +96,14 @@ export class PackedRoute implements CachedRoute {
     this.nodeId = legend.targets.nodeIds[number];
     this.address = legend.targets.preferred[number];
     this.addresses = legend.targets.addresses[number] as readonly string[];
-    this.#legend = legend;
+    this.#names = legend.names;
     this.#leaf = leaf;
     this.#row = row;
   }
 
   get descriptor(): Descriptor {
     const { epoch, nodeId } = this;
-    const { keyspace, targets } = this.#legend;
+    const { keyspace, nodeIds } = this.#names;
     const [leaf, row] = [this.#leaf, this.#row];
     const reader = afterOwner(valueAt(leaf, row));
     const descriptorRevision = reader.uint() as Revision;
@@ -100,7 +114,8 @@ export class PackedRoute implements CachedRoute {
     const replicas: RangeReplica[] = [];
     while (reader.remaining > 0) {
       const word = reader.uint();
-      replicas.push({ nodeId: targets.at(word >> 1).nodeId, inSync: word % 2 === 1 });
+      const replicaId = defined(nodeIds[word >> 1], "a range names a known node");
+      replicas.push({ nodeId: replicaId, inSync: word % 2 === 1 });
     }
     const endKey = row + 1 < rowCount(leaf) ? keyAt(leaf, row + 1).slice() : undefined;
     const span = { startKey: keyAt(leaf, row).slice(), endKey };

@@ -10,25 +10,28 @@ import type { Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Descriptor } from "../../../../common/wire/api.ts";
 import { isNewer } from "../../signals.ts";
-import { type Block, hasValue, keyAt, rowCount } from "./block.ts";
+import { type Block, hasValue, keyAt, rowCount, valueAt } from "./block.ts";
 import {
   type CachedRoute,
   descriptorToValue,
   type Legend,
+  nodesOfValue,
   revisionOfValue,
 } from "./packed-route.ts";
 import { SpanIndex, type Write } from "./span-index.ts";
-import { Targets } from "./targets.ts";
+import { type Target, Targets } from "./targets.ts";
 
 export class RouteMap implements Legend {
   readonly keyspace: string;
   readonly targets: Targets = new Targets();
+  names: Legend["names"];
   readonly #told: SpanIndex;
   readonly #hints = new SpanIndex();
 
   /** Whoever gives `leaves` makes the targets that they name, in their order. */
   constructor(keyspace: string, leaves?: readonly Block[]) {
     this.keyspace = keyspace;
+    this.names = { keyspace, nodeIds: this.targets.nodeIds };
     this.#told = new SpanIndex(leaves);
   }
 
@@ -80,6 +83,31 @@ export class RouteMap implements Legend {
     if (this.#hints.size === 0) return;
     const replaces = (hint: Bytes): boolean => revisionOfValue(hint) === descriptorRevision;
     this.#hints.write([{ span, value: EMPTY_BYTES, replaces }]);
+  }
+
+  /**
+   * Finds the nodes that no range names, and yields after each leaf. The map may change meanwhile
+   * and afterwards: a node leaves `targets.unused` as soon as it is used.
+   */
+  *findUnused(): Generator<void> {
+    const { all } = this.targets;
+    const unused = (this.targets.unused = new Set(all.filter((one) => one !== undefined)));
+    for (const leaf of [...this.leaves(), ...this.#hints.leaves()]) {
+      for (let row = 0; row < rowCount(leaf); row++) {
+        if (!hasValue(leaf, row)) continue;
+        for (const number of nodesOfValue(valueAt(leaf, row)))
+          unused.delete(all[number - 1] as Target);
+      }
+      yield;
+    }
+  }
+
+  /** Drops those of the unused nodes that `isGone` accepts. */
+  dropUnused(isGone: (target: Target) => boolean): void {
+    const { keyspace, targets } = this;
+    targets.drop([...(targets.unused ?? [])].filter(isGone));
+    targets.unused = undefined;
+    this.names = { keyspace, nodeIds: targets.nodeIds };
   }
 
   #toWrite(descriptor: Descriptor): Write {

@@ -72,7 +72,9 @@ const whole = struct<{ head: Head; leaves: readonly Bytes[] }>({ head, leaves: l
 export function savedMapToParts({ map, resumeToken, ...saved }: SavedMap): Iterable<Bytes> {
   const writer = new ByteWriter();
   writer.byte(FORM);
-  head.write(writer, { ...saved, resumeToken, nodes: map.targets.all });
+  // A node's number is its place in the list, so a free number gets a name that no node can have.
+  const nodes = map.targets.all.map((one, at) => one ?? { nodeId: `#${at}`, told: undefined });
+  head.write(writer, { ...saved, resumeToken, nodes });
   return withLeaves(writer, map.leaves());
 }
 

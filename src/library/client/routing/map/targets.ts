@@ -3,7 +3,6 @@
  * their node by a number, so a new address is one change however many ranges the node owns.
  */
 
-import { defined } from "../../../../common/base/assert.ts";
 import type { NodeAddresses } from "../../../../common/wire/api.ts";
 import type { GroupId } from "../../../../common/base/brands.ts";
 
@@ -24,13 +23,13 @@ export interface Silence {
 
 export class Target {
   readonly nodeId: string;
-  /** From 1. */
-  readonly number: number;
+  /** From 1; 0 once the cache has dropped it. */
+  number: number;
   /** The newest word about them. */
   told: NodeAddresses | undefined;
   /** undefined: its last word is newer than any request that it has left unanswered. */
   silence: Silence | undefined;
-  readonly #book: Targets;
+  #book: Targets;
   /** Of the last word of each shard. */
   readonly #toldAt = new Map<GroupId, number>();
   #answeredAtMs = Number.NEGATIVE_INFINITY;
@@ -97,6 +96,11 @@ export class Target {
     this.silence.lastMs = sentMs;
   }
 
+  /** A request may still hold it, and must not see the node that gets its number. */
+  detach(): void {
+    [this.#book, this.number] = [new Targets(), 0];
+  }
+
   #prefer(turn: number): void {
     this.#turn = turn;
     this.#book.preferred[this.number] = this.addresses[turn];
@@ -104,13 +108,20 @@ export class Target {
 }
 
 export class Targets {
-  /** By number, less one. */
-  readonly all: Target[] = [];
+  /** By number, less one. undefined: the number is free. */
+  readonly all: (Target | undefined)[] = [];
   /** By number, 0 being nobody: side by side, so that making a route reads no target. */
-  readonly nodeIds: (string | undefined)[] = [undefined];
+  nodeIds: (string | undefined)[] = [undefined];
   readonly addresses: (readonly string[])[] = [[]];
   readonly preferred: (string | undefined)[] = [undefined];
+  /** The nodes that may be dropped. Any use takes a node out. */
+  unused: Set<Target> | undefined;
   readonly #byId = new Map<string, Target>();
+  readonly #free: number[] = [];
+
+  get size(): number {
+    return this.#byId.size;
+  }
 
   find(nodeId: string): Target | undefined {
     return this.#byId.get(nodeId);
@@ -119,17 +130,28 @@ export class Targets {
   of(nodeId: string): Target {
     let target = this.#byId.get(nodeId);
     if (target === undefined) {
-      target = new Target(nodeId, this.all.length + 1, this);
-      this.preferred.push(undefined);
-      this.nodeIds.push(nodeId);
-      this.addresses.push([]);
-      this.all.push(target);
+      const number = this.#free.pop() ?? this.all.length + 1;
+      target = new Target(nodeId, number, this);
+      this.preferred[number] = undefined;
+      this.nodeIds[number] = nodeId;
+      this.addresses[number] = [];
+      this.all[number - 1] = target;
       this.#byId.set(nodeId, target);
     }
+    this.unused?.delete(target);
     return target;
   }
 
-  at(number: number): Target {
-    return defined(this.all[number - 1], "a range names a known node");
+  /** No row may name them. `nodeIds` is replaced, because older routes still read the old one. */
+  drop(targets: readonly Target[]): void {
+    this.nodeIds = [...this.nodeIds];
+    for (const target of targets) {
+      const { nodeId, number } = target;
+      this.all[number - 1] = this.nodeIds[number] = this.preferred[number] = undefined;
+      this.addresses[number] = [];
+      this.#byId.delete(nodeId);
+      this.#free.push(number);
+      target.detach();
+    }
   }
 }
