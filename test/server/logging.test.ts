@@ -90,3 +90,11 @@ test.each(["json", "pretty"] as const)("a %s line holds no raw control character
   expect(sink.lines[0]).toContain(String.raw`"a\n\u009b\u202eb"`);
   expect(sink.lines[0]).toMatch(/^[ -~]+\n$/);
 });
+
+test("a pretty line is written even for a value that JSON cannot hold", () => {
+  const sink = recorder();
+  const loop: Record<string, unknown> = { size: 5n };
+  loop["self"] = loop;
+  logTo(sink, { format: "pretty" }).info("odd", { loop, at: new Date(0) });
+  expect(sink.lines[0]).toMatch(/ odd loop=".*size.*5.*" at=1970-01-01T00:00:00.000Z\n$/);
+});

@@ -35,6 +35,8 @@ export interface Timers {
 
 /** Names the event, ids go in fields. `error` in a simulation fails the run. */
 export interface Logger {
+  /** True if `info` lines go nowhere, so that costly ones need not be built. */
+  readonly dropsInfo?: boolean;
   debug(event: string, fields?: Readonly<Record<string, unknown>>): void;
   info(event: string, fields?: Readonly<Record<string, unknown>>): void;
   warn(event: string, fields?: Readonly<Record<string, unknown>>): void;

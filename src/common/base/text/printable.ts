@@ -7,11 +7,12 @@
 /** C0 and C1 controls, DEL, the Unicode line and paragraph separators, and bidi controls. */
 const CONTROL = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 const NOT_PLAIN = /[^ -~\n\t]/;
+const NOT_PLAIN_LINE = /[^ -~]/;
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** The text as one line, with every control character escaped. */
 export function printableLine(text: string): string {
-  return text.replaceAll(CONTROL, escapeControl);
+  return NOT_PLAIN_LINE.test(text) ? text.replaceAll(CONTROL, escapeControl) : text;
 }
 
 /** The same for text that is laid out already: line feeds and tabs stay. */

@@ -5,8 +5,8 @@ import { write, writeSync } from "node:fs";
 
 /** Text that waits for a reader; beyond this many bytes new text is dropped. */
 const BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
-/** How soon a full pipe is tried again. */
-const RETRY_MS = 20;
+/** A full pipe is tried again after 1 ms, and after twice as long each time, up to this. */
+const RETRY_MS_MAX = 20;
 const LINE_FEED = 0x0a;
 
 const outputs = new Map<number, BackgroundOutput>();
@@ -28,7 +28,9 @@ export function standardOutput(fd: 1 | 2): BackgroundOutput {
 export class BackgroundOutput {
   readonly #fd: number;
   #onFirstLoss: ((cause: string) => void) | undefined;
-  readonly #backlog: Buffer[] = [];
+  /** The backlog is what earlier writes have left, and then the text that came since. */
+  readonly #rests: Buffer[] = [];
+  #text = "";
   /** Of the backlog and of the write under way. */
   #unwrittenBytes = 0;
   #endsMidLine = false;
@@ -43,18 +45,18 @@ export class BackgroundOutput {
 
   /** Never blocks and never throws. */
   write(text: string): void {
-    const bytes = Buffer.from(text);
-    if (this.#unwrittenBytes + bytes.length > BACKLOG_BYTES_MAX) {
+    const length = Buffer.byteLength(text);
+    if (this.#unwrittenBytes + length > BACKLOG_BYTES_MAX) {
       return this.#reportLoss("its reader is too slow");
     }
-    this.#backlog.push(bytes);
-    this.#unwrittenBytes += bytes.length;
+    this.#text += text;
+    this.#unwrittenBytes += length;
     this.#pumping ??= Promise.resolve().then(() => this.#pump());
   }
 
   /** One attempt to write the backlog now. A write that is under way may land after it. */
   flushSync(): void {
-    if (this.#backlog.length === 0) return;
+    if (!this.#hasBacklog()) return;
     const bytes = this.#takeBacklog();
     try {
       this.#settle(bytes, writeSync(this.#fd, bytes));
@@ -69,17 +71,21 @@ export class BackgroundOutput {
   }
 
   async #pump(): Promise<void> {
-    while (this.#backlog.length > 0) {
-      const bytes = this.#takeBacklog();
+    let retryMs = 1;
+    while (this.#hasBacklog()) {
+      // A pipe takes little at a time, so a long rest is not copied for each write.
+      const bytes = (this.#isTorn ? undefined : this.#rests.shift()) ?? this.#takeBacklog();
       const result = await new Promise<number | NodeJS.ErrnoException>((resolve) => {
         write(this.#fd, bytes, (error, written) => resolve(error ?? written));
       });
       if (typeof result === "number") {
         this.#settle(bytes, result);
+        retryMs = 1;
       } else if (result.code === "EAGAIN") {
         this.#settle(bytes, 0);
         // Unreferenced: a reader that stands still must not keep a stopped process alive.
-        await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+        await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
+        retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
       } else {
         this.#drop(bytes, result.code ?? result.message);
       }
@@ -87,8 +93,13 @@ export class BackgroundOutput {
     this.#pumping = undefined;
   }
 
+  #hasBacklog(): boolean {
+    return this.#rests.length > 0 || this.#text !== "";
+  }
+
   #takeBacklog(): Buffer {
-    const pieces = this.#backlog.splice(0);
+    const pieces = [...this.#rests.splice(0), Buffer.from(this.#text)];
+    this.#text = "";
     if (this.#isTorn) {
       this.#isTorn = false;
       this.#unwrittenBytes++;
@@ -101,7 +112,7 @@ export class BackgroundOutput {
   #settle(bytes: Buffer, written: number): void {
     this.#unwrittenBytes -= written;
     if (written > 0) this.#endsMidLine = bytes[written - 1] !== LINE_FEED;
-    if (written < bytes.length) this.#backlog.unshift(bytes.subarray(written));
+    if (written < bytes.length) this.#rests.unshift(bytes.subarray(written));
   }
 
   #drop(bytes: Buffer, cause: string): void {

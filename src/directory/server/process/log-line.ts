@@ -2,18 +2,34 @@
 //   12:03:04.123 s1 raft: became leader group=0 term=3
 // A pure function of the record, whatever the record holds; what would break the line is quoted.
 
+import { inspect } from "node:util";
+
+type LogRecord = Readonly<Partial<Record<string, unknown>>>;
+
 const VALUE_LENGTH_MAX = 200;
 const BARE_VALUE = /^[\w.:/@+,-]+$/;
 const LEVELS_SHOWN: readonly unknown[] = ["warn", "error", "fatal"];
 const OWN_KEYS: readonly string[] = ["level", "time", "server", "component", "event"];
 
-export function renderRecord(
-  record: Readonly<Record<string, unknown>>,
-  utcOffsetMinutes: number,
-): string {
-  const { level, time, server, component, event } = record as Readonly<
-    Partial<Record<string, unknown>>
-  >;
+/** The last line's head, which the lines of one batch of changes share. */
+let last = { parts: [] as readonly unknown[], head: "" };
+
+export function renderRecord(record: LogRecord, utcOffsetMinutes: number): string {
+  const { level, time, server, component, event } = record;
+  const parts = [level, time, server, component, event, utcOffsetMinutes];
+  if (parts.some((part, at) => part !== last.parts[at])) {
+    last = { parts, head: headOf(record, utcOffsetMinutes) };
+  }
+  let line = last.head;
+  for (const key of Object.keys(record)) {
+    const value = record[key];
+    if (value !== undefined && !OWN_KEYS.includes(key)) line += ` ${key}=${valueText(value)}`;
+  }
+  return line;
+}
+
+function headOf(record: LogRecord, utcOffsetMinutes: number): string {
+  const { level, time, server, component, event } = record;
   const head = [
     timeOfDay(time, utcOffsetMinutes),
     words(server),
@@ -21,10 +37,7 @@ export function renderRecord(
     component === undefined ? "" : `${words(component)}:`,
     eventWords(words(event)),
   ];
-  const fields = Object.entries(record)
-    .filter(([key, value]) => !OWN_KEYS.includes(key) && value !== undefined)
-    .map(([key, value]) => `${key}=${valueText(value)}`);
-  return [...head, ...fields].filter((part) => part !== "").join(" ");
+  return head.filter((part) => part !== "").join(" ");
 }
 
 function timeOfDay(time: unknown, utcOffsetMinutes: number): string {
@@ -50,7 +63,12 @@ function messageOf(value: unknown): string {
   if (typeof value === "object" && value !== null && "message" in value && "stack" in value) {
     return String(value.message);
   }
-  return JSON.stringify(value) ?? String(value);
+  try {
+    return JSON.stringify(value) ?? String(value);
+  } catch {
+    // It holds a bigint, or itself.
+    return inspect(value, { breakLength: Infinity });
+  }
 }
 
 function words(value: unknown): string {

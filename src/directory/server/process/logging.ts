@@ -32,71 +32,96 @@ export interface ServerLogOptions {
   readonly sink?: LogSink;
 }
 
+type Fields = Readonly<Record<string, unknown>>;
+type Level = ServerLogOptions["level"] | "fatal";
+
 export function createServerLog(options: ServerLogOptions): ServerLog {
   const sink = options.sink ?? standardOutput(1);
   const logger = pino(
     {
       level: options.level,
       base: { server: options.serverName },
-      timestamp: pino.stdTimeFunctions.isoTime,
+      timestamp: () => `,"time":"${moment().iso}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
-    formattedSink(sink, options.format),
+    { write: (json) => writeLine(sink, json.trimEnd()) },
   );
-  return new PinoLog(logger, sink);
+  return new PinoLog(logger, sink, options.format);
 }
 
 class PinoLog implements ServerLog {
+  readonly dropsInfo: boolean;
   readonly #logger: pino.Logger;
   readonly #sink: LogSink;
+  readonly #format: ServerLogOptions["format"];
+  readonly #bindings: pino.Bindings;
 
-  constructor(logger: pino.Logger, sink: LogSink) {
+  constructor(logger: pino.Logger, sink: LogSink, format: ServerLogOptions["format"]) {
+    this.dropsInfo = !logger.isLevelEnabled("info");
     this.#logger = logger;
     this.#sink = sink;
+    this.#format = format;
+    this.#bindings = logger.bindings();
   }
 
-  debug(event: string, fields?: Readonly<Record<string, unknown>>): void {
-    if (this.#logger.isLevelEnabled("debug")) this.#logger.debug(record(event, fields));
+  debug(event: string, fields?: Fields): void {
+    this.#log("debug", event, fields);
   }
 
-  info(event: string, fields?: Readonly<Record<string, unknown>>): void {
-    this.#logger.info(record(event, fields));
+  info(event: string, fields?: Fields): void {
+    this.#log("info", event, fields);
   }
 
-  warn(event: string, fields?: Readonly<Record<string, unknown>>): void {
-    this.#logger.warn(record(event, fields));
+  warn(event: string, fields?: Fields): void {
+    this.#log("warn", event, fields);
   }
 
-  error(event: string, fields?: Readonly<Record<string, unknown>>): void {
-    this.#logger.error(record(event, fields));
+  error(event: string, fields?: Fields): void {
+    this.#log("error", event, fields);
   }
 
-  fatal(event: string, fields?: Readonly<Record<string, unknown>>): void {
-    // Pino flushes the stream after a line of this level.
-    this.#logger.fatal(record(event, fields));
+  fatal(event: string, fields?: Fields): void {
+    this.#log("fatal", event, fields);
+    this.#sink.flushSync();
   }
 
   component(name: string): ServerLog {
-    return new PinoLog(this.#logger.child({ component: name }), this.#sink);
+    return new PinoLog(this.#logger.child({ component: name }), this.#sink, this.#format);
   }
 
   drained(): Promise<void> {
     return this.#sink.drained();
   }
+
+  #log(level: Level, event: string, fields: Fields | undefined): void {
+    if (!this.#logger.isLevelEnabled(level)) return;
+    if (this.#format === "json") return this.#logger[level](withFields({ event }, fields));
+    const { iso: time, utcOffsetMinutes } = moment();
+    const { server, component } = this.#bindings as Partial<Fields>;
+    const record = withFields({ level, time, server, component, event }, fields);
+    writeLine(this.#sink, renderRecord(record, utcOffsetMinutes));
+  }
+}
+
+let lastMoment = { atMs: Number.NaN, iso: "", utcOffsetMinutes: 0 };
+
+/** A batch of changes logs many lines in one millisecond, and a date is slow to format. */
+function moment(): typeof lastMoment {
+  const atMs = Date.now();
+  if (atMs === lastMoment.atMs) return lastMoment;
+  const date = new Date(atMs);
+  lastMoment = { atMs, iso: date.toISOString(), utcOffsetMinutes: -date.getTimezoneOffset() };
+  return lastMoment;
 }
 
 /** Written by the logger itself; a field of the same name gets an underscore. */
 const OWN_KEYS: readonly string[] = ["level", "time", "server", "component", "event"];
 
-function record(
-  event: string,
-  fields: Readonly<Record<string, unknown>> | undefined,
-): Record<string, unknown> {
-  const out: Record<string, unknown> = { event };
-  for (const [key, value] of Object.entries(fields ?? {})) {
-    out[OWN_KEYS.includes(key) ? `${key}_` : key] = plain(value);
+function withFields(record: Record<string, unknown>, fields: Fields = {}): Fields {
+  for (const key of Object.keys(fields)) {
+    record[OWN_KEYS.includes(key) ? `${key}_` : key] = plain(fields[key]);
   }
-  return out;
+  return record;
 }
 
 /** What JSON cannot hold, in a form that a reader can use. */
@@ -105,23 +130,12 @@ function plain(value: unknown): unknown {
     const { name, message, stack, cause } = value;
     return { name, message, stack, ...(cause === undefined ? {} : { cause: plain(cause) }) };
   }
+  if (value instanceof Date) return value.toJSON();
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   return typeof value === "bigint" ? value.toString() : value;
 }
 
 /** JSON leaves DEL, C1 and bidi controls as they are, so both forms are escaped here. */
-function formattedSink(sink: LogSink, format: ServerLogOptions["format"]): LogSink {
-  return {
-    write: (line) => {
-      const text = format === "json" ? line.trimEnd() : prettyLine(line);
-      sink.write(`${printableLine(text)}\n`);
-    },
-    flushSync: () => sink.flushSync(),
-    drained: () => sink.drained(),
-  };
-}
-
-function prettyLine(json: string): string {
-  const minutes = -new Date().getTimezoneOffset();
-  return renderRecord(JSON.parse(json) as Record<string, unknown>, minutes);
+function writeLine(sink: LogSink, text: string): void {
+  sink.write(`${printableLine(text)}\n`);
 }

@@ -21,7 +21,7 @@ export function auditFields(
   const header = answer?.ok === true ? (answer.value as { header?: Header }).header : undefined;
   return {
     identity: caller && identityText(caller.identity),
-    ...(caller?.identity.subject !== undefined && { subject: caller.identity.subject }),
+    subject: caller?.identity.subject,
     remote: caller?.remote,
     method: path,
     result: answer?.ok === false ? answer.error.reason : "OK",
@@ -32,6 +32,7 @@ export function auditFields(
 
 /** Leaves out what is unset or false. Decoded requests are bounded in depth and in their texts. */
 function abridged(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) {
     const hex = Buffer.from(value.subarray(0, BYTES_SHOWN)).toString("hex");
     return `hex:${hex}${value.length > BYTES_SHOWN ? "..." : ""}`;
@@ -40,7 +41,13 @@ function abridged(value: unknown): unknown {
     const shown = value.slice(0, ITEMS_SHOWN).map(abridged);
     return value.length > ITEMS_SHOWN ? [...shown, `${value.length - ITEMS_SHOWN} more`] : shown;
   }
-  if (typeof value !== "object" || value === null) return value;
-  const set = Object.entries(value).filter(([, field]) => field !== undefined && field !== false);
-  return Object.fromEntries(set.map(([name, field]) => [name, abridged(field)]));
+  let set: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) {
+    const field = (value as Record<string, unknown>)[name];
+    if (field === undefined || field === false) continue;
+    // A label may have this name, which an assignment would take for the prototype.
+    if (name === "__proto__") set = { ...set, [name]: abridged(field) };
+    else set[name] = abridged(field);
+  }
+  return set;
 }

@@ -47,7 +47,9 @@ class Guard {
   }
 
   unary(row: Row, method: Unary<unknown, unknown>): Unary<unknown, unknown> {
-    const isLogged = (row.mutates || row.role === "admin") && !row.isRoutine;
+    const { logger } = this.#security;
+    const isChange = (row.mutates || row.role === "admin") && !row.isRoutine;
+    const isLogged = isChange && logger.dropsInfo !== true;
     return async (request, context) => {
       const startMs = systemClock.nowMs();
       const checked = this.#check(row, request, context);
@@ -55,7 +57,7 @@ class Guard {
       if (refused !== undefined) return failed(refused);
       const left = checked instanceof Promise ? shortened(context, startMs) : context;
       const answer = await method(request, left);
-      if (isLogged) this.#security.logger.info("audit", auditFields(row, context, request, answer));
+      if (isLogged) logger.info("audit", auditFields(row, context, request, answer));
       const keyspaces = context.caller?.identity.keyspaces;
       if (!answer.ok || keyspaces === undefined || row.limitTo === undefined) return answer;
       return ok(row.limitTo(answer.value, keyspaces));
