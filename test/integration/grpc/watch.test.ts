@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { InvariantError } from "../../../src/common/base/assert.ts";
 import { failed, ok, type Result } from "../../../src/common/base/result.ts";
 import type { Refusal, WatchFrame } from "../../../src/common/wire/api.ts";
@@ -235,4 +235,22 @@ test("a stream that was ended keeps its place while its reader takes nothing", a
   call.read();
   expect(await call.end()).toBe(GRPC_STATUS.UNAVAILABLE);
   await until(() => server.load().watches === 0);
+});
+
+test("a large frame that many watchers get is copied once, not once for each", async () => {
+  const frame = frameOf(7, 50_000);
+  const { channel } = await startHarness({
+    directory: {
+      async *watch(_request, { signal }) {
+        yield ok(frame);
+        await new Promise((resolve) => signal?.addEventListener("abort", resolve));
+      },
+    },
+  });
+  const copy = vi.spyOn(METHODS.directory.watch.encodeAnswer(frame), "copy");
+  const { directory } = channel().services;
+  const watchers = Array.from({ length: 5 }, () => directory.watch(WATCH, {}));
+  const numbers = watchers.map((frames) => nextNumber(frames[Symbol.asyncIterator]()));
+  expect(await Promise.all(numbers)).toEqual([7, 7, 7, 7, 7]);
+  expect(copy).toHaveBeenCalledTimes(1);
 });

@@ -22,6 +22,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 /** 24 days: the most whole days that fit into 2^31 ms. */
 const TIMEOUT_HOURS_MAX = 24 * 24;
+/** A smaller message is copied faster than it is remembered. */
+const SHARED_BYTES_MIN = 1_024;
+const FRAMED = new WeakMap<Buffer, Buffer>();
 
 /** The HTTP/2 server behind the connection injector that was made last. */
 export function http2ServerOf(server: Server): Http2Server {
@@ -33,6 +36,21 @@ export function http2ServerOf(server: Server): Http2Server {
 export function http2StreamOf(call: object): ServerHttp2Stream {
   const { call: base } = call as { call?: { stream?: ServerHttp2Stream } };
   return defined(base?.stream, "a grpc-js call keeps its HTTP/2 stream");
+}
+
+/**
+ * grpc-js copies each message behind its length, once for every stream. After this, the calls that
+ * are given the same large buffer share one copy, so that buffer must not change.
+ */
+export function shareFraming(call: object): void {
+  const { call: base } = call as { call: { serializeMessage?: (bytes: Buffer) => Buffer } };
+  const frame = defined(base.serializeMessage, "a grpc-js call frames its messages").bind(base);
+  base.serializeMessage = (bytes) => {
+    if (bytes.length < SHARED_BYTES_MIN) return frame(bytes);
+    const framed = FRAMED.get(bytes) ?? frame(bytes);
+    FRAMED.set(bytes, framed);
+    return framed;
+  };
 }
 
 /**

@@ -9,6 +9,7 @@ import { refusal } from "../../../../../common/wire/refusal.ts";
 import { refusalToStatus } from "../../../../../common/wire/status-details.ts";
 import type { Admission } from "../admission.ts";
 import { FramePump, type PumpOptions, type StreamRules } from "./frame-pump.ts";
+import { shareFraming } from "../http2-internals.ts";
 import { meterOf } from "../stream-meter.ts";
 
 /** Small frames may gather, and the stream never just ends. */
@@ -59,6 +60,7 @@ export function watchHandler(
       call.emit("error", refusalToStatus(request.error));
       return;
     }
+    shareFraming(call);
     const stream = new FramePump(
       {
         peer: call.getPeer(),
