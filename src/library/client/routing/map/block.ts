@@ -33,9 +33,11 @@ export function rowsToBlock(rows: readonly Row[]): Block {
 
 /** Views into the block, not copies. */
 export function blockToRows(block: Block): Row[] {
+  // Reading `buffer` is a call into the runtime.
+  const { buffer } = block;
   const rows: Row[] = [];
   for (let row = 0; row < rowCount(block); row++) {
-    rows.push({ key: keyAt(block, row), value: valueAt(block, row) });
+    rows.push({ key: keyAt(block, row, buffer), value: valueAt(block, row, buffer) });
   }
   return rows;
 }
@@ -44,14 +46,14 @@ export function rowCount(block: Block): number {
   return cellOffset(block, 0) / 4;
 }
 
-export function keyAt(block: Block, row: number): Bytes {
+export function keyAt(block: Block, row: number, buffer: ArrayBufferLike = block.buffer): Bytes {
   const cell = cellOffset(block, row);
-  return new Uint8Array(block.buffer, cell + 2, block.getUint16(cell, true));
+  return new Uint8Array(buffer, cell + 2, block.getUint16(cell, true));
 }
 
-export function valueAt(block: Block, row: number): Bytes {
+export function valueAt(block: Block, row: number, buffer: ArrayBufferLike = block.buffer): Bytes {
   const start = valueOffset(block, row);
-  return new Uint8Array(block.buffer, start, valueEnd(block, row) - start);
+  return new Uint8Array(buffer, start, valueEnd(block, row) - start);
 }
 
 export function hasValue(block: Block, row: number): boolean {

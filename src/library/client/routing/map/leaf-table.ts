@@ -11,7 +11,7 @@ import { commonLength, headOf, HeadTable } from "./heads.ts";
 import type { CachedRoute, Legend } from "./packed-route.ts";
 import { Slots } from "./slots.ts";
 
-/** When the bounds of a leaf change, all heads of its shelf are worked out anew. */
+/** When a shelf's keys get another beginning in common, all its heads are worked out anew. */
 const SHELF_LEAVES_MAX = 256;
 const SHELF_LEAVES_MIN = 64;
 const SPREAD_ARGUMENTS_MAX = 10_000;
@@ -84,13 +84,16 @@ export class LeafTable {
     while (end < shelves && isSmall()) end++;
     const starts = this.#shelfStarts(root.nextAt(first), root.nextAt(end));
     const isRecut = starts.length > 1 || end - first > 1;
-    const endLeaf = root.nextAt(end);
+    const [endLeaf, skippedBefore] = [root.nextAt(end), root.skippedAt(first)];
     root.splice(first, end - first, starts.length);
     starts.forEach((start, at) => {
       const next = starts[at + 1] ?? endLeaf;
       root.setLink(first + at, start, this.#commonBytes(start, next));
-      for (let leaf = start; leaf < next; leaf++) {
-        this.#shelved.setHead(leaf, headOf(this.#firstKey(leaf), root.skippedAt(first + at)));
+      const skipped = root.skippedAt(first + at);
+      const areOthersKept = !isRecut && skipped === skippedBefore;
+      const [low, high] = areOthersKept ? [from, from + count + growth] : [start, next];
+      for (let leaf = low; leaf < high; leaf++) {
+        this.#shelved.setHead(leaf, headOf(this.#firstKey(leaf), skipped));
       }
     });
     if (isRecut) this.#writeRootHeads();
@@ -100,8 +103,12 @@ export class LeafTable {
   #shelfStarts(from: number, end: number): number[] {
     const innerFrom = Math.max(from, 1);
     const innerEnd = Math.min(end, this.#leaves.length - 1);
-    const inner = Array.from({ length: innerEnd - innerFrom }, (_, at) => innerFrom + at);
-    const starts = evenParts(inner, SHELF_LEAVES_MAX).map(([start]) => start as number);
+    const leaves = innerEnd - innerFrom;
+    const length = Math.ceil(leaves / SHELF_LEAVES_MAX);
+    const starts = Array.from(
+      { length },
+      (_, at) => innerFrom + Math.floor((at * leaves) / length),
+    );
     return [...new Set([from, ...starts, ...(innerEnd < end ? [innerEnd] : [])])];
   }
 

@@ -38,11 +38,12 @@ export class Slots {
     const [slot, skipped] = [nextOf(link), skippedOf(link)];
     assert(rows <= SLOT_ROWS, "a leaf fits a slot");
     const slab = this.#slabs[slot >> SLAB_BITS] as DataView;
+    const { buffer } = leaf;
     for (let row = 0; row < SLOT_ROWS; row++) {
       const at = offsetOf(slot) + ROW_BYTES * row;
-      slab.setFloat64(at, row < rows ? headOf(keyAt(leaf, row), skipped) : Infinity, true);
+      slab.setFloat64(at, row < rows ? headOf(keyAt(leaf, row, buffer), skipped) : Infinity, true);
       if (row >= rows) continue;
-      const [epoch = 0, node = SEE_LEAF] = ownerOfValue(valueAt(leaf, row)) ?? [];
+      const [epoch = 0, node = SEE_LEAF] = ownerOfValue(valueAt(leaf, row, buffer)) ?? [];
       const fits = epoch < EPOCH_END && node < SEE_LEAF;
       slab.setUint32(at + LOW_AT, epoch, true);
       slab.setUint32(at + HIGH_AT, fits ? ((epoch / 2 ** 32) << NODE_BITS) | node : SEE_LEAF, true);
