@@ -280,6 +280,31 @@ test("changes that weigh too much are cut short: that answer extends nothing (la
   expect(joining).toMatchObject({ answers: [{ kind: "extended", changes: [{ revision: 5 }] }] });
 });
 
+test.each([
+  { grants: 32, listed: 34 },
+  { grants: 2_000, listed: 3 },
+])("a bulk of grants is told by its last, among all other changes: %o", async (sizes) => {
+  const world = new BatcherBench();
+  const read = new Set<number>();
+  const kinds = ["expired", ...Array<"granted">(sizes.grants).fill("granted"), "released"] as const;
+  world.changes = kinds.map((kind, at) => ({
+    revision: at as Revision,
+    kind,
+    get range() {
+      read.add(at);
+      return rangeWith({});
+    },
+  }));
+  const seen = world.renew("a");
+  await world.clock.settle();
+  const answer = seen.value?.kind === "answered" ? seen.value.answers[0] : undefined;
+  if (answer?.kind !== "extended") throw new Error("it is extended");
+  const revisions = answer.changes.map(({ revision }) => revision);
+  expect(revisions).toHaveLength(sizes.listed);
+  expect([revisions[0], ...revisions.slice(-2)]).toEqual([0, sizes.grants, sizes.grants + 1]);
+  expect(read.size).toBe(sizes.listed);
+});
+
 test("a failure is that of every renewal in the batch, as certain as it was", async () => {
   const world = new BatcherBench();
   world.fail = { kind: "failed", outcome: "unknown", reason: "deadlineExceeded" };

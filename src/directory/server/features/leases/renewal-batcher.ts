@@ -48,6 +48,8 @@ const PAIR_BYTES_MAX = 16;
 
 /** Records of changes in one answer, about: below what peers accept as a forwarded result. */
 const CHANGES_BYTES_MAX = 512 * 1024;
+/** More grants than this are a bulk, whose records the node reads once, from its watch. */
+const LISTED_GRANTS_MAX = 32;
 /** The lease terms in those answers, about: the two together fit a forwarded result. */
 const TERMS_BYTES_MAX = 384 * 1024;
 
@@ -278,9 +280,9 @@ export class RenewalBatcher {
 }
 
 /**
- * An answer whose changes weigh too much keeps only the last of its grants, which no renewal
- * extends. If that is not enough, it extends nothing: the owner refreshes its view to this revision
- * and renews again (law 8). Otherwise it would never get an answer at all.
+ * An answer with many grants, or whose changes weigh too much, keeps only the last of its grants,
+ * which no renewal extends. If that is not enough, it extends nothing: the owner refreshes its view
+ * to this revision and renews again (law 8). Otherwise it would never get an answer at all.
  */
 function boundChanges(
   answers: readonly RenewalAnswer[],
@@ -290,8 +292,9 @@ function boundChanges(
   return answers.map((answer) => {
     if (answer.kind !== "extended") return answer;
     const all = answer.changes;
-    const last = all.findLast(({ kind }) => kind === "granted");
-    const fits = changesBytes(all) <= room;
+    const grants = all.filter(({ kind }) => kind === "granted");
+    const last = grants.at(-1);
+    const fits = grants.length <= LISTED_GRANTS_MAX && changesBytes(all) <= room;
     const changes = fits ? all : all.filter((one) => one.kind !== "granted" || one === last);
     const bytes = changesBytes(changes);
     if (bytes > room) return { kind: "viewTooOld", floor: revision };
