@@ -243,9 +243,16 @@ function* storedImports(
 ): Generator<StoredImport> {
   for (const [{ draft: _, ...fields }, rows] of imports) {
     yield { kind: "import", ...fields };
+    const { listed, statuses } = rows;
     for (let at = 0; at < rows.length; at++) {
-      const range = defined(rows.at(at), "it is in the list");
-      yield { kind: "row", rangeId: range.rangeId, startKey: range.startKey, assignment: range };
+      const row = listed.rows[at] as number;
+      const assignment = defined(statuses[at], "it is in the list");
+      yield {
+        kind: "row",
+        rangeId: listed.keys.id(row),
+        startKey: listed.keys.key(row),
+        assignment,
+      };
     }
   }
 }

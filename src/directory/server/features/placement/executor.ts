@@ -123,7 +123,7 @@ function batches<T extends Step>(
 /** The step is the first of its batch. */
 function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): ShardCommand {
   const expected = (rangeId: string) => {
-    const { descriptorRevision, epoch } = slotOf(shard, rangeId).record;
+    const { descriptorRevision, epoch } = slotOf(shard, rangeId).status;
     return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
   };
   const range = expected(step.rangeId);
