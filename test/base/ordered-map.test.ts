@@ -49,6 +49,18 @@ function expectSameAround(map: OrderedMap<number, number>, model: Model, key: nu
   expect(above).toEqual(model.entries(key + 1).slice(0, 3));
 }
 
+test("a value is replaced only where it is expected, and not in an open view", () => {
+  const map = numberMap<number, string>();
+  for (let key = 0; key < 600; key++) map.set(key, `old ${key}`);
+  const view = map.freeze();
+  map.replace(300, "old 300", "new");
+  map.replace(301, "old 302", "of another key");
+  map.replace(700, "old 599", "of no key");
+  expect(map.toValues().slice(300, 303)).toEqual(["new", "old 301", "old 302"]);
+  expect(map.last()).toEqual([599, "old 599"]);
+  expect([...view.entries()][300]).toEqual([300, "old 300"]);
+});
+
 test("any series of insertions and removals agrees with a sorted list", () => {
   const step = fc.record({ key: fc.integer({ min: -50, max: 50 }), isSet: fc.boolean() });
   fc.assert(

@@ -81,7 +81,18 @@ export function bytesToUtf8(bytes: Bytes): string | undefined {
 
 const HEX_PAIRS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
+const HEX_UNITS = Array.from("0123456789abcdef", (digit) => digit.charCodeAt(0));
+
 export function bytesToHex(bytes: Bytes): string {
+  if (bytes.length <= 64) {
+    // A string that is made in one step need not be flattened when it is read.
+    const units = unitListOf(2 * bytes.length);
+    for (let at = 0; at < bytes.length; at++) {
+      units[2 * at] = HEX_UNITS[(bytes[at] as number) >> 4] as number;
+      units[2 * at + 1] = HEX_UNITS[(bytes[at] as number) & 15] as number;
+    }
+    return String.fromCharCode(...units);
+  }
   let hex = "";
   for (const byte of bytes) hex += HEX_PAIRS[byte] as string;
   return hex;
@@ -125,9 +136,13 @@ const recentTexts: string[] = Array.from({ length: 4_096 }, () => "");
 /** By length: a list to spread, which makes a string in one step. */
 const unitLists: number[][] = [];
 
+function unitListOf(length: number): number[] {
+  return (unitLists[length] ??= Array.from({ length }, () => 0));
+}
+
 /** A short part of the bytes as text; undefined: it is not all ASCII. */
 export function shortAscii(bytes: Bytes, start: number, end: number): string | undefined {
-  const units = (unitLists[end - start] ??= Array.from({ length: end - start }, () => 0));
+  const units = unitListOf(end - start);
   let hash = 0;
   for (let at = 0; at < units.length; at++) {
     const unit = bytes[start + at] as number;

@@ -83,6 +83,18 @@ export class OrderedMap<K, V> {
     if (chunk.keys.length > CHUNK_ENTRIES_MAX) this.#splitChunk(chunkIndex);
   }
 
+  /** As `set`, but only if the key has the expected value, which no other key may have. */
+  replace(key: K, expected: V, value: V): void {
+    const chunkIndex = this.#chunkFor(key);
+    const { keys, values } = this.#chunks[chunkIndex] as Chunk<K, V>;
+    // Comparing pointers reads no key.
+    const at = values.indexOf(expected);
+    if (at < 0 || (keys[at] !== key && this.#compare(keys[at] as K, key) !== 0)) return;
+    const chunk = this.#chunkToChange(chunkIndex);
+    chunk.keys[at] = key;
+    chunk.values[at] = value;
+  }
+
   /** Removes; answers whether the key was there. */
   delete(key: K): boolean {
     const chunkIndex = this.#chunkFor(key);

@@ -228,9 +228,8 @@ export class GroupSeat {
     this.#with.emit({ kind: "reshaped", before: rangesOf(before), after: rangesOf(after) });
   }
 
-  #eventRange({ epoch, record }: Hold): EventRange {
-    const { keyspace, rangeId, span } = record.descriptor;
-    const { epochFloor } = record;
+  #eventRange({ epoch, keyspace, rangeId, span, template }: Hold): EventRange {
+    const { epochFloor } = template;
     const range = { group: this.keeper.group, keyspace, rangeId, span, epoch };
     return epochFloor === undefined ? range : { ...range, epochFloor };
   }

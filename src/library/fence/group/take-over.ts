@@ -105,9 +105,9 @@ export class TakeOver {
   }
 
   /** What is wrong with this node's memory of a range; undefined: nothing. */
-  #flawOf({ epoch, isKept, record }: Hold): string | undefined {
+  #flawOf(hold: Hold): string | undefined {
     const { copies, epochs, owner } = this.#with;
-    const { keyspace, rangeId, span } = record.descriptor;
+    const { epoch, isKept, keyspace, rangeId, span } = hold;
     const highest = epochs.highWater(keyspace, span);
     if (highest > epoch) {
       return (
@@ -117,7 +117,8 @@ export class TakeOver {
         "if it was restored, restore it again with a higher --generation"
       );
     }
-    if (isKept || record.mustHoldEpoch === 0) return undefined;
+    if (isKept || hold.template.mustHoldEpoch === 0) return undefined;
+    const { record } = hold;
     const lowest = copies?.provenEpoch?.(record) ?? epochs.lowWater(keyspace, span);
     if (lowest >= record.mustHoldEpoch) return undefined;
     const known = lowest === 0 ? "does not know all of it" : `knows it up to epoch ${lowest} only`;
@@ -170,7 +171,7 @@ export class TakeOver {
     });
     if (stopped.aborted || ranges.length === 0) return true;
     try {
-      const hasReplicas = due.some(({ descriptor }) => descriptor.replicas.length > 1);
+      const hasReplicas = due.some(({ template }) => template.descriptor.replicas.length > 1);
       if (hasReplicas) await copies?.announce(group);
       if (copies?.prepare)
         await copies.prepare(

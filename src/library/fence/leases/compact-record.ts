@@ -72,12 +72,16 @@ export class RecordCompactor {
 
 /** Fields are compared by identity. A record with replicas never shares a template. */
 function fitsTemplate(record: RangeRecord, template: RangeRecord): boolean {
-  const isShared = (field: string): boolean =>
-    OWN_FIELDS.has(field) || Reflect.get(record, field) === Reflect.get(template, field);
   return (
     record.descriptor.group === template.descriptor.group &&
     record.descriptor.replicas.length + template.descriptor.replicas.length === 0 &&
-    Object.keys(record).every(isShared) &&
-    Object.keys(template).every(isShared)
+    hasFieldsOf(record, template) &&
+    hasFieldsOf(template, record)
   );
+}
+
+function hasFieldsOf(record: RangeRecord, other: RangeRecord): boolean {
+  let field: keyof RangeRecord;
+  for (field in other) if (other[field] !== record[field] && !OWN_FIELDS.has(field)) return false;
+  return true;
 }

@@ -56,7 +56,7 @@ export class KeeperFamily {
     const moved = from.holds.within(keyspace, span, SLICE).map((before) => {
       const record = { ...before.record, descriptor: { ...before.descriptor, group } };
       const lease = to.holds.leaseWith(before.lease);
-      const hold = before.with({ ...to.holds.compact(record, before), lease });
+      const hold = before.with(lease, to.holds.compact(record, before));
       from.holds.delete(hold.rangeId);
       to.holds.put(hold);
       return hold;

@@ -138,10 +138,15 @@ export class HoldTable {
     const { keyspace, rangeId, span } = hold;
     const { byKey } = this.#ofKeyspace(keyspace);
     const known = this.get(rangeId);
-    const isUpdate = known !== undefined && bytesEqual(known.span.startKey, span.startKey);
-    if (!isUpdate) this.delete(rangeId);
+    const isUpdate =
+      known !== undefined &&
+      (known.span === span || bytesEqual(known.span.startKey, span.startKey));
     // A newer range may have taken this start key from a hold that is about to end.
-    if (!isUpdate || byKey.get(span.startKey) === known) byKey.set(span.startKey, hold);
+    if (isUpdate) byKey.replace(span.startKey, known, hold);
+    else {
+      this.delete(rangeId);
+      byKey.set(span.startKey, hold);
+    }
     this.#index(rangeId, isUpdate ? known : undefined, hold);
   }
 
@@ -258,7 +263,7 @@ export class HoldTable {
   #move(rangeIds: Iterable<string>, lease: SharedLease): void {
     for (const rangeId of rangeIds) {
       const hold = this.get(rangeId);
-      if (hold !== undefined) this.put(hold.with({ lease }));
+      if (hold !== undefined) this.put(hold.with(lease));
     }
   }
 

@@ -67,7 +67,8 @@ export interface HoldState {
   readonly isKept: boolean;
 }
 
-const SHARED_STATES = new Map<string, HoldState>();
+/** By kind, and then by the four flags as bits. */
+const SHARED_STATES = new Map<HoldKind, HoldState[]>();
 const GRANTED: HoldState = {
   kind: "granted",
   accepted: false,
@@ -82,8 +83,6 @@ const GRANTED: HoldState = {
 export type HoldRun = Pick<Hold, "number" | "unbrokenSince"> & {
   readonly work?: HoldWork | undefined;
 };
-
-type HoldChanges = CompactRecord & Pick<Hold, "lease" | "state">;
 
 /**
  * One version of a hold, which never changes: `with` makes the next one. Each field costs eight
@@ -104,11 +103,17 @@ export class Hold implements CompactRecord {
   readonly unbrokenSince: number;
   /** Changes in place, and only belongs to the newest version of this hold. */
   readonly lease: SharedLease;
-  readonly state: HoldState = GRANTED;
+  readonly state: HoldState;
   #work: HoldWork | undefined;
 
-  /** Makes the hold of a range that has just been seen as ours. */
-  constructor(record: CompactRecord, run: HoldRun, lease: SharedLease, entry: object | undefined) {
+  /** Without a state, it is the hold of a range that has just been seen as ours. */
+  constructor(
+    record: CompactRecord,
+    run: HoldRun,
+    lease: SharedLease,
+    entry: object | undefined,
+    state: HoldState = GRANTED,
+  ) {
     this.rangeId = record.rangeId;
     this.span = record.span;
     this.epoch = record.epoch;
@@ -120,6 +125,7 @@ export class Hold implements CompactRecord {
     this.#work = run.work;
     this.unbrokenSince = run.unbrokenSince;
     this.lease = lease;
+    this.state = state;
   }
 
   /** The newest record seen under this epoch. A read may make a new object. */
@@ -167,25 +173,28 @@ export class Hold implements CompactRecord {
     return this.state.isKept;
   }
 
-  /** Makes the next version. After a lapse, pass a new `run`, so that requests are counted anew. */
-  with(changes: Partial<HoldChanges>, run?: HoldRun): Hold {
-    const { entry, lease, number, state, unbrokenSince } = this;
-    const next = new Hold(this, run ?? { number, unbrokenSince, work: this.#work }, lease, entry);
-    return Object.assign(next, { state }, changes);
+  /** Makes the next version, with another lease and perhaps another record. */
+  with(lease: SharedLease, record: CompactRecord = this): Hold {
+    return new Hold(record, this.#run(), lease, this.entry, this.state);
   }
 
-  withState(changes: Partial<HoldState>, run?: HoldRun): Hold {
-    return this.with({ state: shared({ ...this.state, ...changes }) }, run);
+  /** The same with another state. After a lapse, pass a new `run`, so that requests count anew. */
+  withState(changes: Partial<HoldState>, run: HoldRun = this.#run()): Hold {
+    return new Hold(this, run, this.lease, this.entry, shared({ ...this.state, ...changes }));
+  }
+
+  #run(): HoldRun {
+    return { number: this.number, unbrokenSince: this.unbrokenSince, work: this.#work };
   }
 }
 
 function shared(state: HoldState): HoldState {
   if (state.handOver !== undefined || state.handOversOver > 0) return state;
   const { accepted, isGivenUp, isKept, isUntrusted, kind } = state;
-  const name = `${kind} ${accepted} ${isGivenUp} ${isUntrusted} ${isKept}`;
-  const known = SHARED_STATES.get(name);
-  if (known === undefined) SHARED_STATES.set(name, state);
-  return known ?? state;
+  let states = SHARED_STATES.get(kind);
+  if (states === undefined) SHARED_STATES.set(kind, (states = []));
+  const flags = (accepted ? 1 : 0) + (isGivenUp ? 2 : 0) + (isUntrusted ? 4 : 0) + (isKept ? 8 : 0);
+  return (states[flags] ??= state);
 }
 
 export type AskedHold = Hold & { readonly handOver: AskedHandOver };

@@ -285,7 +285,7 @@ export class LeaseKeeper {
       const terms = changedTerms(hold.lease, hold.record, record, shownAt);
       const lease = terms === undefined ? hold.lease : this.#holds.leaseWith(terms);
       const compact = this.#holds.compact(record, hold);
-      const updated = this.#noteAsked(hold.with({ ...compact, lease }), record, asOf);
+      const updated = this.#noteAsked(hold.with(lease, compact), record, asOf);
       if (shownFrom(record) > hold.descriptorRevision)
         this.#events.push({ kind: "updated", hold: updated });
       return;
