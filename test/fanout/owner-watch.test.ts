@@ -3,10 +3,16 @@
  */
 
 import { expect, test } from "vitest";
+import type { Revision } from "../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { matchesRecord, type WatchFilter } from "../../src/directory/fanout/filter.ts";
+import { OwnerIndex } from "../../src/directory/fanout/owner-index.ts";
 import { WatchCursor } from "../../src/directory/fanout/watch-cursor.ts";
-import type { Owner, RangeRecord } from "../../src/directory/machine/shard/types.ts";
+import {
+  ListChanges,
+  type ListedRows,
+} from "../../src/directory/machine/shard/ranges/store/range-list.ts";
+import type { Owner, RangeRecord, RangeStatus } from "../../src/directory/machine/shard/types.ts";
 import { there } from "../there.ts";
 import { ShardRun } from "./shard-run.ts";
 
@@ -38,7 +44,7 @@ function follow(run: ShardRun, { incarnation, nodeId }: Owner, causes: Set<strin
     everyRevision: true,
   });
   return () => {
-    const frame = cursor.next();
+    const frame = cursor.passOthers() ? undefined : cursor.next();
     const changes = frame?.kind === "changes" ? frame.revisions.flatMap((one) => one.changes) : [];
     for (const { after, before, cause } of changes) {
       causes.add(cause);
@@ -66,4 +72,50 @@ test("over random lives of a shard", () => {
     }
   }
   expect([...causes]).toEqual(expect.arrayContaining(["granted", "expired", "successorSet"]));
+});
+
+test("the index names each entry of an owner while a short history turns over", () => {
+  const run = new ShardRun(3, { changesMax: 20, revisionsMax: 8 });
+  const index = OwnerIndex.of(run.history);
+  let foundCount = 0;
+  for (let entry = 0; entry < 300; entry++) {
+    run.step();
+    if (entry % 3 > 0) continue;
+    const { floor } = run.history;
+    const expected = new Map<string, Set<Revision>>();
+    for (const { events, revision } of run.history.after(floor)) {
+      const records = events
+        .flatMap(({ changes }) => [...changes])
+        .flatMap((one) => [one.before, one.after]);
+      for (const { nodeId } of records.flatMap((one) => one?.owner ?? []))
+        expected.set(nodeId, (expected.get(nodeId) ?? new Set<Revision>()).add(revision));
+    }
+    for (const [nodeId, revisions] of expected) {
+      const found = [...index.after(nodeId, floor)].map(({ revision }) => revision);
+      expect(found).toEqual(expect.arrayContaining([...revisions]));
+      foundCount += found.length;
+    }
+  }
+  expect(foundCount).toBeGreaterThan(100);
+});
+
+test("many owners find their parts of one large event without each reading all of it", () => {
+  const [ownerCount, length] = [100, 1_000];
+  const statuses = (shift: number): RangeStatus[] =>
+    Array.from({ length }, (_, at) => {
+      return { owner: { nodeId: `n${(at + shift) % ownerCount}` } } as RangeStatus;
+    });
+  const keys = { id: String, key: () => WHOLE_SPAN.startKey };
+  const rows = Int32Array.from({ length }, (_, at) => at);
+  const listed = { keys, rows, ends: rows.map(() => -1) } as unknown as ListedRows;
+  const changes = new ListChanges(listed, { before: statuses(1), after: statuses(0) });
+  let looks = 0;
+  for (let node = 0; node < ownerCount; node++) {
+    const id = `n${node}`;
+    const own = changes.select(WHOLE_SPAN, ({ owner }) => (looks++, owner?.nodeId === id), id);
+    const isOwn = (at: number): boolean =>
+      at % ownerCount === node || (at + 1) % ownerCount === node;
+    expect([...own].map(({ after }) => Number(after?.rangeId))).toEqual([...rows].filter(isOwn));
+  }
+  expect(looks).toBeLessThan(25 * length);
 });

@@ -78,7 +78,13 @@ export function candidates<R>(
   { changes, keyspaceId }: ShardEvent<R>,
 ): Iterable<RecordChange<R>> {
   if ((filter.keyspaceId ?? keyspaceId) !== keyspaceId) return [];
-  return changes.select?.(filter.span, (parties) => matchesParties(filter, parties)) ?? changes;
+  const isWanted = (parties: Parties): boolean => matchesParties(filter, parties);
+  return changes.select?.(filter.span, isWanted, ownerIdOf(filter)) ?? changes;
+}
+
+/** The node, if the filter matches only what it owns. */
+export function ownerIdOf({ nodeId, ownerIncarnation }: WatchFilter): string | undefined {
+  return ownerIncarnation === undefined ? undefined : nodeId;
 }
 
 /** The records that match, in order of keyspace and key. Ranges are listed by their start keys. */

@@ -13,10 +13,12 @@ import {
   candidates,
   matchesChange,
   matchesRecord,
+  ownerIdOf,
   type Watched,
   type WatchFilter,
 } from "./filter.ts";
-import type { EventHistory } from "./history.ts";
+import type { EventHistory, RevisionEvents } from "./history.ts";
+import { OwnerIndex } from "./owner-index.ts";
 
 export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
   readonly cause: EventCause;
@@ -159,6 +161,23 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     return this.#nextChanges(position, horizon);
   }
 
+  /** Moves an owner's watch to the end of the history and returns true, if that skips nothing. */
+  passOthers(): boolean {
+    const [{ filter, history }, { position }] = [this.#options, this];
+    const ownerId = ownerIdOf(filter);
+    if (ownerId === undefined || position === undefined || position < history.floor) return false;
+    if (OwnerIndex.of(history).hasAfter(ownerId, position)) return false;
+    this.#position = Math.max(position, history.revision) as Revision;
+    return true;
+  }
+
+  #entriesAfter(position: Revision): Iterable<RevisionEvents<R>> {
+    const { filter, history } = this.#options;
+    const ownerId = ownerIdOf(filter);
+    if (ownerId === undefined) return history.after(position);
+    return OwnerIndex.of(history).after(ownerId, position);
+  }
+
   /** Says how far the watch is; only when next() has just answered undefined. */
   progress(): Extract<CursorFrame<R>, { readonly kind: "progress" }> {
     assert(!this.isBehind, "progress is told when everything before it was sent");
@@ -188,7 +207,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     const { everyRevision, history, filter, frameBytesMax } = this.#options;
     const revisions: ChangedRevision<R>[] = [];
     let room = frameBytesMax;
-    for (const { revision, events } of history.after(position)) {
+    for (const { revision, events } of this.#entriesAfter(position)) {
       if (revision > horizon && (revisions[0]?.revision ?? Infinity) <= horizon) break;
       const changes: CausedChange<R>[] = [];
       for (const change of matchingChanges(filter, events)) {

@@ -28,6 +28,8 @@ export interface AppliedEntry<Answer, Event> {
   readonly events: readonly Event[];
   /** The storage node whose session got its addresses by this entry, if there is one. */
   readonly addressedNodeId?: string | undefined;
+  /** The storage nodes that this entry asks for a readiness report. */
+  readonly summonedNodeIds?: readonly string[] | undefined;
 }
 
 /** A machine's state fixed at one revision, given out piece by piece while entries are applied. */

@@ -1,21 +1,29 @@
 /**
  * A storage node's copy of the keyspace records, which it needs to hash keys. A keyspace can be
- * created, or deleted and created again with another hash function, while the node runs. So the
- * copy is read again after each grant, before the range is served. Grants share one read.
+ * created, or deleted and created again with another hash function, while the node runs. So a
+ * keyspace's record is read again after each grant, before the range is served. Grants share one
+ * read.
  */
 
 import { asCoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
+import { ITEMS_MAX } from "../../common/wire/limits.ts";
 import type { Host } from "../host.ts";
 import { keyspacesByName } from "../client/shards/keyspace-list.ts";
+
+/** All records are read when the copy has doubled and grown by so many, to drop deleted ones. */
+const GROWTH_MIN = 16;
 
 export class KnownKeyspaces {
   readonly #host: Host;
   readonly #stopped: AbortSignal;
   /** A worker needs `partitions`, which only the shards know. */
   readonly #withCounts: boolean;
-  #records: ReadonlyMap<string, KeyspaceRecord>;
+  #records: Map<string, KeyspaceRecord>;
+  #sizeMax: number;
+  /** What the queued read is for. */
+  #wanted: Set<string> | "all" = new Set();
   #lastRead: Promise<void> = Promise.resolve();
   /** `#lastRead` has not been sent yet, so it will reflect whatever is known now. */
   #isQueued = false;
@@ -28,7 +36,8 @@ export class KnownKeyspaces {
   ) {
     this.#withCounts = withCounts;
     this.#host = host;
-    this.#records = records;
+    this.#records = new Map(records);
+    this.#sizeMax = 2 * records.size + GROWTH_MIN;
     this.#stopped = stopped;
   }
 
@@ -36,13 +45,18 @@ export class KnownKeyspaces {
     return this.#records.get(name);
   }
 
-  /** Queues a read, unless one is queued already. */
-  refresh(): void {
+  /** Queues a read of one keyspace or of all, or adds to the one that is queued already. */
+  refresh(name?: string): void {
+    if (name === undefined) this.#wanted = "all";
+    else if (this.#wanted !== "all") this.#wanted.add(name);
     if (this.#isQueued) return;
     this.#isQueued = true;
     this.#lastRead = this.#lastRead.then(() => {
-      this.#isQueued = false;
-      return this.#read();
+      const wanted = this.#wanted;
+      [this.#isQueued, this.#wanted] = [false, new Set()];
+      const isAll =
+        wanted === "all" || wanted.size > ITEMS_MAX || this.#records.size > this.#sizeMax;
+      return this.#read(isAll ? undefined : [...wanted]);
     });
   }
 
@@ -68,14 +82,17 @@ export class KnownKeyspaces {
     return { ...record, partitions: known.partitions, uncounted: known.uncounted };
   }
 
-  async #read(): Promise<void> {
+  async #read(names: readonly string[] | undefined): Promise<void> {
     const { client } = this.#host;
     const signal = this.#stopped;
     const retry = new Retry(DELAYS.reread, this.#host, signal);
     while (!signal.aborted) {
       try {
-        const read = await keyspacesByName(client, { signal, withCounts: this.#withCounts });
-        this.#records = new Map([...read].map(([name, one]) => [name, this.#withPartitions(one)]));
+        const read = await keyspacesByName(client, { names, signal, withCounts: this.#withCounts });
+        for (const name of names ?? this.#records.keys())
+          if (!read.has(name)) this.#records.delete(name);
+        for (const [name, one] of read) this.#records.set(name, this.#withPartitions(one));
+        if (names === undefined) this.#sizeMax = 2 * read.size + GROWTH_MIN;
         return;
       } catch (error) {
         const { retryAfterMs } = asCoordinationError(error).refusal;

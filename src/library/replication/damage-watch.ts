@@ -4,6 +4,7 @@
  */
 
 import { LOST_DATA } from "../../common/base/cluster-version.ts";
+import { WHOLE_SPAN } from "../../common/base/span.ts";
 import { exchange } from "./exchange.ts";
 import { isComplete } from "./holdings/holding.ts";
 import type { Serving } from "./serving.ts";
@@ -25,6 +26,7 @@ export class DamageWatch {
 
   look(): void {
     if (this.#isBusy || this.#with.tail?.store.damage === undefined) return;
+    if (this.loss === undefined && this.#isSound()) return;
     this.#isBusy = true;
     void Promise.allSettled([...this.#asOwner(), ...this.#asReplica()]).then(
       () => (this.#isBusy = false),
@@ -40,6 +42,14 @@ export class DamageWatch {
     this.#warnedOf = what;
     const outlook = "its copies are rebuilt from in-sync ones where there are any; check the disk";
     warn(new Error(`the node's store is damaged (${what}); ${outlook}`));
+  }
+
+  /** Costs as much as there are namespaces, so that a sound store's ranges are never visited. */
+  #isSound(): boolean {
+    const { holdings, owned } = this.#with;
+    return [...holdings.namespaces(), ...owned.namespaces()].every(
+      (namespace) => damageIn(this.#with, { namespace, span: WHOLE_SPAN }) === undefined,
+    );
   }
 
   *#asOwner(): Generator<Promise<unknown> | undefined> {

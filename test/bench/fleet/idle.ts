@@ -1,6 +1,6 @@
 /**
- * The CPU time of idle clusters, over the same seconds: first of empty servers beside etcd, and then
- * of two clusters with real nodes, which have the same ranges in many keyspaces and in few.
+ * The CPU time of idle clusters, over the same seconds: first of empty servers beside etcd, and
+ * then of two clusters with real nodes, which have the same ranges in many keyspaces and in few.
  */
 
 import { partitionBounds } from "../../../src/common/keys/partitions.ts";

@@ -4,10 +4,10 @@ import { SCENARIOS } from "../../bench/options.ts";
 import { leftOutOf } from "../../chaos/host/instruments.ts";
 import { expectMeasured } from "./measured.ts";
 
-const SLOW = SCENARIOS.filter(({ name }) =>
-  /^(shards|fleet|idle|sidecar|service-.*|gray-failures|balance|deploy|replicated-.*|rolling-restart)$/.test(
-    name,
-  ),
+const SLOW = SCENARIOS.filter(
+  ({ name }) =>
+    /^(shards|fleet|idle|sidecar|gray-failures|balance|deploy|rolling-restart)$/.test(name) ||
+    /^(service|replicated)-/.test(name),
 );
 
 test("every scenario is measured without a failed call, and nothing is left behind", async () => {

@@ -1,5 +1,5 @@
 // Stores that report damage, and stores that have been emptied. test/level damages real files.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import type { DataRange, StoreDamage } from "../../../src/index.ts";
@@ -168,4 +168,14 @@ test("an emptied store is still known at a later start, until its loss is accept
   expect(await world.append("apple", "new")).toBe("new");
   await restartOn(world, blank);
   expect((await world.read("apple")).value).toBe("new");
+});
+
+test("a sound store is asked about its keyspaces, and not about each range", async () => {
+  const splitAt = Array.from({ length: 30 }, (_, at) => `k${10 + at}`);
+  const { store, world } = await started("abc", { ...THREE, splitAt });
+  await world.pass(5_000);
+  const asked = vi.spyOn(store("b").damage, "in");
+  await world.pass(11_000);
+  expect(asked).toHaveBeenCalled();
+  expect(asked.mock.calls.length).toBeLessThan(10);
 });

@@ -31,7 +31,7 @@ function busyServer(frameBytesMax?: number) {
     soon: (run) => clock.soon(run),
   });
   const history = new EventHistory<Watched>({ start: 1 as Revision, ...HISTORY });
-  const built = { records: 0 };
+  const built = { records: 0, looks: 0 };
   const group = 1 as GroupId;
   const feed: Feed<Watched> = {
     group,
@@ -40,7 +40,8 @@ function busyServer(frameBytesMax?: number) {
     currentAtMs: () => clock.nowMs(),
     onNews: (run) => beats.listen(run),
     onProgress: (run) => beats.listen(run),
-    horizon: () => beats.horizon(history.revision),
+    horizon: () => (built.looks++, beats.horizon(history.revision)),
+    summonedRevision: () => 1 as Revision,
     reach: () => Promise.resolve(undefined),
     records: () => [],
     isDeleted: () => false,
@@ -59,14 +60,15 @@ function busyServer(frameBytesMax?: number) {
     cutOffMs: 60_000,
     drain: new Drain(new AbortController().signal),
   });
-  const change = (): Revision => {
-    const after = { ...WHOLE_SPAN, keyspaceId: 1, rangeId: "1.1.0" } as Watched;
+  const change = (): Revision => grant(undefined);
+  const grant = (owner: object | undefined): Revision => {
+    const after = { ...WHOLE_SPAN, keyspaceId: 1, rangeId: "1.1.0", owner } as Watched;
     const changes = [{ before: undefined, after }];
     history.add((history.revision + 1) as Revision, [{ cause: "granted", keyspaceId: 1, changes }]);
     beats.tell();
     return history.revision;
   };
-  return { built, change, clock, watch };
+  return { built, change, clock, grant, watch };
 }
 
 test.each([
@@ -113,4 +115,25 @@ test("watchers that have fallen behind together share their coalesced frame", as
     });
   }
   expect(built.records).toBe(1);
+});
+
+test("a node's watch is woken by its own grants, and not by those of the others", async () => {
+  const { built, clock, grant, watch } = busyServer();
+  const told = Array.from({ length: WATCHERS }, (): Revision[] => []);
+  const read = async (revisions: Revision[], at: number): Promise<void> => {
+    for await (const frame of watch(watchRequest({ nodeId: `n${at}`, ownerIncarnation: 1 }), {})) {
+      if (frame.ok && frame.value.kind === "changes") revisions.push(frame.value.header.revision);
+    }
+  };
+  for (const [at, revisions] of told.entries()) void read(revisions, at);
+  await clock.advance(100);
+  built.looks = 0;
+  const granted: Revision[][] = [];
+  for (const at of told.keys()) {
+    granted.push([grant({ nodeId: `n${at}`, incarnation: 1 })]);
+    await clock.advance(2);
+  }
+  await clock.advance(400);
+  expect(told).toEqual(granted);
+  expect(built.looks).toBeLessThanOrEqual(4 * WATCHERS);
 });

@@ -35,12 +35,14 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         unready: few(fc.record({ ...held, why: name, isSlow: flag })),
         handOvers: few(fc.record({ askId: count, state })),
         serviceFault: fc.option(fc.record({ why: name, isCrash: flag }), { nil: undefined }),
+        mayRest: fc.option(fc.constant(true), { nil: undefined }),
       }),
       answer: fc.record({
         header,
         isLeader: flag,
         nextReportMs: fc.nat(),
         asks: few(fc.record({ ...held, askId: count, isOptional: flag })),
+        restMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
       }),
     },
     reportLoad: {

@@ -76,6 +76,7 @@ export function watchPair({ nameOrNone, span, header, range, owner, addresses, r
       continues: fc.boolean(),
     }),
     fc.record({ ...frameHead, kind: fc.constant("progress" as const) }),
+    fc.record({ ...frameHead, kind: fc.constant("progress" as const), summonedRevision: revision }),
     fc.record({
       ...frameHead,
       kind: fc.constant("progress" as const),

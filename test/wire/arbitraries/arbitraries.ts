@@ -481,6 +481,7 @@ export const SAMPLES: Samples = {
         ...page,
         allowPartial: flag,
         skipCounts: flag,
+        names: fc.tuple(name),
         checkNames: fc.tuple(name),
       }),
       answer: fc.record({

@@ -316,6 +316,8 @@ export interface ListKeyspacesRequest extends PageRequest, PartialRequest {
   readonly skipCounts?: boolean | undefined;
   /** Asks which of these names are gone. Routers and servers before 0.4.0 ignore it. */
   readonly checkNames?: readonly string[] | undefined;
+  /** Only these are wanted, at most 1,000. Routers and older servers list the others too. */
+  readonly names?: readonly string[] | undefined;
 }
 
 export interface ListKeyspacesAnswer extends PartialAnswer {
@@ -332,7 +334,7 @@ export interface ListKeyspacesAnswer extends PartialAnswer {
   readonly deletedWithoutData?: readonly string[] | undefined;
 }
 
-const checkedNames = optional(list(name, { max: ITEMS_MAX }));
+const someNames = optional(list(name, { max: ITEMS_MAX }));
 
 export const listKeyspaces: Rpc<
   "keyspaces",
@@ -355,7 +357,8 @@ export const listKeyspaces: Rpc<
     ...pageFields,
     allowPartial: flag,
     skipCounts: flag,
-    checkNames: checkedNames,
+    names: someNames,
+    checkNames: someNames,
   }),
   answer: message({
     header,
@@ -364,8 +367,8 @@ export const listKeyspaces: Rpc<
     staleness,
     shardGroups: optional(numbers({ min: 1 })),
     unavailableGroups,
-    missingNames: checkedNames,
-    deletedWithoutData: checkedNames,
+    missingNames: someNames,
+    deletedWithoutData: someNames,
   }),
   masks: "keyspaces",
   complete: pageRequest,

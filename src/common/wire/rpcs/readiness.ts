@@ -8,7 +8,7 @@ import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { optional } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
-import { bool, boolOrTrue, enumOf, text, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner } from "./common.ts";
 
@@ -48,6 +48,8 @@ export interface ReportReadinessRequest {
   readonly unready: readonly UnreadyRange[];
   readonly handOvers: readonly HandOverProgress[];
   readonly serviceFault?: ServiceFault | undefined;
+  /** The node expects no change, and would hear a summons on its watch. */
+  readonly mayRest?: boolean | undefined;
 }
 
 export interface HandOverAsk {
@@ -64,6 +66,8 @@ export interface ReportReadinessAnswer {
   readonly nextReportMs: number;
   /** All standing asks of the node. Only the leader's list means anything. */
   readonly asks: readonly HandOverAsk[];
+  /** The next report can wait so long, unless something changes or the node is summoned. */
+  readonly restMs?: number | undefined;
 }
 
 const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
@@ -101,11 +105,13 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
         { max: ITEMS_MAX },
       ),
       serviceFault: optional(message({ why: text({ max: WHY_CHARS_MAX }), isCrash: bool })),
+      mayRest: flag,
     }),
     answer: message({
       header,
       isLeader: bool,
       nextReportMs: uint32(),
       asks: list(message({ askId: uint64(), ...range, isOptional: bool }), { max: ITEMS_MAX }),
+      restMs: optional(uint32()),
     }),
   });

@@ -106,6 +106,8 @@ export type WatchFrame = {
   readonly moreAddresses?: true;
   /** Since the last token. A snapshot in a watch that names a group lists all so far. */
   readonly handedOn?: readonly HandedOn[];
+  /** On progress with `ownerIncarnation`: when the node was last asked for a readiness report. */
+  readonly summonedRevision?: Revision | undefined;
 } & (
   | ({ readonly kind: "snapshot" } & Snapshot)
   | ({ readonly kind: "changes" } & Changes)
@@ -171,6 +173,7 @@ interface FrameFields {
   readonly addresses: readonly NodeAddresses[] | undefined;
   readonly moreAddresses: boolean | undefined;
   readonly handedOn: readonly HandedOn[] | undefined;
+  readonly summonedRevision: Revision | undefined;
 }
 
 const handedOn: Codec<HandedOn> = message({
@@ -191,6 +194,7 @@ const frameFields: Codec<FrameFields> = message({
   addresses: optional(list(message({ owner, addresses, revision: uint64({ min: 1 }) }))),
   moreAddresses: flag,
   handedOn: optional(list(handedOn)),
+  summonedRevision: optional(uint64()),
 });
 
 export const watchFrame: Codec<WatchFrame> = mapped(
@@ -202,6 +206,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
       ...(fields.addresses && { addresses: fields.addresses }),
       ...(fields.moreAddresses && { moreAddresses: fields.moreAddresses }),
       ...(fields.handedOn && { handedOn: fields.handedOn }),
+      ...(fields.summonedRevision && { summonedRevision: fields.summonedRevision }),
     };
     if (fields.snapshot) return { ...common, kind: "snapshot", ...fields.snapshot };
     if (fields.changes) return { ...common, kind: "changes", ...fields.changes };
@@ -216,6 +221,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
     addresses: frame.addresses,
     moreAddresses: frame.moreAddresses,
     handedOn: frame.handedOn,
+    summonedRevision: frame.summonedRevision,
   }),
 );
 

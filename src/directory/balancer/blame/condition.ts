@@ -62,6 +62,11 @@ export class Condition {
     return { ...facts, state: "ready", room: isPaced ? room : Infinity };
   }
 
+  /** No range is failing or on its way to being ready. */
+  get isSettled(): boolean {
+    return this.failing.size + this.#pace.backlog + this.#preparingCount === 0;
+  }
+
   /** How long the ranges that the node had before its first report took to prepare is not known. */
   restartPace(): void {
     this.#pace.restart();
@@ -172,8 +177,7 @@ export class Condition {
   reviewTrial(unseenMs: number, nowMs: number): void {
     const trial = this.sickness?.trial;
     if (trial === undefined) return;
-    const isReady = this.failing.size + this.#pace.backlog + this.#preparingCount === 0;
-    trial.readyAtMs = isReady ? (trial.readyAtMs ?? nowMs) : undefined;
+    trial.readyAtMs = this.isSettled ? (trial.readyAtMs ?? nowMs) : undefined;
     if (nowMs - (trial.readyAtMs ?? nowMs) >= unseenMs + TUNING.provenMs) this.sickness = undefined;
   }
 

@@ -43,6 +43,8 @@ interface Process {
   /** By keyspace id. */
   readonly conditions: Map<number, Condition>;
   lastReport?: { readonly sequence: number; readonly atMs: number };
+  /** No report is expected before this time. */
+  restsUntilMs?: number | undefined;
   fault?: (ServiceFault & { readonly sinceMs: number }) | undefined;
 }
 
@@ -50,9 +52,13 @@ export class Readiness {
   /** By node id. */
   readonly processes: Map<string, Process> = new Map();
   asks: Asks = new Asks(0);
+  /** The resting nodes that are wanted, and that no entry has summoned yet. */
+  readonly toSummon: Set<string> = new Set();
   readonly #onNews: (hasAnswers: boolean) => void;
   #term: number | undefined;
   #ledSinceMs = 0;
+  /** A range has begun to fail, and only later reports show who could take it. */
+  #alertUntilMs = -Infinity;
 
   /** `onNews` is called when a report calls for a new plan. */
   constructor(onNews: (hasAnswers: boolean) => void) {
@@ -63,6 +69,7 @@ export class Readiness {
   noteTerm(source: Source, term: number | undefined): void {
     if (term === this.#term) return;
     [this.#term, this.#ledSinceMs, this.asks] = [term, source.nowMs, new Asks(term ?? 0)];
+    this.toSummon.clear();
     for (const nodeId of this.processes.keys()) {
       if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
     }
@@ -103,10 +110,35 @@ export class Readiness {
   #unheardMs({ nowMs, observations, shard }: Source, nodeId: string): number {
     const session = shard.sessions.get(nodeId);
     const upMs = session ? observations.ageMs(session.openedRevision, nowMs) : Infinity;
-    return Math.min(
-      upMs,
-      nowMs - (this.processes.get(nodeId)?.lastReport?.atMs ?? this.#ledSinceMs),
-    );
+    const process = this.processes.get(nodeId);
+    const heardMs = process?.restsUntilMs ?? process?.lastReport?.atMs ?? this.#ledSinceMs;
+    return Math.min(upMs, nowMs - heardMs);
+  }
+
+  /** Returns how long the node may go without a report; undefined: more reports are needed. */
+  grantRest({ nowMs }: Source, nodeId: string): number | undefined {
+    const process = this.processes.get(nodeId);
+    if (process === undefined || nowMs < this.#alertUntilMs) return undefined;
+    for (const condition of process.conditions.values()) if (!condition.isSettled) return undefined;
+    process.restsUntilMs = nowMs + TUNING.restMs;
+    return TUNING.restMs;
+  }
+
+  /** Ends the node's rest, if it has one. Its silence counts from now. */
+  summon(nodeId: string, nowMs: number): void {
+    const process = this.processes.get(nodeId);
+    if (process?.restsUntilMs === undefined || process.restsUntilMs <= nowMs) return;
+    process.restsUntilMs = nowMs;
+    this.toSummon.add(nodeId);
+  }
+
+  #alert({ failing }: Condition, nowMs: number): void {
+    const beforeMs = this.#alertUntilMs;
+    for (const { sinceMs } of failing.values())
+      this.#alertUntilMs = Math.max(this.#alertUntilMs, sinceMs + TUNING.spreadMs);
+    // A failure that has returned counts from earlier, so its alert may already be over.
+    if (nowMs < beforeMs || this.#alertUntilMs === beforeMs) return;
+    for (const nodeId of this.processes.keys()) this.summon(nodeId, nowMs);
   }
 
   /** `isCutShort`: the report names as many unready ranges as it may, so there can be more. */
@@ -118,6 +150,7 @@ export class Readiness {
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
     process.lastReport = { sequence: report.sequence, atMs: nowMs };
+    process.restsUntilMs = undefined;
     const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     const unready = report.unready.map((one) => ({
       one: { ...one, why: forTerminals(one.why) },
@@ -143,8 +176,9 @@ export class Readiness {
       condition.noteReport(own, [...failing.values()], isCutShort, nowMs);
       if (process.fault?.isCrash === true) condition.noteServiceCrash();
       if (isFirst) condition.restartPace();
+      this.#alert(condition, nowMs);
     }
-    const hasAnswers = this.asks.noteReport(report, nowMs);
+    const hasAnswers = this.asks.noteReport(report, nowMs) || this.toSummon.size > 0;
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
   }
 

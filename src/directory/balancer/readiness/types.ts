@@ -109,6 +109,8 @@ export const READINESS_TUNING = {
   /** The delay before a hand-over that was put off is asked for again, which doubles. */
   putOffMs: 2_000,
   putOffMsMax: 30_000,
+  /** A node with nothing to report may be silent for so long, unless it is summoned. */
+  restMs: 60_000,
 } as const;
 
 /** After so long without a report, the leader stops waiting for a node's answers. */
@@ -117,8 +119,8 @@ export function muteAfterMs(nodeCount: number): number {
 }
 
 /**
- * The interval of a node's routine reports, and so the longest that it takes to hear of a first
- * ask. It keeps a shard at 200 reports a second.
+ * The interval of the reports of a node that does not rest, and so the longest that it takes to
+ * hear of a first ask. It keeps a shard at 200 reports a second.
  */
 export function reportEveryMs(nodeCount: number): number {
   return Math.max(500, 5 * nodeCount);

@@ -44,11 +44,18 @@ export interface RecordChanges<R = RangeRecord> extends Iterable<RecordChange<R>
   readonly nodeIds?: ReadonlySet<string> | undefined;
   /** If given: how the ranges were before, for readers that need no ids and keys. */
   readonly statusesBefore?: readonly RangeStatus[] | undefined;
-  /** If given: the changes in a span with a wanted record, found without making the others. */
-  select?(span: Span, isWanted: (parties: Parties) => boolean): Iterable<RecordChange<R>>;
+  /**
+   * If given: the changes in a span with a wanted record, found without making the others. With
+   * `ownerId`, the caller wants only records that this node owns.
+   */
+  select?(span: Span, isWanted: IsWanted, ownerId?: string): Iterable<RecordChange<R>>;
+  /** If given: the owners before and after, found without making records. */
+  ownerIds?(): Iterable<string>;
   /** If given: visits the ranges as they were before, without making their records. */
   eachBefore?(visit: VisitBefore): void;
 }
+
+export type IsWanted = (parties: Parties) => boolean;
 
 export type VisitBefore = (id: SplitId, before: Pick<RangeRecord, "owner" | "epoch">) => void;
 

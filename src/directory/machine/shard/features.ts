@@ -25,6 +25,7 @@ import { NODE_REMOVAL } from "./sessions/node-removal.ts";
 import { REBINDING } from "./sessions/rebinding.ts";
 import { RENEWALS } from "./sessions/renewals.ts";
 import { SESSIONS } from "./sessions/sessions.ts";
+import { SUMMONS } from "./sessions/summons.ts";
 import { UNUSED_NODES } from "./sessions/unused-nodes.ts";
 import type { EntryScope, ShardFeature, ShardState } from "./state.ts";
 import { SPLIT } from "./split/feature.ts";
@@ -38,6 +39,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   renewals: RENEWALS,
   nodeRemoval: NODE_REMOVAL,
   closing: CLOSING,
+  summons: SUMMONS,
   unusedNodes: UNUSED_NODES,
   rebinding: REBINDING,
   leases: LEASES,

@@ -74,7 +74,8 @@ export class ShardMachine
       reviewMoves(state, scope);
     }
     recordEntry(state, scope, dueCount, request);
-    return { revision, answer, events: scope.events, addressedNodeId: scope.addressedNodeId };
+    const { addressedNodeId, events, summonedNodeIds } = scope;
+    return { revision, answer, events, addressedNodeId, summonedNodeIds };
   }
 
   beginGeneration(generation: number, reset: ShardReset): void {

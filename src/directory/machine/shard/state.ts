@@ -209,6 +209,7 @@ export class EntryScope {
   readonly events: ShardEvent[] = [];
   /** Whose session got its addresses. */
   addressedNodeId: string | undefined;
+  summonedNodeIds: readonly string[] | undefined;
   /** Of what it has granted so far; for look-ups. */
   grants: Map<Standing, GrantReminder> | undefined;
   /** In a packed entry: the request behind each event, at the event's position. */

@@ -26,6 +26,7 @@ import type { Header, Refusal } from "../../../common/wire/api.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import type { OwnershipCounts } from "./ownership-counts.ts";
 import type { AddressLog } from "./address-log.ts";
+import type { SummonsLog } from "./summons-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import type { HeldShard, ShardHolders } from "./holders.ts";
 import type { ShardMapSource } from "./shard-map.ts";
@@ -43,6 +44,7 @@ export interface ShardGroup {
   readonly state: ShardState;
   readonly history: EventHistory;
   readonly addresses: AddressLog;
+  readonly summons: SummonsLog;
   readonly counts: OwnershipCounts;
   /**
    * Calls back soon after what changed a range or an address, an installed snapshot included, once

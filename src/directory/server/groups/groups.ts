@@ -45,6 +45,7 @@ import { StampingMachine } from "./stamping-machine.ts";
 import { ReplicaLifecycle } from "./replica-lifecycle.ts";
 import { ShardMapSource } from "./shard-map.ts";
 import { ShardSet } from "./shard-set.ts";
+import { SummonsLog } from "./summons-log.ts";
 import { ShardHolders } from "./holders.ts";
 
 /** What bounds raft's use of memory and network; each is explained in raft/types.ts. */
@@ -225,6 +226,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     const owner = { nodeId, incarnation: session.incarnation };
     addresses.put({ owner, addresses: session.addresses, revision: machine.revision });
   };
+  const summons = new SummonsLog(machine.revision);
   let isInbound = false;
   const counts = new OwnershipCounts();
   const access = startReplica(shared, loaded, machine, {
@@ -232,7 +234,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     packer: shardPacker(() => shared.rootMachine.state.version),
     elsewhere: () =>
       isElsewhere(groups, group) ? { leader: groups.holders.leaderOf(group) } : undefined,
-    onApplied: ({ revision, events, addressedNodeId, answer }) => {
+    onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
       if (events.length > 0) counts.note(events);
@@ -241,8 +243,9 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);
       isInbound = inbound !== undefined;
       const isFence = handedOn.at(-1)?.revision === revision;
+      const isSummons = summons.noteEntry({ answer, revision, summonedNodeIds }, sessions);
       // Renewals and other entries without events are no news to anybody.
-      if (events.length > 0 || addressedNodeId !== undefined || isFence) news.tell();
+      if (events.length > 0 || addressedNodeId !== undefined || isFence || isSummons) news.tell();
       progress.tell();
     },
     onReplaced: () => {
@@ -251,6 +254,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       if (isInbound) history.add(machine.revision, []);
       else history.reset(machine.revision);
       for (const nodeId of machine.state.sessions.keys()) noteAddresses(nodeId);
+      summons.noteAll(machine.revision);
       news.tell();
       progress.tell();
     },
@@ -262,6 +266,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     },
     history,
     addresses,
+    summons,
     counts,
     onNews: (run) => news.listen(run),
     horizon: () => news.horizon(history.revision),

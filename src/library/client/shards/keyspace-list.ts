@@ -7,16 +7,23 @@ import type { CallOptions } from "../calls/call.ts";
 import type { Client } from "../client.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
 
-/** Only `withCounts` asks the shards, and a dead one leaves its keyspaces uncounted (law 41). */
+interface ListOptions extends CallOptions {
+  /** Only this asks the shards, and a dead one leaves its keyspaces uncounted (law 41). */
+  readonly withCounts?: boolean;
+  /** The others are not needed, though the answer may have them. */
+  readonly names?: readonly string[] | undefined;
+}
+
 export async function keyspacesByName(
   client: Client,
-  { withCounts = false, ...options }: CallOptions & { readonly withCounts?: boolean } = {},
+  { names, withCounts = false, ...options }: ListOptions = {},
 ): Promise<ReadonlyMap<string, KeyspaceRecord>> {
   const records = new Map<string, KeyspaceRecord>();
   const detail = withCounts ? { allowPartial: true } : { skipCounts: true };
+  const wanted = names && { names };
   let pageToken = "";
   do {
-    const page = await client.keyspaces.listKeyspaces({ pageToken, ...detail }, options);
+    const page = await client.keyspaces.listKeyspaces({ pageToken, ...detail, ...wanted }, options);
     for (const record of page.keyspaces) records.set(record.name, record);
     pageToken = page.nextPageToken;
   } while (pageToken !== "");

@@ -21,6 +21,7 @@ import type { EventRange } from "../seat-events.ts";
 import { GivingUp } from "./giving-up.ts";
 import { type GroupSteps, nextTurn, refusedHere } from "./group-context.ts";
 import { type HandOverContext, HandOvers } from "./hand-over.ts";
+import { Summons } from "./summons.ts";
 import { TakeOver } from "./take-over.ts";
 import { WatchRepair } from "./watch-repair.ts";
 import { Wishes, type WishesContext } from "./wishes.ts";
@@ -31,6 +32,7 @@ export class GroupSeat {
   readonly keeper: LeaseKeeper;
   readonly session: GroupSession;
   readonly repair: WatchRepair;
+  readonly summons: Summons;
   readonly #with: GroupSeatContext;
   readonly #steps: GroupSteps = {
     step: (input, heardMs) => this.#step(input, heardMs),
@@ -56,6 +58,7 @@ export class GroupSeat {
     this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
     this.keeper.family.newEntry = context.users?.ranges.newEntry;
     this.repair = new WatchRepair(context, this.keeper);
+    this.summons = new Summons(context.clock);
     this.session = new GroupSession(context, this.keeper, this.#steps, this.repair);
     this.#takeOver = new TakeOver(context, this.keeper, this.#steps);
     this.#handOvers = new HandOvers(context, this.keeper, this.#steps);
@@ -72,7 +75,7 @@ export class GroupSeat {
     await Promise.all([
       this.session.run(this.#parent?.session),
       ...parts.map((part) => part.run()),
-      this.#with.users?.report(this.#with, this.keeper),
+      this.#with.users?.report(this.#with, this.keeper, this.summons),
     ]);
   }
 
@@ -102,6 +105,7 @@ export class GroupSeat {
       this.onTime();
     }
     this.repair.onFrame(frame);
+    this.summons.onFrame(frame);
     this.session.onView();
     // A range whose successor was taken back has missed some renewals, so that the next one could
     // come after its deadline.

@@ -8,6 +8,7 @@ import type { Hold } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { LeaseEvent } from "../leases/lease-steps.ts";
 import type { GroupContext } from "./group-context.ts";
+import type { Summons } from "./summons.ts";
 
 /** How far the application has got with a range that is being handed over. */
 export interface HandOverProgress {
@@ -37,7 +38,7 @@ export interface RangeUsers {
   /** Ranges that other nodes would take are waiting for their turn to be flushed. */
   readonly isFlushing: boolean;
   /** Reports the node's readiness to one group until `context.stopped`. */
-  report(context: GroupContext, keeper: LeaseKeeper): Promise<void>;
+  report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void>;
   /** The application has released the range, or the range fails its health check. */
   isUnusable(rangeId: string): boolean;
   /** Is awaited before a leaving seat releases the ranges that no other node has taken. */

@@ -1,58 +1,82 @@
 /**
  * Sends a node's load to the leader of each shard. Reports are best effort: one that fails is
- * dropped silently, as all are by a cluster that is too old for them.
+ * dropped silently, as all are by a cluster that is too old for them. A node without load sends
+ * few, once the leader's window holds nothing else (decision 0090).
  */
 
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../common/base/usage.ts";
 import { sleep } from "../../client/wait.ts";
 import type { Owner, ReportLoadRequest } from "../../../common/wire/api.ts";
+import type { Summons } from "../group/summons.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
 import type { SeatOptions } from "../seat-options.ts";
 import type { LoadMeter } from "./load-meter.ts";
 
 const DEADLINE_MS = 2_000;
+/** So many empty reports fill the leader's window of a minute. */
+const EMPTY_REPORTS = 12;
+/** The leader forgets a node after that minute, so one of these reports may be lost. */
+const RESTING_EVERY_MS = 25_000;
+
+/** The reports to one shard. */
+interface Line {
+  rangesWanted: number;
+  /** The end of the time that the last report covered. */
+  sinceMs: number;
+  /** How many in a row the leader has taken that were empty. */
+  emptyCount: number;
+  /** The summons that was known at the last one. A new leader makes another. */
+  summoned: number | undefined;
+}
 
 export async function reportLoads(
   { client, clock, maxRequestsPerSecond = 0, measures, timers }: SeatOptions,
   parts: {
     readonly meter: LoadMeter;
-    readonly groups: readonly GuardedGroup[];
+    readonly groups: readonly (GuardedGroup & { readonly summons: Summons })[];
     readonly owner: Owner;
     readonly stopped: AbortSignal;
   },
 ): Promise<void> {
   const { groups, meter, owner, stopped: signal } = parts;
-  const wantedByGroup = new Map<number, number>();
-  const send = async (report: ReportLoadRequest): Promise<void> => {
+  const lines = new WeakMap<object, Line>();
+  const send = async (line: Line, report: ReportLoadRequest, emptyCount: number): Promise<void> => {
     const options = { deadlineMs: DEADLINE_MS, signal };
+    line.emptyCount = 0;
     let answer = await client.ownership.reportLoad(report, options);
     // A follower's answer has told the client who leads.
     if (!answer.isLeader) answer = await client.ownership.reportLoad(report, options);
-    wantedByGroup.set(report.group, Math.min(REPORT_RANGES_MAX, answer.rangesWanted ?? Infinity));
+    if (answer.isLeader) line.emptyCount = emptyCount;
+    line.rangesWanted = Math.min(REPORT_RANGES_MAX, answer.rangesWanted ?? Infinity);
     for (const rangeId of answer.middlesWanted ?? []) measures?.onMiddleWanted(rangeId);
   };
-  let sinceMs = clock.nowMs();
+  let nowMs: number = clock.nowMs();
   for (let sequence = 1; ; sequence++) {
     await sleep(timers, REPORT_EVERY_MS, signal);
     if (signal.aborted) return;
-    const elapsedMs = Math.round(clock.nowMs() - sinceMs);
-    sinceMs = clock.nowMs();
+    const first = { rangesWanted: REPORT_RANGES_MAX, sinceMs: nowMs, emptyCount: 0 };
+    nowMs = clock.nowMs();
     const taking = meter.take(groups);
     let slice = taking.next();
     for (; slice.done !== true; slice = taking.next()) await sleep(timers, 0, signal);
     const measured = slice.value;
     const { nodeRequests } = measured;
-    const common = { owner, sequence, elapsedMs, nodeRequests, maxRequestsPerSecond };
+    const measuresBytes = measures && true;
+    const common = { owner, sequence, nodeRequests, maxRequestsPerSecond, measuresBytes };
+    const sent = groups.flatMap(({ keeper: { group }, summons }) => {
+      const line = lines.get(summons) ?? { ...first, summoned: undefined };
+      lines.set(summons, line);
+      const listing = measured.listing(group, line.rangesWanted);
+      const isEmpty = nodeRequests + listing.ranges.length + (listing.rests?.length ?? 0) === 0;
+      const elapsedMs = Math.round(nowMs - line.sinceMs);
+      const isSameLeader = summons.revision !== undefined && summons.revision === line.summoned;
+      const isKnown = isSameLeader && line.emptyCount >= EMPTY_REPORTS;
+      if (isEmpty && isKnown && elapsedMs < RESTING_EVERY_MS) return [];
+      [line.sinceMs, line.summoned] = [nowMs, summons.revision];
+      const report = { ...common, group, elapsedMs, ...listing };
+      return send(line, report, isEmpty ? line.emptyCount + 1 : 0);
+    });
     // A shard that does not answer must not delay the next report to the others.
-    void Promise.allSettled(
-      groups.map(({ keeper: { group } }) =>
-        send({
-          ...common,
-          group,
-          measuresBytes: measures && true,
-          ...measured.listing(group, wantedByGroup.get(group) ?? REPORT_RANGES_MAX),
-        }),
-      ),
-    ).then(() => measures?.onReported());
+    void Promise.allSettled(sent).then(() => measures?.onReported());
   }
 }

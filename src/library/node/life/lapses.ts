@@ -48,6 +48,11 @@ export class Lapses {
     return late !== undefined && late.toMs - late.fromMs >= RUN_SHARE * leaseMs;
   }
 
+  /** Whether late answers have followed a lapse, so that the node is or may soon be lapsing. */
+  isLate(group: GroupId): boolean {
+    return [...this.#lapses.values()].some((one) => one.group === group && one.late !== undefined);
+  }
+
   #onRenewed(group: GroupId, nowMs: number, tookMs = 0): void {
     for (const [key, lapse] of this.#lapses) {
       if (nowMs - lapse.atMs > MEMORY_MS) this.#lapses.delete(key);

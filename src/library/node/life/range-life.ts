@@ -7,6 +7,7 @@ import type { Bytes } from "../../../common/base/bytes.ts";
 import { onAbort, sleep } from "../../client/wait.ts";
 import { type GroupContext, nextTurn } from "../../fence/group/group-context.ts";
 import type { RangeUsers } from "../../fence/group/range-users.ts";
+import type { Summons } from "../../fence/group/summons.ts";
 import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
 import { isHolding } from "../../fence/leases/hold.ts";
 import type { LeaseKeeper } from "../../fence/leases/lease.ts";
@@ -84,12 +85,13 @@ export class RangeLife implements RangeUsers {
 
   onEvent(event: SeatEvent): void {
     this.#lapses.onEvent(event);
+    for (const reports of this.#reports) reports.onEvent(event);
     if (event.kind === "stopped") this.ranges.stop();
     this.queue.wake();
   }
 
-  async report(context: GroupContext, keeper: LeaseKeeper): Promise<void> {
-    const sources = { faults: this.faults, lapses: this.#lapses, ranges: this.ranges };
+  async report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void> {
+    const sources = { faults: this.faults, lapses: this.#lapses, ranges: this.ranges, summons };
     const reports = new ReadinessReports(context, keeper, sources);
     this.#reports = [...this.#reports, reports];
     await reports.run();

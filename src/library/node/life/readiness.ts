@@ -2,14 +2,16 @@
  * A node's conversation with the leader of one shard (laws 39 and 40). Each report says which
  * ranges the node cannot serve and how far its hand-overs have got, and each answer lists the
  * hand-overs that the planner asks for. Both hold the whole state, so a lost message or a new
- * leader is harmless.
+ * leader is harmless. A node with nothing to say rests until it is summoned (decision 0090).
  */
 
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { GroupContext } from "../../fence/group/group-context.ts";
+import type { Summons } from "../../fence/group/summons.ts";
 import type { LeaseKeeper } from "../../fence/leases/lease.ts";
+import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../common/wire/api.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
@@ -23,6 +25,8 @@ const LAPSING_LIMITS = { deadlineMs: 12_000, attemptMs: 12_000 };
 const HEARD_RETRY_MS_MAX = 500;
 /** Changes that come together share a report. */
 const GAP_MS = 10;
+/** A change that is not urgent ends a rest after this time. */
+const CHANGE_MS = 500;
 const LEAVING_MS = 50;
 /** An ask that has gone may have become a grant, which the watch has yet to show. */
 const CALL_OFF_MS = 1_000;
@@ -41,6 +45,7 @@ interface Sources {
   readonly ranges: RangeTable;
   readonly lapses: Lapses;
   readonly faults: ServiceFaults;
+  readonly summons: Summons;
 }
 
 export class ReadinessReports {
@@ -52,12 +57,22 @@ export class ReadinessReports {
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
+  readonly #summons: Summons;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
   readonly #asks = new Map<number, HandOver | undefined>();
   #sequence = 0;
+  /** Something urgent has happened since the last report was made. */
+  #isWoken = false;
+  /** When anything first happened since then. */
+  #changedAtMs = Infinity;
+  /** The summons that was known then. */
+  #obeyed: number | undefined;
 
-  constructor(context: GroupContext, keeper: LeaseKeeper, { faults, lapses, ranges }: Sources) {
+  constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
+    const { faults, lapses, ranges, summons } = sources;
+    this.#summons = summons;
+    summons.onChange = () => this.#waker.wake();
     this.#faults = faults;
     this.#lapses = lapses;
     this.#with = context;
@@ -65,7 +80,21 @@ export class ReadinessReports {
     this.#ranges = ranges;
   }
 
-  readonly wake = (): void => this.#waker.wake();
+  readonly wake = (): void => {
+    this.#isWoken = true;
+    this.#waker.wake();
+  };
+
+  /** Every event about this shard may change the report, except for a renewal in good time. */
+  onEvent(event: SeatEvent): void {
+    const { clock, group } = this.#with;
+    if (this.#changedAtMs < Infinity) return;
+    const subject = event.kind === "reshaped" ? event.after[0] : event;
+    if (subject === undefined || !("group" in subject) || subject.group !== group) return;
+    if (event.kind === "renewed" && !this.#lapses.isLate(group)) return;
+    this.#changedAtMs = clock.nowMs();
+    this.#waker.wake();
+  }
 
   /** Runs until the seat stops. */
   async run(): Promise<void> {
@@ -87,20 +116,38 @@ export class ReadinessReports {
       // Counting must not take a noticeable share of the time of a node with very many ranges.
       const gapMs = (this.#asks.size > 0 ? 0 : GAP_MS) + this.#ranges.unsettled.size / 100;
       if (gapMs >= 1) await sleep(timers, Math.min(gapMs, answer.nextReportMs), stopped);
-      await this.#waker.pause(timers, this.isLeaving ? LEAVING_MS : answer.nextReportMs, stopped);
+      await this.#untilDue(answer);
+    }
+  }
+
+  async #untilDue({ header, nextReportMs, restMs = 0 }: ReportReadinessAnswer): Promise<void> {
+    const { clock, stopped, timers } = this.#with;
+    const [startMs, summons] = [clock.nowMs(), this.#summons];
+    const routineMs = startMs + (this.isLeaving ? LEAVING_MS : nextReportMs);
+    while (!stopped.aborted && !this.#isWoken) {
+      const isSummoned = (summons.revision ?? 0) > header.revision;
+      // A deposed leader may go on answering from before the summons, and must not be flooded.
+      if (isSummoned && summons.revision !== this.#obeyed) return;
+      const ends = [startMs + restMs, summons.knownUntilMs, this.#changedAtMs + CHANGE_MS];
+      const leftMs = Math.max(routineMs, isSummoned ? 0 : Math.min(...ends)) - clock.nowMs();
+      if (leftMs < 1) return;
+      await this.#waker.pause(timers, leftMs, stopped);
     }
   }
 
   async #send(): Promise<ReportReadinessAnswer | undefined> {
     const { client, group, owner, stopped: signal } = this.#with;
     this.#waker.clear();
+    [this.#isWoken, this.#changedAtMs, this.#obeyed] = [false, Infinity, this.#summons.revision];
     const handOvers = [...this.#asks]
       .slice(0, LIST_MAX)
       .map(([askId, handOver]) => ({ askId, state: handOver?.outcome ?? "ready" }));
     const fault = this.#faults.faultFor(this.keeper);
     const serviceFault = fault && { ...fault, why: shortened(fault.why) };
     const counts = this.#faults.isReleasing(this.keeper) ? NO_RANGES : this.#count();
-    const report = { owner, group, sequence: ++this.#sequence, handOvers, serviceFault, ...counts };
+    const state = { handOvers, serviceFault, ...counts };
+    const mayRest = this.#mayRest(state) || undefined;
+    const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
     const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS };
     try {
@@ -111,6 +158,13 @@ export class ReadinessReports {
       asCoordinationError(error);
       return undefined;
     }
+  }
+
+  #mayRest(state: Report & Pick<ReportReadinessRequest, "handOvers" | "serviceFault">): boolean {
+    if (this.isLeaving || this.#with.clock.nowMs() >= this.#summons.knownUntilMs) return false;
+    if (state.handOvers.length > 0 || state.serviceFault !== undefined) return false;
+    if (this.#faults.isReleasing(this.keeper)) return false;
+    return state.keyspaces.every(({ preparing, unready }) => preparing + unready === 0);
   }
 
   #isLapsing(keyspace: string): boolean {

@@ -73,6 +73,10 @@ export class ReplicationParticipant implements RangeParticipant {
     return found;
   }
 
+  namespaces(): Iterable<string> {
+    return this.#counts.keys();
+  }
+
   hasRangeIn(namespace: string): boolean {
     return this.#counts.has(namespace);
   }

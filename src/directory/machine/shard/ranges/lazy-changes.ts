@@ -118,6 +118,10 @@ class OneChange extends FrozenRange implements RecordChanges {
     visit(this.id(), this.#from);
   }
 
+  ownerIds(): Iterable<string> {
+    return [this.#from.owner, this.#to.owner].flatMap((owner) => owner?.nodeId ?? []);
+  }
+
   select(span: Span, isWanted: (parties: Parties) => boolean): Iterable<RecordChange> {
     return (isWanted(this.#from) || isWanted(this.#to)) && this.overlaps(span) ? this : [];
   }

@@ -4,6 +4,7 @@
  */
 
 import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type {
   CopySettings,
@@ -27,7 +28,7 @@ import { askRoot, unexpected } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { badPageToken, pageLimit } from "../directory/range-pages.ts";
-import { partsOf, partsQuery } from "./keyspace-parts.ts";
+import { type KeyspacePart, partsOf, partsQuery } from "./keyspace-parts.ts";
 import { toKeyspaceRecord } from "./keyspace-record.ts";
 import { refuseMinInSync } from "./min-in-sync.ts";
 import { missingAmong } from "./missing-names.ts";
@@ -163,7 +164,7 @@ function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefi
 }
 
 export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, context) => {
-  const { allowPartial, skipCounts } = request;
+  const { allowPartial, names = [], skipCounts } = request;
   const unread = skipCounts ? await readBarrier(groups.root, context) : undefined;
   if (unread !== undefined) return failed(unread);
   const asked = { query: partsQuery(groups), question: 0, allowPartial };
@@ -171,17 +172,23 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
   if (survey?.ok === false) return survey;
   const missing = request.checkNames && (await missingAmong(groups, request.checkNames, context));
   if (missing?.ok === false) return missing;
-  const parts = survey?.value.parts.flat();
+  const parts = survey && byKeyspace(survey.value.parts.flat());
   const unavailableGroups = survey?.value.unavailableGroups;
   const after = parseNameToken(request.pageToken);
   if (!after.ok) return failed(badPageToken(after.error));
   const limit = pageLimit(request);
-  const late = await awaitTurn(groups, costOfRecords(limit), context);
+  const late = await awaitTurn(
+    groups,
+    costOfRecords(Math.min(limit, names.length || limit)),
+    context,
+  );
   if (late !== undefined) return failed(late);
   const keyspaces: api.KeyspaceRecord[] = [];
   let nextPageToken = "";
   const { keyspaceIds, keyspaces: records } = groups.rootState;
-  for (const [, keyspaceId] of keyspaceIds.entriesFrom(after.value, "exclusive")) {
+  const wantedIds = names.length === 0 ? keyspaceIds : stringMap<number>();
+  for (const name of names) wantedIds.set(name, keyspaceIds.get(name) ?? 0);
+  for (const [, keyspaceId] of wantedIds.entriesFrom(after.value, "exclusive")) {
     const record = records.get(keyspaceId);
     if (record === undefined) continue;
     const previous = keyspaces.at(-1);
@@ -190,13 +197,20 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
       break;
     }
     const lacksPart = record.spans.some(({ group }) => unavailableGroups?.includes(group));
-    keyspaces.push(toKeyspaceRecord(groups, record, lacksPart ? undefined : parts));
+    const own = parts && !lacksPart ? (parts.get(keyspaceId) ?? []) : undefined;
+    keyspaces.push(toKeyspaceRecord(groups, record, own));
   }
   const shardGroups = shardsInUse(groups.rootState);
   const header = headerOf(groups, groups.root.group);
   const page = { header, keyspaces, nextPageToken, unavailableGroups, ...missing?.value };
   return ok(shardGroups.length > 1 ? { ...page, shardGroups } : page);
 };
+
+function byKeyspace(parts: readonly KeyspacePart[]): ReadonlyMap<number, KeyspacePart[]> {
+  const byId = new Map<number, KeyspacePart[]>();
+  for (const part of parts) byId.set(part.keyspaceId, [...(byId.get(part.keyspaceId) ?? []), part]);
+  return byId;
+}
 
 export const SHARD_ERRORS: Phrases<"keyspaceNotFound" | "keyspaceClosed"> = {
   keyspaceNotFound: { reason: "NOT_FOUND", text: (id) => `the shard has no keyspace ${id}` },

@@ -5,6 +5,7 @@
 
 import { isOptional } from "../../../balancer/readiness/asks.ts";
 import { reportEveryMs } from "../../../balancer/readiness/types.ts";
+import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
@@ -28,8 +29,10 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
   if (!readiness || shard.sessions.get(nodeId)?.incarnation !== incarnation) return ok(answer);
   readiness.take(source, report, report.unready.length === UNREADY_RANGES_MAX);
   const { asks, isBusy } = readiness.asks.listFor(nodeId, nowMs);
+  const mayRest = report.mayRest === true && !isBusy && source.root.version >= GROWTH_VERSION;
   return ok({
     ...answer,
+    restMs: mayRest ? readiness.grantRest(source, nodeId) : undefined,
     nextReportMs: isBusy ? BUSY_REPORT_MS : answer.nextReportMs,
     asks: asks.slice(0, ITEMS_MAX).map((ask) => {
       const { askId, epoch, rangeId } = ask;

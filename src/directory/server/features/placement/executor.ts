@@ -25,6 +25,8 @@ import type { Logger } from "../../../replica/ports.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
 import { STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
 
+const SUMMONED_PER_ENTRY = 1_000;
+
 export class Executor {
   /** Ranges that this server's plans have granted or begun to hand over, by reason. */
   readonly moveCounts: Record<string, number> = {};
@@ -47,6 +49,7 @@ export class Executor {
       if (step.kind === "handOver" && readiness?.isReporter(source, step.fromNodeId ?? "")) {
         const { record } = slotOf(shard, step.rangeId);
         readiness.asks.add(record, step.reason, targetOf(shard, step), nowMs);
+        readiness.summon(step.fromNodeId ?? "", nowMs);
       } else direct.push(step);
     }
     if (direct.length < steps.length) this.review(source);
@@ -55,6 +58,7 @@ export class Executor {
 
   /** Proposes the hand-overs whose owners need not be waited for any longer. */
   review({ readiness, ...source }: ViewSource): void {
+    if (readiness) this.#summon(readiness.toSummon);
     const due = readiness ? reviewAsks({ ...source, readiness }) : [];
     for (const batch of batches(source.shard, due, ({ ask }) => ask.refusalCount > 0)) {
       for (const { ask } of batch) ask.state = "proposed";
@@ -63,6 +67,18 @@ export class Executor {
           ask.state = isDone ? "recorded" : "ready";
           if (!isDone) ask.refusalCount++;
         }
+      });
+    }
+  }
+
+  /** A summons that fails is left to the next review. */
+  #summon(toSummon: Set<string>): void {
+    const all = [...toSummon];
+    toSummon.clear();
+    while (all.length > 0) {
+      const nodeIds = all.splice(0, SUMMONED_PER_ENTRY);
+      void this.submit({ kind: "summon", nodeIds }).then((isDone) => {
+        if (!isDone) for (const nodeId of nodeIds) toSummon.add(nodeId);
       });
     }
   }

@@ -23,6 +23,8 @@ export interface Feed<R> {
   readonly history: EventHistory<R>;
   /** Never behind the history. */
   readonly addresses: AddressLog;
+  /** When the node was last asked for a readiness report. A router does not know. */
+  summonedRevision?(nodeId: string): Revision;
   /** When the history was last known to be complete; undefined: never. */
   currentAtMs(): MonotonicMs | undefined;
   /** Calls back soon after ranges or addresses have changed. The answer stops it. */

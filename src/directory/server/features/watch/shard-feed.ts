@@ -54,6 +54,7 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     group: access.group,
     history: shard.history,
     addresses: shard.addresses,
+    summonedRevision: (nodeId) => shard.summons.revisionOf(nodeId),
     // A replica that was deleted ends its watches at once.
     currentAtMs: () =>
       groups.shards.get(access.group) === shard

@@ -6,12 +6,7 @@
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
-import {
-  filterFingerprint,
-  filterToText,
-  type Watched,
-  type WatchFilter,
-} from "../../../fanout/filter.ts";
+import { filterFingerprint, filterToText, type Watched } from "../../../fanout/filter.ts";
 import { encodeToken } from "../../../fanout/tokens.ts";
 import { type CursorFrame, WatchCursor } from "../../../fanout/watch-cursor.ts";
 import type { Clock, Timers } from "../../../replica/ports.ts";
@@ -31,6 +26,7 @@ import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
 import { closingNews, type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
+import { sleepsThrough, summonsOf, type Watching } from "./own-views.ts";
 import { SharedFrames } from "./shared-frames.ts";
 import { SharedSnapshots } from "./shared-snapshots.ts";
 import { SnapshotBudget } from "./snapshot-budget.ts";
@@ -70,17 +66,14 @@ interface Watches<R> extends WatchOptions<R> {
 
 type Frame = Result<api.WatchFrame, api.Refusal>;
 
-interface StartedWatch<R extends Watched> {
-  readonly feed: Feed<R>;
+interface StartedWatch<R extends Watched> extends Watching<R> {
   /** The same for watches that are told the same from the same place. */
   readonly watcher: string;
   /** Of the filter: every token is bound to it. */
   readonly fingerprint: number;
-  readonly cursor: WatchCursor<R>;
   /** The sequence of the feed's addresses up to which it was told; Infinity: it wants none. */
   addressesToldTo: number;
   readonly promptProgress: boolean;
-  readonly filter: WatchFilter;
 }
 
 export function watchService<R extends Watched>(
@@ -118,7 +111,11 @@ async function* frames<R extends Watched>(
   const open = { peer, request, history: feed.history, cursor, openedAtMs, frames: 0 };
   options.openWatches?.add(open);
   const stopSharing = options.sharedFrames.join(started.value.watcher);
-  news.listen(request.promptProgress ? { onNews: (run) => feed.onProgress(run) } : feed);
+  const isQuiet = (): boolean => !request.withAddresses && sleepsThrough(started.value);
+  news.listen({
+    onNews: (run) =>
+      request.promptProgress ? feed.onProgress(run) : feed.onNews(() => isQuiet() || run()),
+  });
   try {
     for await (const frame of changes(options, started.value, news)) {
       // An owner that passed a split unaware would extend leases that this shard no longer renews.
@@ -154,9 +151,8 @@ async function* changes<R extends Watched>(
   const { clock } = options;
   const openedAtMs = clock.nowMs();
   let toldAtMs = openedAtMs;
-  /** Of the watcher's last token: the cursor moves on without a word while nothing matches. */
-  let tokenAt = cursor.toldTo;
   while (!news.isClosed) {
+    const { tokenAt, toldSummons } = started;
     if (options.drain.hasBegun) {
       // Another server tells what is left; what this one has looked through in vain it can skip.
       const isLevel = cursor.next() === undefined;
@@ -189,16 +185,21 @@ async function* changes<R extends Watched>(
       }
       const quietMs = toldAtMs + PROGRESS_MS - nowMs;
       const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
-      const isDue = lacksNotice || (started.promptProgress && cursor.toldTo !== tokenAt);
+      const isPrompted = started.promptProgress && cursor.toldTo !== tokenAt;
+      const isDue = lacksNotice || isPrompted || summonsOf(feed, filter) !== toldSummons;
       if (quietMs > 0 && !isFading && !isDue && !lacksAddresses(started)) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
       }
     }
     toldAtMs = clock.nowMs();
-    const next = frame?.value ?? toWatchFrame(feed, fingerprint, cursor.progress());
+    let next = frame?.value ?? toWatchFrame(feed, fingerprint, cursor.progress());
+    if (frame === undefined && toldSummons !== undefined) {
+      started.toldSummons = summonsOf(feed, filter);
+      next = { ...next, summonedRevision: started.toldSummons };
+    }
     const told = addressed(started, withNotices(started, next, tokenAt));
-    if (next.resumeToken !== undefined) tokenAt = cursor.toldTo;
+    if (next.resumeToken !== undefined) started.tokenAt = cursor.toldTo;
     for (const one of told) yield one;
     // Many watches may begin at once, and a frame holds thousands of ranges. Changes are small, and
     // are not held up.
@@ -321,7 +322,8 @@ async function startWatch<R extends Watched>(
   });
   const addressesToldTo = request.withAddresses ? 0 : Infinity;
   const { promptProgress } = request;
-  return ok({ feed, fingerprint, cursor, watcher, addressesToldTo, promptProgress, filter });
+  const told = { addressesToldTo, tokenAt: cursor.toldTo, toldSummons: summonsOf(feed, filter) };
+  return ok({ feed, fingerprint, cursor, watcher, promptProgress, filter, ...told });
 }
 
 function toWatchFrame<R>(

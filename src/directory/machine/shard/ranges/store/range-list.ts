@@ -5,13 +5,14 @@
 
 import { EMPTY_BYTES } from "../../../../../common/base/bytes.ts";
 import type { Span } from "../../../../../common/base/span.ts";
-import type { Parties, RecordChange, RecordChanges, VisitBefore } from "../../events.ts";
+import type { IsWanted, RecordChange, RecordChanges, VisitBefore } from "../../events.ts";
 import type { RangeRecord, RangeStatus } from "../../types.ts";
 import type { RowKeys } from "./row-keys.ts";
 import { type RangeIdentity, recordOf } from "./statuses.ts";
 
 /** The `ends` of the last range. */
 export const NO_ROW = -1;
+const WALKS_MAX = 8;
 
 export interface ListedRows {
   readonly keyspaceId: number;
@@ -48,6 +49,8 @@ export class ListChanges implements RecordChanges {
   readonly #listed: ListedRows;
   readonly statusesBefore: readonly RangeStatus[] | undefined;
   readonly #after: readonly RangeStatus[] | undefined;
+  #walkCount = 0;
+  #positions: ReadonlyMap<string, readonly number[]> | undefined;
 
   constructor(
     listed: ListedRows,
@@ -68,15 +71,44 @@ export class ListChanges implements RecordChanges {
     return this.select({ startKey: EMPTY_BYTES, endKey: undefined }, () => true);
   }
 
-  *select(span: Span, isWanted: (parties: Parties) => boolean): Generator<RecordChange> {
+  *select(span: Span, isWanted: IsWanted, ownerId?: string): Generator<RecordChange> {
+    const own = ownerId === undefined ? undefined : this.#byOwner();
+    const positions = own && (own.get(ownerId as string) ?? []);
+    const count = positions?.length ?? this.length;
     for (
-      let at = this.#next(0, span, isWanted);
-      at < this.length;
-      at = this.#next(at + 1, span, isWanted)
+      let next = this.#next(0, span, isWanted, positions);
+      next < count;
+      next = this.#next(next + 1, span, isWanted, positions)
     ) {
+      const at = positions?.[next] ?? next;
       const range = identityAt(this.#listed, at);
       const [before, after] = [this.statusesBefore?.[at], this.#after?.[at]];
       yield { before: before && recordOf(range, before), after: after && recordOf(range, after) };
+    }
+  }
+
+  ownerIds(): Iterable<string> {
+    const ids = new Set<string>();
+    this.#eachOwner((nodeId) => ids.add(nodeId));
+    return ids;
+  }
+
+  /** undefined for the first few owners that ask, for whom a walk is as quick and keeps nothing. */
+  #byOwner(): ReadonlyMap<string, readonly number[]> | undefined {
+    if (this.#positions !== undefined || ++this.#walkCount <= WALKS_MAX) return this.#positions;
+    const byOwner = new Map<string, number[]>();
+    this.#eachOwner((nodeId, at) => {
+      if (byOwner.get(nodeId)?.push(at) === undefined) byOwner.set(nodeId, [at]);
+    });
+    return (this.#positions = byOwner);
+  }
+
+  #eachOwner(visit: (nodeId: string, at: number) => void): void {
+    for (let at = 0; at < this.length; at++) {
+      const before = this.statusesBefore?.[at]?.owner?.nodeId;
+      const after = this.#after?.[at]?.owner?.nodeId;
+      if (before !== undefined) visit(before, at);
+      if (after !== undefined && after !== before) visit(after, at);
     }
   }
 
@@ -85,15 +117,18 @@ export class ListChanges implements RecordChanges {
     this.statusesBefore?.forEach((status, at) => visit(keys.splitId(rows[at] as number), status));
   }
 
-  #next(from: number, span: Span, isWanted: (parties: Parties) => boolean): number {
+  /** With `positions`, it looks only at those, and `from` and the result count among them. */
+  #next(from: number, span: Span, isWanted: IsWanted, positions?: readonly number[]): number {
     const { keys, rows, ends } = this.#listed;
-    for (let at = from; at < rows.length; at++) {
+    const { length } = positions ?? rows;
+    for (let next = from; next < length; next++) {
+      const at = positions?.[next] ?? next;
       const before = this.statusesBefore?.[at];
       const after = this.#after?.[at];
       if (!(before && isWanted(before)) && !(after && isWanted(after))) continue;
-      if (rowOverlaps(keys, rows[at] as number, ends[at] as number, span)) return at;
+      if (rowOverlaps(keys, rows[at] as number, ends[at] as number, span)) return next;
     }
-    return rows.length;
+    return length;
   }
 }
 
@@ -104,9 +139,10 @@ export function joinChanges(parts: readonly ListChanges[]): RecordChanges {
     *[Symbol.iterator]() {
       for (const part of parts) yield* part;
     },
-    *select(span, isWanted) {
-      for (const part of parts) yield* part.select(span, isWanted);
+    *select(span, isWanted, ownerId) {
+      for (const part of parts) yield* part.select(span, isWanted, ownerId);
     },
+    ownerIds: () => parts.flatMap((part) => [...part.ownerIds()]),
   };
 }
 

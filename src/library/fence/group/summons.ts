@@ -1,0 +1,32 @@
+/**
+ * What a seat's watch says about the wish of the shard's leader for a report (decision 0090). A
+ * node may rest from its reports only while the watch keeps saying that there is no new one.
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import type { WatchFrame } from "../../../common/wire/api.ts";
+import type { Clock } from "../../client/ports.ts";
+
+/** A quiet watch has a frame every 2 s. */
+const HEARD_FOR_MS = 3_000;
+
+export class Summons {
+  /** Of the last summons. undefined: no server has said, perhaps because all are too old. */
+  revision: Revision | undefined;
+  /** After this time a summons may have been missed. */
+  knownUntilMs: number = -Infinity;
+  onChange: () => void = () => {};
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  onFrame({ summonedRevision }: WatchFrame): void {
+    if (summonedRevision === undefined) return;
+    this.knownUntilMs = this.#clock.nowMs() + HEARD_FOR_MS;
+    if (summonedRevision === this.revision) return;
+    this.revision = summonedRevision;
+    this.onChange();
+  }
+}

@@ -1,0 +1,97 @@
+// Idle nodes rest from their reports (decision 0090), with whole servers on virtual time.
+import { expect, test, vi } from "vitest";
+import { COPIES_VERSION } from "../../../src/common/base/cluster-version.ts";
+import type { ListKeyspacesAnswer } from "../../../src/common/wire/api.ts";
+import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../kit/virtual/nodes.ts";
+
+/** Three nodes with four ranges each, which have been idle for a while. */
+async function idle(idleMs = 5_000, options: VirtualClusterOptions = {}) {
+  const placed = new VirtualNodes(options);
+  const sick = new Set<string>();
+  for (const id of ["a", "b", "c"]) await placed.join(id, { isHealthy: () => !sick.has(id) });
+  await placed.create({ leaseMs: 10_000 });
+  await placed.until({ a: 4, b: 4, c: 4 });
+  await placed.pass(idleMs);
+  const readiness = vi.spyOn(placed.client.ownership, "reportReadiness");
+  const load = vi.spyOn(placed.client.ownership, "reportLoad");
+  const reporters = (spy: typeof readiness | typeof load): Set<string> =>
+    new Set(spy.mock.calls.map(([{ owner }]) => owner.nodeId));
+  return { load, placed, readiness, reporters, sick };
+}
+
+test("an idle node makes a few reports a minute, and stays known to the leader", async () => {
+  const { load, placed, readiness } = await idle(65_000);
+  await placed.pass(60_000);
+  expect(readiness.mock.calls.length).toBeLessThanOrEqual(3);
+  expect(load.mock.calls.length).toBeLessThanOrEqual(3 * 3);
+  const { nodes } = await placed.run(placed.client.ownership.getLoad({ keyspace: "kv" }));
+  expect(nodes).toHaveLength(3);
+});
+
+test("a resting node hears of an ask at once, and the others are left alone", async () => {
+  const { placed, readiness } = await idle(20_000);
+  await placed.run(placed.client.ownership.drainNode({ nodeId: "a" }));
+  await placed.cluster.until(() => readiness.mock.calls.length > 0, 300);
+  expect(readiness.mock.calls.map(([{ owner }]) => owner.nodeId)).toEqual(["a"]);
+  await placed.until({ b: 6, c: 6 }, 1_000);
+  const states = readiness.mock.calls.flatMap(([{ handOvers }]) => handOvers);
+  expect(new Set(states.map(({ askId }) => askId)).size).toBe(4);
+});
+
+test("a new leader hears from every resting node at once, and they rest again", async () => {
+  const { load, placed, readiness, reporters } = await idle(65_000);
+  placed.cluster.crash(await placed.cluster.leader(SHARD));
+  await placed.cluster.leader(SHARD);
+  await placed.pass(2_500);
+  expect(reporters(readiness).size).toBe(3);
+  await placed.pass(5_000);
+  expect(reporters(load).size).toBe(3);
+  // The two remaining servers may yet spread their leaderships.
+  await placed.pass(20_000);
+  readiness.mockClear();
+  await placed.pass(20_000);
+  expect(readiness.mock.calls.length).toBe(0);
+});
+
+test("a resting node that falls sick is relieved by resting ones within seconds", async () => {
+  const { placed, sick } = await idle();
+  sick.add("a");
+  await placed.until({ b: 6, c: 6 }, 5_000);
+});
+
+test("a node does not rest while its watch is silent", async () => {
+  const placed = await VirtualNodes.with([]);
+  const watch = placed.client.watch.bind(placed.client);
+  let isSilent = false;
+  vi.spyOn(placed.client, "watch").mockImplementation(async function* (...args) {
+    for await (const frame of watch(...args)) if (!isSilent) yield frame;
+  });
+  await placed.join("a");
+  await placed.pass(10_000);
+  const readiness = vi.spyOn(placed.client.ownership, "reportReadiness");
+  isSilent = true;
+  await placed.pass(6_000);
+  expect(readiness.mock.calls.length).toBeGreaterThanOrEqual(6);
+  expect(readiness.mock.calls.filter(([{ mayRest }]) => mayRest)).toEqual([]);
+});
+
+test("nobody rests while a server could not read a summons", async () => {
+  const versionOf = (id: number) => (id === 3 ? COPIES_VERSION : undefined);
+  const { placed, readiness } = await idle(5_000, { versionOf });
+  await placed.pass(5_000);
+  expect(readiness.mock.calls.length).toBeGreaterThanOrEqual(3 * 9);
+});
+
+test("after a grant, a node reads the record of that keyspace alone", async () => {
+  const placed = await VirtualNodes.with([]);
+  for (const name of ["x", "y", "z"]) await placed.create({ placement: "manual" }, name);
+  await placed.join("a");
+  const list = vi.spyOn(placed.client.keyspaces, "listKeyspaces");
+  await placed.until({ a: 12 });
+  const answers = await Promise.all(
+    list.mock.results.map(({ value }) => value as Promise<ListKeyspacesAnswer>),
+  );
+  const names = answers.flatMap(({ keyspaces }) => keyspaces.map(({ name }) => name));
+  expect(new Set(names)).toEqual(new Set(["kv"]));
+});
