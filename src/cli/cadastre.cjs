@@ -6,11 +6,12 @@
 
 const fs = require("node:fs");
 const path = require("node:path");
-const v8 = require("node:v8");
 const { nodeVersionRefusal } = require("./node-version.cjs");
 const { onNpmGone } = require("./npm-parent.cjs");
 
 const THREAD_POOL_SIZE_MIN = 16;
+/** Once a flag of V8 has changed, Node compiles its own modules anew, so that waits for this long. */
+const LOADING_MS = 1_000;
 const MAIN = path.resolve(__dirname, "../../dist/bundle/cli-main.js");
 
 function run() {
@@ -22,7 +23,7 @@ function run() {
     );
   }
   growThreadPool();
-  boundGarbage();
+  setTimeout(boundGarbage, LOADING_MS).unref();
   endWithParent();
   Promise.resolve()
     .then(() => require(MAIN).main(process.argv.slice(2)))
@@ -45,7 +46,7 @@ function growThreadPool() {
  * to collect rarely. It is read anew at each collection.
  */
 function boundGarbage() {
-  v8.setFlagsFromString("--heap-growing-percent=50");
+  require("node:v8").setFlagsFromString("--heap-growing-percent=50");
 }
 
 /** A parent that holds a channel to us (`npm start`), or npx, takes us along when it is killed. */
