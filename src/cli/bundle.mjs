@@ -1,6 +1,6 @@
 // Bundles the source (decision 0087): `node bundle.mjs FOLDER` writes FOLDER/bundle.
 // All entry points share their parts, and all are CommonJS, so a process has one copy of each class
-// however it loads them. Dependencies stay outside, and nothing is minified.
+// however it loads them. Nothing is minified.
 import fs from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -31,10 +31,11 @@ const OWN_URL =
 const EXPORT_GETTER =
   /^Object\.defineProperty\(exports, .([\w$]+)., \{[^}]*return ([\w$]+);\s*\}\s*\}\);$/gm;
 
-const SHARED = { cwd: ROOT, platform: "node", external: isPackage };
+const SHARED = { cwd: ROOT, platform: "node", external: isExternal };
 
-function isPackage(id) {
-  return !id.startsWith(".") && !path.isAbsolute(id);
+/** Zod checks the configuration. By itself it loads a hundred files, and most are translations. */
+function isExternal(id) {
+  return id !== "zod" && !id.startsWith(".") && !path.isAbsolute(id);
 }
 
 function entries() {
@@ -99,6 +100,7 @@ async function bundle(folder) {
       sourcemapExcludeSources: true,
     },
   });
+  fs.cpSync(path.join(ROOT, "node_modules/zod/LICENSE"), path.join(folder, "bundle/LICENSE-zod"));
   // This also makes the declarations those of CommonJS, which both kinds of project can import.
   fs.writeFileSync(path.join(folder, "package.json"), '{ "type": "commonjs" }\n');
 }

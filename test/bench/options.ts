@@ -30,6 +30,7 @@ import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { shards } from "./scale/shards.ts";
 import { sidecar } from "./sidecar/scenario.ts";
 import { serviceFailover } from "./sidecar/service-failover.ts";
+import { starts } from "./starts/scenario.ts";
 import { OVERLOAD_SCENARIOS } from "./writes/overload.ts";
 import { tlsCost } from "./writes/tls-cost.ts";
 
@@ -39,6 +40,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lookupStream,
   ...OVERLOAD_SCENARIOS,
   tlsCost,
+  starts,
   millionRanges,
   shards,
   largeNode,

@@ -1,5 +1,6 @@
 // Damaged tokens, identities and credential files are refused with a reason. They never crash the
 // reader, never grant more than the undamaged one, and are never quoted.
+import * as jose from "jose";
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
@@ -40,7 +41,7 @@ function damaged(text: string): fc.Arbitrary<string> {
 test("a damaged token is refused, unless only unused bits of its signature changed", async () => {
   const token = await pki.token({ iss: "us", cadastre_keyspaces: ["kv"] });
   const signed = token.slice(0, token.lastIndexOf(".") + 1);
-  const verifier = new TokenVerifier(keySet, "keys", RULES);
+  const verifier = new TokenVerifier(keySet, "keys", RULES, jose);
   const whole = await verifier.verify(token, Date.now());
   expect(whole).toMatchObject({ identity: { role: "reader", name: "alice", keyspaces: ["kv"] } });
   const check = fc.asyncProperty(damaged(token), async (text) => {
@@ -52,7 +53,7 @@ test("a damaged token is refused, unless only unused bits of its signature chang
 });
 
 test("a signed token with any JSON in its claims gives exactly that identity, or none", async () => {
-  const verifier = new TokenVerifier(keySet, "keys", RULES);
+  const verifier = new TokenVerifier(keySet, "keys", RULES, jose);
   const or = (...usual: unknown[]) =>
     fc.oneof(fc.constantFrom(...usual), fc.jsonValue({ maxDepth: 2 }));
   const claims = fc.record({
@@ -82,14 +83,14 @@ test.each([
   ["too many bytes", { padding: "x".repeat(TOKEN_CHARS_MAX) }, "exceeds"],
 ])("a token with %s is refused", async (_name, claims, words) => {
   const token = await pki.token({ iss: "us", ...claims });
-  const found = await new TokenVerifier(keySet, "keys", RULES).verify(token, Date.now());
+  const found = await new TokenVerifier(keySet, "keys", RULES, jose).verify(token, Date.now());
   expect(found).toHaveProperty("message", expect.stringContaining(words));
 });
 
 test.each(["none", "HS256"])("the algorithm %s is refused", async (alg) => {
   const [, claims, signature] = (await pki.token({ iss: "us" })).split(".");
   const header = Buffer.from(JSON.stringify({ alg })).toString("base64url");
-  const verifier = new TokenVerifier(keySet, "keys", RULES);
+  const verifier = new TokenVerifier(keySet, "keys", RULES, jose);
   const found = await verifier.verify(`${header}.${claims}.${signature}`, Date.now());
   expect(found).toHaveProperty("message", expect.stringContaining("ALG_NOT_ALLOWED"));
 });
@@ -98,7 +99,7 @@ test("during a rotation, tokens of both keys are accepted without key ids", asyn
   const keys = [pki, foreign].flatMap(
     (one) => (JSON.parse(readFileSync(one.keySet, "utf8")) as { keys: [] }).keys,
   );
-  const verifier = new TokenVerifier(JSON.stringify({ keys }), "keys", RULES);
+  const verifier = new TokenVerifier(JSON.stringify({ keys }), "keys", RULES, jose);
   for (const issuer of [pki, foreign]) {
     expect(await verifier.verify(await issuer.token({ iss: "us" }), Date.now())).toHaveProperty(
       "identity",
@@ -107,7 +108,7 @@ test("during a rotation, tokens of both keys are accepted without key ids", asyn
 });
 
 test("only so many tokens are verified at once", async () => {
-  const verifier = new TokenVerifier(keySet, "keys", RULES);
+  const verifier = new TokenVerifier(keySet, "keys", RULES, jose);
   const all = Array.from({ length: VERIFYING_MAX + 3 }, (_, at) => verifier.verify(`a.b.${at}`, 0));
   expect(
     (await Promise.all(all)).filter((one) => "cause" in one && one.cause === "busy"),
@@ -120,13 +121,13 @@ test("only so many tokens are verified at once", async () => {
 test("a damaged key set is refused when it is loaded, or when it is used", async () => {
   const token = await foreign.token({ iss: "us" });
   const check = fc.asyncProperty(damaged(keySet), async (text) => {
-    const verify = async () => new TokenVerifier(text, "keys", RULES).verify(token, Date.now());
+    const verify = async () => new TokenVerifier(text, "keys", RULES, jose).verify(token, Date.now());
     const found = await verify().catch((error: unknown) => error);
     expect(found instanceof TlsError || "cause" in (found as object)).toBe(true);
     expect(found instanceof Error && !(found instanceof TlsError)).toBe(false);
   });
   await fc.assert(check, RUNS);
-  expect(() => new TokenVerifier('{"keys":[{"kty":"oct","k":"AA"}]}', "keys", RULES)).toThrow(
+  expect(() => new TokenVerifier('{"keys":[{"kty":"oct","k":"AA"}]}', "keys", RULES, jose)).toThrow(
     "shared key",
   );
 });

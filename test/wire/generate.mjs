@@ -1,6 +1,6 @@
 // Writes the types of the protos that are used through the loader's own serializers to
 // src/common/wire/generated, or to the folder that is given. The options mirror LOADER_OPTIONS in
-// src/common/wire/load.ts. Each proto file becomes one TypeScript file.
+// src/common/wire/plain.ts. Each proto file becomes one TypeScript file.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";

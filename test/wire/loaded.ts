@@ -2,7 +2,8 @@
 
 import type { MessageTypeDefinition, PackageDefinition } from "@grpc/proto-loader";
 import { loadProto } from "../../src/common/wire/load.ts";
-import { PUBLIC_PROTO_FILES, type Serializer } from "../../src/common/wire/public-protos.ts";
+import type { Serializer } from "../../src/common/wire/plain.ts";
+import { PUBLIC_PROTO_FILES } from "../../src/common/wire/public-protos.ts";
 import { there } from "../there.ts";
 
 export const PUBLIC_PROTOS: PackageDefinition = loadProto(...PUBLIC_PROTO_FILES);

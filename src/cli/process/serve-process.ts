@@ -31,7 +31,6 @@ export async function runServeProcess(args: {
   const parentGone = parentDisconnected();
   for (const warning of warnings) log.warn("configWarning", { warning });
 
-  tuneEngine();
   const starting = args.startServer(config, log);
   const early = await Promise.race([starting.catch(() => undefined), signals.first, parentGone]);
   if (typeof early === "string") {
@@ -43,6 +42,7 @@ export async function runServeProcess(args: {
   const server = await starting.catch((error: unknown) => {
     throw startFailure(error, log);
   });
+  tuneEngine();
 
   const end = await Promise.race([signals.first, parentGone, server.failed]);
   if (typeof end === "string") log.info("stopping", { why: end });

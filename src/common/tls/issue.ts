@@ -1,6 +1,7 @@
 /**
  * A small certificate authority, for development and tests: ECDSA P-256 keys and X.509
- * certificates in PEM format. Loading this module is slow, so import it on demand.
+ * certificates in PEM format. The X.509 library is slow to load, and is an ES module, so it is
+ * imported on demand.
  */
 
 // The X.509 library needs this polyfill before it loads.
@@ -8,7 +9,7 @@
 import "reflect-metadata";
 import { createPrivateKey, KeyObject, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
-import * as x509 from "@peculiar/x509";
+import type { X509Certificate } from "@peculiar/x509";
 import { type Identity, identityToUri } from "./identity.ts";
 
 export interface KeyPair {
@@ -32,6 +33,7 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as con
 const COMMON_NAME_CHARS_MAX = 64;
 
 export async function createAuthority(validity: Validity): Promise<KeyPair> {
+  const x509 = await import("@peculiar/x509");
   const keys = await newKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     ...validity,
@@ -52,6 +54,7 @@ export async function issueCertificate(
   authority: KeyPair,
   { identity, hosts, notBefore, notAfter }: CertificateRequest,
 ): Promise<KeyPair> {
+  const x509 = await import("@peculiar/x509");
   const issuer = new x509.X509Certificate(authority.cert);
   const pkcs8 = createPrivateKey(authority.key).export({ type: "pkcs8", format: "der" });
   const keys = await newKeys();
@@ -84,7 +87,7 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
 }
 
-function toPem(certificate: x509.X509Certificate, keys: webcrypto.CryptoKeyPair): KeyPair {
+function toPem(certificate: X509Certificate, keys: webcrypto.CryptoKeyPair): KeyPair {
   const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
   return { cert: `${certificate.toString("pem")}\n`, key: String(key) };
 }

@@ -4,7 +4,7 @@
  */
 
 import type protobuf from "protobufjs";
-import { LOADER_OPTIONS, parseProtos } from "./load.ts";
+import { parseProtos, plainSerializer, type Serializer } from "./plain.ts";
 
 /** What the public port serves or attaches to errors; what these import is loaded with them. */
 export const PUBLIC_PROTO_FILES: readonly string[] = [
@@ -22,20 +22,10 @@ export const REFLECTION_PROTO_FILE = "grpc/reflection/v1/reflection.proto";
 
 let parsed: protobuf.Root | undefined;
 
-/** The two ways between a message's plain form and bytes. Deserializing throws on bad bytes. */
-export interface Serializer<In, Out> {
-  readonly serialize: (value: In) => Buffer;
-  readonly deserialize: (bytes: Buffer) => Out;
-}
-
-/** Converts as the loader does, without building its descriptors. The caller names the forms. */
+/** The caller names the message's plain forms. */
 export function plainMessage<In extends object, Out extends object>(
   fullName: string,
 ): Serializer<In, Out> {
   parsed ??= parseProtos([...PUBLIC_PROTO_FILES, REFLECTION_PROTO_FILE]);
-  const type = parsed.lookupType(`.${fullName}`);
-  return {
-    serialize: (value) => type.encode(type.fromObject(value)).finish() as Buffer,
-    deserialize: (bytes) => type.toObject(type.decode(bytes), LOADER_OPTIONS) as Out,
-  };
+  return plainSerializer(parsed, fullName);
 }

@@ -1,6 +1,6 @@
 // Tokens in the shapes of real issuers, against the rules that docs/security.md shows.
 import { readFileSync } from "node:fs";
-import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
+import * as jose from "jose";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { decode, encode } from "../../../src/common/base/codec.ts";
@@ -21,20 +21,20 @@ const page = readFileSync(new URL("../../../docs/security.md", import.meta.url),
 const example = parse(there(/```yaml\nauth:\n([^`]*)/.exec(page)?.[1])) as { subjects: unknown };
 const loaded = load(example.subjects);
 const { auth } = there(loaded.ok ? loaded.value : undefined);
-const { privateKey, publicKey } = await generateKeyPair("RS256");
+const { privateKey, publicKey } = await jose.generateKeyPair("RS256");
 const HEADER = { alg: "RS256", kid: "one" };
-const keys = [{ ...(await exportJWK(publicKey)), ...HEADER, use: "sig" }];
-const verifier = new TokenVerifier(JSON.stringify({ keys }), "keys", auth);
+const keys = [{ ...(await jose.exportJWK(publicKey)), ...HEADER, use: "sig" }];
+const verifier = new TokenVerifier(JSON.stringify({ keys }), "keys", auth, jose);
 
-async function verify(claims: JWTPayload): Promise<unknown> {
-  const token = new SignJWT({ aud: "cadastre", ...claims }).setExpirationTime("1h");
+async function verify(claims: jose.JWTPayload): Promise<unknown> {
+  const token = new jose.SignJWT({ aud: "cadastre", ...claims }).setExpirationTime("1h");
   return verifier.verify(await token.setProtectedHeader(HEADER).sign(privateKey), Date.now());
 }
 
 const STORE = podClaims("store", "store-0");
 const MAIN = "repo:acme/infra:ref:refs/heads/main";
 
-test.each<[JWTPayload, string, string?, string[]?]>([
+test.each<[jose.JWTPayload, string, string?, string[]?]>([
   [STORE, "node", "store-0", ["orders"]],
   [{ ...STORE, cadastre_keyspaces: ["users", "orders"] }, "node", "store-0", ["orders"]],
   [podClaims("web", "web-7d9f-x2"), "reader"],
@@ -48,7 +48,7 @@ test.each<[JWTPayload, string, string?, string[]?]>([
   expect(await verify(claims)).toMatchObject({ identity: { role, name, keyspaces } });
 });
 
-test.each<[JWTPayload, string]>([
+test.each<[jose.JWTPayload, string]>([
   [{ sub: `${MAIN}-2` }, "must match sub"],
   [{ sub: "system:serviceaccount:shop:" }, "must match sub"],
   [{ sub: "system:serviceaccount:shopping:web" }, "must match sub"],
@@ -81,7 +81,7 @@ test("rules without a key set are refused", () => {
   expect(load(example.subjects, "").ok).toBe(false);
 });
 
-test.each<[string, JWTPayload]>([
+test.each<[string, jose.JWTPayload]>([
   ["node/store-0", STORE],
   [`subject ${STORE.sub} # stolen`, STORE],
   [`operator/${MAIN}`, { sub: MAIN }],

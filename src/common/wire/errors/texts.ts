@@ -6,7 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { REASON_NAMES, type Reason } from "../errors.ts";
-import { protoText } from "../load.ts";
+import { protoText } from "../plain.ts";
 
 export interface ReasonText {
   /** The name of the gRPC status. */

@@ -5,7 +5,7 @@
 
 import protobuf from "protobufjs";
 import { assert } from "../../base/assert.ts";
-import { parseProtos } from "../load.ts";
+import { parseProtos } from "../plain.ts";
 import { PROTO_TEXTS } from "./proto-texts.ts";
 
 /** The name is in camelCase. The type is a scalar's, such as "uint64", or a key of TYPES. */
@@ -22,6 +22,7 @@ export interface DeclaredType {
 export interface DeclaredMethod {
   readonly request: string;
   readonly answer: string;
+  readonly streamsRequests: boolean;
   readonly streamsAnswers: boolean;
 }
 
@@ -49,7 +50,8 @@ function declareField(field: protobuf.FieldBase): DeclaredField {
 function declareMethod(method: protobuf.Method): [string, DeclaredMethod] {
   const request = nameOf(method.resolvedRequestType);
   const answer = nameOf(method.resolvedResponseType);
-  return [method.name, { request, answer, streamsAnswers: method.responseStream === true }];
+  const { requestStream: streamsRequests = false, responseStream: streamsAnswers = false } = method;
+  return [method.name, { request, answer, streamsRequests, streamsAnswers }];
 }
 
 function declare(one: protobuf.ReflectionObject): void {

@@ -64,19 +64,23 @@ function kindOf(type: string): string {
 }
 
 export interface ProtoMethod {
+  readonly name: string;
   /** `/cadastre.v1.Directory/Lookup` */
   readonly path: string;
   readonly requestType: ProtoType;
   readonly answerType: ProtoType;
+  readonly streamsRequests: boolean;
   readonly streamsAnswers: boolean;
 }
 
 export function protoMethod(service: string, method: string): ProtoMethod {
   const declared = defined(SERVICE_METHODS[service]?.[method], `${service} has a method ${method}`);
   return {
+    name: method,
     path: `/${service}/${method}`,
     requestType: new ProtoType(declared.request),
     answerType: new ProtoType(declared.answer),
+    streamsRequests: declared.streamsRequests,
     streamsAnswers: declared.streamsAnswers,
   };
 }

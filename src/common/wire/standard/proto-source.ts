@@ -5,7 +5,7 @@
 
 import protobuf from "protobufjs";
 import { defined } from "../../base/assert.ts";
-import { protoText } from "../load.ts";
+import { protoText } from "../plain.ts";
 
 /** One proto file. Its types are not resolved: they stand as the file spells them. */
 export interface ProtoSource {

@@ -11,12 +11,12 @@ import type {
   ServerReflectionResponse,
   ServerReflectionResponse__Output,
 } from "../generated/reflection.ts";
+import type { Serializer } from "../plain.ts";
 import { protoMethod } from "../protobuf/schema.ts";
 import {
   plainMessage,
   PUBLIC_PROTO_FILES,
   REFLECTION_PROTO_FILE,
-  type Serializer,
 } from "../public-protos.ts";
 import { DescriptorSet } from "./descriptor-set.ts";
 import { HEALTH_PROTO_FILE } from "./health.ts";

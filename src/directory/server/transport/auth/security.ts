@@ -15,7 +15,7 @@ import { ownPath, TlsFiles, type TlsMaterial } from "../../../../common/tls/tls-
 import { Trust } from "../../../../common/tls/trust.ts";
 import type { SecuritySettings } from "../../config/security.ts";
 import { systemClock } from "../system.ts";
-import type { TokenVerifier } from "./tokens.ts";
+import { TokenVerifier } from "./tokens.ts";
 
 const REFRESH_EVERY_MS = 1_000;
 const NO_TOKENS: Presented = {
@@ -166,9 +166,9 @@ export class Security {
     const { auth } = this.#settings;
     if (auth.keySet === undefined) return;
     // The JWT library is loaded only where tokens are accepted.
-    const { TokenVerifier } = await import("./tokens.ts");
+    const jose = await import("jose");
     return this.#ifChanged(auth.keySet, (text, path) => {
-      this.#tokens = new TokenVerifier(text, path, auth);
+      this.#tokens = new TokenVerifier(text, path, auth, jose);
     });
   }
 

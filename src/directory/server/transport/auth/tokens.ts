@@ -3,7 +3,8 @@
  * signature check costs more than most calls.
  */
 
-import { createLocalJWKSet, errors, type JSONWebKeySet, jwtVerify, type JWTPayload } from "jose";
+import type * as jose from "jose";
+import type { JSONWebKeySet, JWTPayload } from "jose";
 import type { Credential, Presented, Unproved } from "../../../../common/tls/presented.ts";
 import { TlsError } from "../../../../common/tls/read-text.ts";
 import type { SubjectRule } from "../../config/subjects.ts";
@@ -38,20 +39,25 @@ export interface TokenRules {
   readonly subjects?: readonly SubjectRule[] | undefined;
 }
 
+/** The package is an ES module, which early versions of Node 22 can load only with `import()`. */
+type Jose = typeof jose;
+
 /** The verifier for one version of the key-set file. */
 export class TokenVerifier {
-  readonly #keys: ReturnType<typeof createLocalJWKSet>;
+  readonly #jose: Jose;
+  readonly #keys: ReturnType<Jose["createLocalJWKSet"]>;
   readonly #rules: TokenRules;
   readonly #verifying = new Map<string, Promise<Presented>>();
   readonly #verified = new Map<string, Credential>();
 
   /** Throws a TlsError unless the text is a set of public keys. */
-  constructor(text: string, path: string, rules: TokenRules) {
+  constructor(text: string, path: string, rules: TokenRules, library: Jose) {
+    this.#jose = library;
     this.#rules = rules;
     let keySet: JSONWebKeySet;
     try {
       keySet = JSON.parse(text) as JSONWebKeySet;
-      this.#keys = createLocalJWKSet(keySet);
+      this.#keys = library.createLocalJWKSet(keySet);
     } catch {
       throw new TlsError(`${path} is not a JSON Web Key Set; give {"keys": [...]}`);
     }
@@ -82,7 +88,7 @@ export class TokenVerifier {
     try {
       claims = await this.#claimsOf(token, nowMs);
     } catch (error) {
-      return unprovedOf(error);
+      return unprovedOf(error, this.#jose);
     }
     const identity = claimsToIdentity(claims, this.#rules.subjects ?? []);
     if (!identity.ok) {
@@ -101,6 +107,7 @@ export class TokenVerifier {
 
   async #claimsOf(token: string, nowMs: number): Promise<JWTPayload> {
     const { issuer, audience } = this.#rules;
+    const { errors, jwtVerify } = this.#jose;
     const options = {
       ...(issuer === undefined ? {} : { issuer }),
       audience,
@@ -115,7 +122,7 @@ export class TokenVerifier {
       if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
       // A token without a key id, while the set holds an old and a new key.
       for await (const key of error) {
-        const verified = await jwtVerify(token, key, options).catch(unlessOtherKey);
+        const verified = await jwtVerify(token, key, options).catch((cause: unknown) => unlessOtherKey(cause, this.#jose));
         if (verified !== undefined) return verified.payload;
       }
       throw new errors.JWSSignatureVerificationFailed();
@@ -123,12 +130,12 @@ export class TokenVerifier {
   }
 }
 
-function unlessOtherKey(error: unknown): undefined {
+function unlessOtherKey(error: unknown, { errors }: Jose): undefined {
   if (error instanceof errors.JWSSignatureVerificationFailed) return undefined;
   throw error;
 }
 
-function unprovedOf(error: unknown): Unproved {
+function unprovedOf(error: unknown, { errors }: Jose): Unproved {
   if (error instanceof errors.JWTExpired) {
     return { cause: "expired", message: "the token has expired; renew it" };
   }

@@ -1,0 +1,89 @@
+// What the built package loads, and that every way of loading it gives the same classes.
+import { readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { expect, test } from "vitest";
+import { BINARY, ROOT } from "../../kit/processes/builds.ts";
+import { outputOf, startProgram } from "../../kit/processes/child.ts";
+import { freeAddress } from "../../kit/processes/ports.ts";
+
+const BUNDLE = path.join(ROOT, "dist/bundle");
+const { exports } = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "utf8")) as {
+  exports: Record<string, unknown>;
+};
+const ENTRY_POINTS = Object.keys(exports)
+  .filter((name) => typeof exports[name] === "object")
+  .map((name) => `cadastre${name.slice(1)}`);
+
+async function printedBy(script: string, ...flags: string[]): Promise<unknown> {
+  const node = startProgram(process.execPath, [...flags, "--eval", script], { cwd: ROOT });
+  return JSON.parse((await outputOf(node)).trimEnd().split("\n").at(-1) ?? "");
+}
+
+/** The packages that a script has loaded when it ends, and the source folders of the rest. */
+async function loadedBy(script: string): Promise<{ packages: string[]; folders: string[] }> {
+  const files = (await printedBy(`${script}; process.on("exit", () => {
+    console.log(JSON.stringify(Object.keys(require.cache)));
+    process.exitCode = 0;
+  })`)) as string[];
+  const packages = files.flatMap((file) => /node_modules\/((@.*?\/)?.*?)\//.exec(file)?.[1] ?? []);
+  const folders = files
+    .filter((file) => file.startsWith(BUNDLE))
+    .flatMap((file) => readFileSync(file, "utf8").match(/(?<=^\/\/ src\/).*(?=\/)/gm) ?? []);
+  return { packages: [...new Set(packages)].toSorted(), folders: [...new Set(folders)] };
+}
+
+const GRPC = ["@grpc/grpc-js", "@js-sdsl/ordered-map"];
+
+test("an import loads no parser of proto files, no store and nothing of a server", async () => {
+  const { folders, packages } = await loadedBy('require("cadastre").connect("127.0.0.1:1")');
+  expect(packages).toEqual([...GRPC, "@opentelemetry/api"]);
+  expect(folders).toContain("library/client/routing");
+  expect(folders.filter((one) => /^(directory|cli)|replication\/owner/.test(one))).toEqual([]);
+  expect((await loadedBy('require("cadastre/keys")')).packages).toEqual([]);
+});
+
+test("a verb loads only what it uses", async () => {
+  const verb = (...words: string[]) =>
+    loadedBy(`process.argv = ["", "", ...${JSON.stringify(words)}];
+      require(${JSON.stringify(BINARY)})`);
+  expect((await verb("--help")).packages).toEqual(["commander"]);
+  const status = await verb("status", "--timeout=100ms", `--endpoints=${await freeAddress()}`);
+  expect(status.packages).toEqual([...GRPC, "commander"]);
+  expect(status.folders).toContain("cli/verbs/status");
+  expect(status.folders.filter((one) => /raft|machine|library\/node/.test(one))).toEqual([]);
+});
+
+test("every file loads where require cannot take an ES module", async () => {
+  const files = readdirSync(BUNDLE).filter((file) => /(?<!^renewal-worker)\.js$/.test(file));
+  const script = `const files = ${JSON.stringify(files)};
+    console.log(files.map((file) => require("./dist/bundle/" + file)).length)`;
+  expect(await printedBy(script, "--no-experimental-require-module")).toBeGreaterThan(100);
+});
+
+test("import and require give the same values, and entry points share their classes", async () => {
+  const script = `(async () => {
+    const values = [];
+    for (const entry of ${JSON.stringify(ENTRY_POINTS)}) {
+      const imported = await import(entry);
+      for (const [name, value] of Object.entries(require(entry))) {
+        values.push({ name, value, isSame: imported[name] === value && value !== undefined });
+      }
+    }
+    const classes = values.filter(({ value }) => String(value).startsWith("class"));
+    const twice = classes.filter((a) => classes.some((b) => a.name === b.name && a.value !== b.value));
+    const renamed = classes.filter(({ name, value }) => value.name !== name);
+    const wrong = [...values.filter(({ isSame }) => !isSame), ...twice, ...renamed];
+    console.log(JSON.stringify([classes.length > 10, wrong.map(({ name }) => name)]));
+  })()`;
+  expect(await printedBy(script)).toEqual([true, []]);
+});
+
+test("a stack trace names the function, and with source maps its source", async () => {
+  const script = `try { require("cadastre").connect("no address") }
+    catch ({ stack }) { console.log(JSON.stringify(stack.split("\\n")[1])) }`;
+  expect(await printedBy(script)).toMatch(/at (Module\.)?connect \(.*dist\/bundle\/.*\.js:\d+/);
+  const mapped = String(await printedBy(script, "--enable-source-maps"));
+  const [, file = "", line = ""] = /\((.*):(\d+):\d+\)/.exec(mapped) ?? [];
+  expect(file).toBe(path.join(ROOT, "src/library/connect.ts"));
+  expect(readFileSync(file, "utf8").split("\n")[Number(line) - 1]).toContain("not a server address");
+});
