@@ -3,6 +3,8 @@
  * Each message is one line with the cause and the remedy.
  */
 
+import { isError } from "../common/base/result.ts";
+
 /** Timers cannot count further, and no size limit needs to be larger. */
 const LIMIT_MAX = 2 ** 30;
 
@@ -18,5 +20,5 @@ export function checkLimits(options: Readonly<Record<string, number | undefined>
 }
 
 export function toError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
+  return isError(thrown) ? thrown : new Error(String(thrown));
 }

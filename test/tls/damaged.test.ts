@@ -121,7 +121,8 @@ test("only so many tokens are verified at once", async () => {
 test("a damaged key set is refused when it is loaded, or when it is used", async () => {
   const token = await foreign.token({ iss: "us" });
   const check = fc.asyncProperty(damaged(keySet), async (text) => {
-    const verify = async () => new TokenVerifier(text, "keys", RULES, jose).verify(token, Date.now());
+    const verify = async () =>
+      new TokenVerifier(text, "keys", RULES, jose).verify(token, Date.now());
     const found = await verify().catch((error: unknown) => error);
     expect(found instanceof TlsError || "cause" in (found as object)).toBe(true);
     expect(found instanceof Error && !(found instanceof TlsError)).toBe(false);

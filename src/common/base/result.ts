@@ -17,3 +17,8 @@ export function ok<T>(value: T): { readonly ok: true; readonly value: T } {
 export function failed<E>(error: E): { readonly ok: false; readonly error: E } {
   return { ok: false, error };
 }
+
+/** Also true of another realm's errors. In Jest, those of Node's own modules are such errors. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
+}

@@ -8,6 +8,7 @@
  */
 
 import { statfsSync } from "node:fs";
+import { isError } from "../base/result.ts";
 import type { GroupId, LogIndex } from "../base/brands.ts";
 
 export const STORAGE_ERROR_CODES = [
@@ -216,11 +217,11 @@ export function codeOf(error: unknown): string | undefined {
 }
 
 function causeOf(error: unknown): unknown {
-  return error instanceof Error ? error.cause : undefined;
+  return isError(error) ? error.cause : undefined;
 }
 
 function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
 }
 
 function oneLine(text: string): string {

@@ -8,6 +8,7 @@
  */
 
 import { Metadata, status } from "@grpc/grpc-js";
+import { isError } from "../base/result.ts";
 import { ERROR_DOMAIN, isReason, type Reason, reasonRow } from "./errors.ts";
 import { type Codec, Flaw, mapped, optional, tolerant } from "./protobuf/codec.ts";
 import {
@@ -278,7 +279,7 @@ export function fromGrpcError(error: unknown, call: FailedCall): Refusal {
   const code = codeOf(error);
   const codeName = code === undefined ? "no status" : (status[code] ?? `status ${code}`);
   const reason = reasonWithoutDetails(code, call);
-  const cause = readableCause(error instanceof Error ? error.message : String(error));
+  const cause = readableCause(isError(error) ? error.message : String(error));
   const text = oneLine(`${call.address}: ${OUTCOME_TEXT[reason]} (${cause})`, MESSAGE_CHARS_MAX);
   const metadata = { address: call.address, grpc_status: codeName };
   return refuse(reason, text, { metadata });

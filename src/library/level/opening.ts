@@ -6,6 +6,7 @@
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { Level } from "level";
+import { isError } from "../../common/base/result.ts";
 import { ChangeLog, emptyRecord } from "../replication/change-log.ts";
 import { DamageRecord } from "./integrity/damage.ts";
 import { type FileDamage, inspectFiles, mendFiles, UNCHECKED_FOLDER } from "./integrity/files.ts";
@@ -139,7 +140,7 @@ export async function visitRows(
 
 /** LevelDB's reason stands in the cause of the error that `level` throws. */
 export function hasCode(error: unknown, code: string): boolean {
-  if (!(error instanceof Error)) return false;
+  if (!isError(error)) return false;
   return ("code" in error && error.code === code) || hasCode(error.cause, code);
 }
 

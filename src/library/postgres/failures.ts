@@ -3,6 +3,7 @@
  * application's own statements pass through unchanged.
  */
 
+import { isError } from "../../common/base/result.ts";
 import { toError } from "../errors.ts";
 import { Rejection } from "../node/request.ts";
 import type { Reason } from "../../common/wire/errors.ts";
@@ -47,7 +48,7 @@ export function throwSetupError(error: unknown): never {
 
 /** The SQLSTATE or system error code, or the empty string. */
 export function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
+  return isError(error) && "code" in error ? String(error.code) : "";
 }
 
 export function isConflict(error: unknown): boolean {
@@ -56,7 +57,7 @@ export function isConflict(error: unknown): boolean {
 
 /** Query builders wrap the driver's error. A Rejection is final, whatever has caused it. */
 function findCause(error: unknown, code: string, depth = 0): Error | undefined {
-  if (!(error instanceof Error) || error instanceof Rejection) return undefined;
+  if (!isError(error) || error instanceof Rejection) return undefined;
   if (codeOf(error) === code) return error;
   return depth < CAUSES_MAX ? findCause(error.cause, code, depth + 1) : undefined;
 }

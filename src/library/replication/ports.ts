@@ -3,6 +3,7 @@
  * so tests run it in virtual time.
  */
 
+import { isError } from "../../common/base/result.ts";
 import type { Client } from "../client/client.ts";
 import { CoordinationError } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
@@ -76,7 +77,7 @@ export interface MoverContext {
 }
 
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  return isError(thrown) ? thrown.message : String(thrown);
 }
 
 /** For calls to the directory that are simply made again. Anything else is a bug. */

@@ -21,14 +21,27 @@ const SERVER_PACKAGES = [...GRPC, "fastify", "level", "pino"];
 const STARTS_PER_ROUND = 3;
 
 function row(name: string, what: string, against: string, floor: number, aim: number): RowHead {
-  return { name, what, unit: "ms", against, floor: atMost(floor, "peer"), aim: atMost(aim, "peer") };
+  return {
+    name,
+    what,
+    unit: "ms",
+    against,
+    floor: atMost(floor, "peer"),
+    aim: atMost(aim, "peer"),
+  };
 }
 
 export const starts: Scenario = {
   name: "start",
   rows: [
     row("start", 'CPU time of `import "cadastre"`', "Node with grpc-js", 2, 1.3),
-    row("start-status", "CPU time of `cadastre status` on three servers", "Node with grpc-js", 2, 1.5),
+    row(
+      "start-status",
+      "CPU time of `cadastre status` on three servers",
+      "Node with grpc-js",
+      2,
+      1.5,
+    ),
     row(
       "start-server",
       "CPU time of a new server, until it leads",

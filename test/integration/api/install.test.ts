@@ -10,6 +10,7 @@ import { readClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { isAlive } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
 import { until } from "../../kit/processes/waiting.ts";
 
@@ -39,12 +40,17 @@ beforeAll(async () => {
   await run(repository, "git", ...author, "commit", "--quiet", "--no-gpg-sign", "--message=all");
 });
 
+async function pack(): Promise<string> {
+  const clone = freshFolder();
+  await run(clone, "git", "clone", "--quiet", repository, ".");
+  return path.join(clone, (await run(clone, "npm", "pack", "--silent")).stdout.trim());
+}
+
+let packed: Promise<string> | undefined;
+const tarball = (): Promise<string> => (packed ??= pack());
+
 const SPECS: Record<string, () => Promise<string>> = {
-  "npm pack of a clean clone": async () => {
-    const clone = freshFolder();
-    await run(clone, "git", "clone", "--quiet", repository, ".");
-    return path.join(clone, (await run(clone, "npm", "pack", "--silent")).stdout.trim());
-  },
+  "npm pack of a clean clone": tarball,
   "a git URL": async () => `git+${pathToFileURL(repository).href}`,
 };
 
@@ -93,6 +99,29 @@ test.each(Object.entries(SPECS))(
       "2\n",
       "0,1\n",
     ]);
+  },
+  INSTALL_TIMEOUT_MS,
+);
+
+test(
+  "a CommonJS project gets its types, and runs it in Jest without any configuration",
+  async () => {
+    const app = freshFolder();
+    cpSync(path.join(ROOT, "test/fixtures/commonjs"), app, { recursive: true });
+    writeFileSync(path.join(app, "package.json"), '{ "name": "app" }');
+    // This is the last TypeScript with the resolver node10.
+    const tools = ["jest@30.5.2", "typescript@5.9.3", "@types/node@20.19.43"];
+    await run(app, "npm", "install", "--ignore-scripts", "--no-audit", await tarball(), ...tools);
+    const tsc = "tsc typed.ts --noEmit --strict --esModuleInterop --target es2022 --types node";
+    for (const module of ["commonjs --moduleResolution node10", "node16"]) {
+      const compiled = await run(app, "npx", ...`${tsc} --module ${module}`.split(" "));
+      expect(compiled.stdout).toBe("");
+    }
+    const [cluster, [port]] = [await RealCluster.start(1), await freePorts(1)];
+    const given = [`ENDPOINT=${cluster.endpoints.join()}`, `NODE_PORT=${port}`];
+    const { stderr } = await run(app, "env", ...given, "npx", "jest", "--no-colors");
+    expect(stderr).toContain("2 passed, 2 total");
+    expect(stderr).not.toContain("did not exit");
   },
   INSTALL_TIMEOUT_MS,
 );

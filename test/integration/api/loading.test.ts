@@ -85,5 +85,7 @@ test("a stack trace names the function, and with source maps its source", async 
   const mapped = String(await printedBy(script, "--enable-source-maps"));
   const [, file = "", line = ""] = /\((.*):(\d+):\d+\)/.exec(mapped) ?? [];
   expect(file).toBe(path.join(ROOT, "src/library/connect.ts"));
-  expect(readFileSync(file, "utf8").split("\n")[Number(line) - 1]).toContain("not a server address");
+  expect(readFileSync(file, "utf8").split("\n")[Number(line) - 1]).toContain(
+    "not a server address",
+  );
 });

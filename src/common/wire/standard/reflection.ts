@@ -13,11 +13,7 @@ import type {
 } from "../generated/reflection.ts";
 import type { Serializer } from "../plain.ts";
 import { protoMethod } from "../protobuf/schema.ts";
-import {
-  plainMessage,
-  PUBLIC_PROTO_FILES,
-  REFLECTION_PROTO_FILE,
-} from "../public-protos.ts";
+import { plainMessage, PUBLIC_PROTO_FILES, REFLECTION_PROTO_FILE } from "../public-protos.ts";
 import { DescriptorSet } from "./descriptor-set.ts";
 import { HEALTH_PROTO_FILE } from "./health.ts";
 

@@ -3,7 +3,7 @@
  * on the cluster says itself, which knows before any DNS does.
  */
 
-import dns from "node:dns/promises";
+import * as dns from "node:dns/promises";
 import { localError } from "../errors.ts";
 
 /** With digits alone it is a port of the host "srv". */

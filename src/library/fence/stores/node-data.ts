@@ -12,6 +12,7 @@ import { randomUUID } from "node:crypto";
 import { mkdir, readdir, stat } from "node:fs/promises";
 import path from "node:path";
 import type { Level } from "level";
+import { isError } from "../../../common/base/result.ts";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
 import { type DirectoryLock, lockDirectory } from "../../../common/disk/directory-lock.ts";
@@ -376,7 +377,7 @@ function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError
 
 /** LevelDB's reason stands in the cause of the error that `level` throws. */
 function codeOf(error: unknown): string | undefined {
-  if (!(error instanceof Error)) return undefined;
+  if (!isError(error)) return undefined;
   const inner = codeOf(error.cause);
   if (inner !== undefined) return inner;
   return "code" in error && typeof error.code === "string" ? error.code : undefined;

@@ -122,7 +122,9 @@ export class TokenVerifier {
       if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
       // A token without a key id, while the set holds an old and a new key.
       for await (const key of error) {
-        const verified = await jwtVerify(token, key, options).catch((cause: unknown) => unlessOtherKey(cause, this.#jose));
+        const verified = await jwtVerify(token, key, options).catch((cause: unknown) =>
+          unlessOtherKey(cause, this.#jose),
+        );
         if (verified !== undefined) return verified.payload;
       }
       throw new errors.JWSSignatureVerificationFailed();
