@@ -10,7 +10,7 @@ const { nodeVersionRefusal } = require("./node-version.cjs");
 const { onNpmGone } = require("./npm-parent.cjs");
 
 const THREAD_POOL_SIZE_MIN = 16;
-/** Once a flag of V8 has changed, Node compiles its own modules anew, so that waits for this long. */
+/** Once a flag of V8 has changed, Node compiles its own modules anew. So the change waits. */
 const LOADING_MS = 1_000;
 const MAIN = path.resolve(__dirname, "../../dist/bundle/cli-main.js");
 

@@ -25,7 +25,9 @@ async function loadedBy(script: string): Promise<{ packages: string[]; folders: 
     console.log(JSON.stringify(Object.keys(require.cache)));
     process.exitCode = 0;
   })`)) as string[];
-  const packages = files.flatMap((file) => /node_modules\/((@.*?\/)?.*?)\//.exec(file)?.[1] ?? []);
+  const packages = files.flatMap(
+    (file) => /(?<=node_modules.)(@[^/]+.)?[^/]+/.exec(file)?.[0] ?? [],
+  );
   const folders = files
     .filter((file) => file.startsWith(BUNDLE))
     .flatMap((file) => readFileSync(file, "utf8").match(/(?<=^\/\/ src\/).*(?=\/)/gm) ?? []);
@@ -70,7 +72,8 @@ test("import and require give the same values, and entry points share their clas
       }
     }
     const classes = values.filter(({ value }) => String(value).startsWith("class"));
-    const twice = classes.filter((a) => classes.some((b) => a.name === b.name && a.value !== b.value));
+    const twice = classes.filter((a) =>
+      classes.findLast((b) => a.name === b.name).value !== a.value);
     const renamed = classes.filter(({ name, value }) => value.name !== name);
     const wrong = [...values.filter(({ isSame }) => !isSame), ...twice, ...renamed];
     console.log(JSON.stringify([classes.length > 10, wrong.map(({ name }) => name)]));
