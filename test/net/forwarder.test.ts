@@ -121,7 +121,13 @@ test("a peer that moved gets its commands at the new address", async () => {
 });
 
 test("no answer in time is an unknown outcome", async () => {
-  const { one } = await startPair({ onForward: () => new Promise(() => {}) });
+  let isSilent = false;
+  const { one } = await startPair({
+    onForward: () => (isSilent ? new Promise(() => {}) : Promise.resolve(APPLIED)),
+  });
+  // The call must not spend its time on connecting.
+  await one.network.forwarder.forward(id.server(2), call());
+  isSilent = true;
   expect(await one.network.forwarder.forward(id.server(2), call(60))).toEqual({
     ...UNKNOWN,
     reason: "deadlineExceeded",
