@@ -209,6 +209,25 @@ test("a disk that stands still is given rests, and time in which others run", as
   expect(fixture.takenAt).toEqual([1]);
 });
 
+test.each([
+  { appliedMs: 8, takenAt: [] },
+  { appliedMs: 300, takenAt: [1] },
+])("a checkpoint that the log outruns takes no rests: %o", async ({ appliedMs, takenAt }) => {
+  const fixture = new Fixture();
+  const { clock, store } = fixture;
+  let leftMs = appliedMs;
+  store.before = (operation) => {
+    if (operation !== "append") return undefined;
+    clock.freeze(8);
+    fixture.apply(0, leftMs);
+    leftMs = 0;
+    return undefined;
+  };
+  fixture.apply(BYTES_MIN);
+  await clock.settle();
+  expect(fixture.takenAt).toEqual(takenAt);
+});
+
 test.each(["append", "publish"] as const)(
   "a checkpoint whose %s fails is logged once and tried again, ever more rarely",
   async (operation) => {

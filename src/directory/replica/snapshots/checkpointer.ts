@@ -12,6 +12,7 @@ import { type GroupId, REVISION_INDEX_LIMIT } from "../../../common/base/brands.
 import type { SnapshotCut } from "../../machine/group.ts";
 import type { LogPosition } from "../../raft/types.ts";
 import { Backoff } from "../../../common/base/time/backoff.ts";
+import { APPLY_SLICE_MS } from "../apply/apply-slices.ts";
 import { Pace } from "./pace.ts";
 import type { Clock, Logger, SnapshotWriter, Timers } from "../ports.ts";
 import type { SnapshotKeeper } from "./snapshot-keeper.ts";
@@ -20,6 +21,11 @@ import type { Turns } from "./turns.ts";
 /** Short beside a heartbeat. With a rest as long as the work, half of the thread is left. */
 const SLICE_MS = 3;
 const REST_SHARE = 1;
+/**
+ * What is applied while a checkpoint is written is replayed, too. Once that is so much more than
+ * the checkpoint has had of the thread, it goes on without rests until it has caught up.
+ */
+const BEHIND_MS_MAX = 250;
 
 /**
  * What was applied since the last checkpoint takes a restart as long again. A small log can hold
@@ -177,7 +183,7 @@ export class Checkpointer {
     try {
       await files.hold(position);
       file.writer = files.store.create(files.nameOf(position));
-      const encodedMs = await this.#writePieces(cut, file.writer, signal);
+      const encodedMs = await this.#writePieces(cut, atCut, file.writer, signal);
       const fileBytes = encodedMs === undefined ? undefined : await file.writer.publish();
       if (fileBytes === undefined) await abandon(file.writer);
       if (fileBytes === undefined || signal.aborted) {
@@ -208,11 +214,13 @@ export class Checkpointer {
   /** Returns how long it held the thread. undefined: it was given up. */
   async #writePieces(
     cut: SnapshotCut,
+    atCut: AppliedWork,
     writer: SnapshotWriter,
     signal: AbortSignal,
   ): Promise<number | undefined> {
-    const { clock } = this.#options;
-    const pace = this.#pace(signal);
+    const { clock, timers } = this.#options;
+    const calm = this.#pace(signal);
+    const hurried = new Pace({ clock, timers, sliceMs: APPLY_SLICE_MS, restShare: 0, signal });
     let encodedMs = 0;
     while (!signal.aborted) {
       const startMs = clock.nowMs();
@@ -221,6 +229,7 @@ export class Checkpointer {
       const appended = writer.append(piece);
       encodedMs += clock.nowMs() - startMs;
       await appended;
+      const pace = this.#work.ms - atCut.ms > encodedMs + BEHIND_MS_MAX ? hurried : calm;
       if (pace.isSliceOver) await pace.rest();
     }
     return undefined;
