@@ -17,11 +17,11 @@ import {
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { StatusPool } from "../../../src/directory/machine/shard/ranges/store/statuses.ts";
 import { there } from "../../there.ts";
-import { expectTotalRestore, framesOf, restore, sealed, snapshotOf } from "../snapshots.ts";
+import { drain, expectTotalRestore, framesOf, restore, sealed, snapshotOf } from "../snapshots.ts";
 import { grantItem, GROUP, ShardHarness } from "./harness.ts";
 import { RandomRun } from "./random/random-run.ts";
 
-const COLUMNS_TAG = 220;
+const [COLUMNS_TAG, STAGED_TAG] = [220, 221];
 
 function stampOf(version: number): { wallMs: number; version: number } {
   return { wallMs: 1, version };
@@ -165,9 +165,38 @@ test("long keys make short blocks, and restored ranges can be split", () => {
   expect(rangesOf(copy)).toEqual(rangesOf(machine));
 });
 
+test("staged rows are stored as columns, and a commit during the cut is not in it", () => {
+  const shard = new ShardHarness();
+  shard.stamp = stampOf(GROWTH_VERSION);
+  const keyspaceId = shard.keyspace("o");
+  shard.stage("i", keyspaceId, 0, [["", "a"], ["m"], ["q", "a"]]);
+  const { machine } = shard;
+  const bytes = snapshotOf(machine);
+  expect(payloadsOf(bytes).filter(([tag]) => tag === STAGED_TAG)).toHaveLength(1);
+  const copy = restored(machine);
+  const [ours, theirs] = [machine, copy].map(({ state }) => state.imports.get("i")?.draft.bytes);
+  expect(theirs).toBe(ours);
+  const cut = machine.openCut(1);
+  for (const one of [machine, copy]) {
+    apply(one, { kind: "commitImport", importId: "i", keyspaceId, rowCount: 3 });
+    checkShard(one.state);
+  }
+  expect(concatBytes(...drain(cut))).toEqual(bytes);
+  expect(copy.state.intended.get("a")?.size).toBe(2);
+  expect(copy.digest()).toBe(machine.digest());
+});
+
 test("cut, altered and invented columns are refused or another shard, never thrown on", () => {
   const check = ({ state }: ShardMachine): void => checkShard(state);
-  const bytes = snapshotOf(smallShard());
+  const machine = smallShard();
+  const rows = [{ startKey: utf8ToBytes(""), intendedNodeId: "b" }];
+  apply(machine, {
+    kind: "createKeyspace",
+    terms: { ...there(machine.state.keyspaces.get(1)).terms, keyspaceId: 2, name: "p" },
+  });
+  apply(machine, { kind: "stageImport", importId: "i", keyspaceId: 2, part: 0, rows });
+  expect(machine.state.imports.size).toBe(1);
+  const bytes = snapshotOf(machine);
   expectTotalRestore({ newMachine: () => new ShardMachine(GROUP), check, bytes });
 }, 60_000);
 

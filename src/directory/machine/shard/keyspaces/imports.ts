@@ -5,7 +5,7 @@
 
 import { defined } from "../../../../common/base/assert.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { GROWTH_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { byteString, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { IMPORT_BYTES_MAX, importedBytes } from "../../../../common/base/import-size.ts";
 import { isAboveAll, lastOf, table } from "../../common/snapshot/table.ts";
@@ -17,7 +17,9 @@ import type { RangeList } from "../ranges/store/range-list.ts";
 import { splitId } from "../ranges/store/row-keys.ts";
 import { restoreBlock } from "../restore/gate.ts";
 import type { EntryScope, Keyspace, ShardFeature, ShardState, Staging } from "../state.ts";
-import { type DraftRow, type ImportRow, MapDraft } from "./map-draft.ts";
+import { HolderNumbers } from "./holder-numbers.ts";
+import { type DraftRow, type ImportRow, MapDraft, stagedStatus } from "./map-draft.ts";
+import { ColumnWriter, type RangeColumns, rangeColumnsCodec } from "./range-columns.ts";
 import { judgeReplacement } from "../split/seal.ts";
 
 declare module "../commands.ts" {
@@ -83,7 +85,9 @@ type StoredImport =
       readonly rangeId: string;
       readonly startKey: Bytes;
       readonly assignment: Assignment;
-    };
+    }
+  /** In place of rows, from cluster version 5. */
+  | ({ readonly kind: "columns" } & RangeColumns);
 
 const ids = { importId: text, keyspaceId: uint };
 const rowCodec = struct<ImportRow>({ startKey: byteString, intendedNodeId: optional(text) });
@@ -94,7 +98,7 @@ const importsTable = table<ShardState, StoredImport>({
   records: {
     import: {
       tag: 8,
-      after: ["start", "row"],
+      after: ["start", "row", "columns"],
       fields: struct({ ...ids, parts: uint, deadlineMs: uint }),
     },
     row: {
@@ -102,10 +106,19 @@ const importsTable = table<ShardState, StoredImport>({
       after: ["import", "row"],
       fields: struct({ rangeId: text, startKey: byteString, assignment: assignmentCodec }),
     },
+    columns: {
+      tag: 221,
+      version: GROWTH_VERSION,
+      after: ["import", "columns"],
+      fields: rangeColumnsCodec,
+    },
   },
-  last: ["start", "row"],
+  last: ["start", "row", "columns"],
   cut: (state) =>
-    storedImports(state.imports.toValues().map((one) => [{ ...one }, one.draft.ranges.freeze()])),
+    storedImports(
+      state.imports.toValues().map((one) => [{ ...one }, one.draft.ranges.freeze()]),
+      state.version,
+    ),
   load: (state) => ({ take: (stored) => loadImport(state, stored) }),
 });
 
@@ -240,9 +253,16 @@ function hasRoom({ imports, version }: ShardState, rows: readonly DraftRow[]): b
 
 function* storedImports(
   imports: readonly (readonly [Staging, RangeList])[],
+  version: number,
 ): Generator<StoredImport> {
   for (const [{ draft: _, ...fields }, rows] of imports) {
     yield { kind: "import", ...fields };
+    if (version >= GROWTH_VERSION) {
+      const orders = new Float64Array(rows.length);
+      const writer = new ColumnWriter(rows, orders, new HolderNumbers(), stagedStatus);
+      while (!writer.isDone) yield { kind: "columns", ...writer.nextBlock() };
+      continue;
+    }
     const { listed, statuses } = rows;
     for (let at = 0; at < rows.length; at++) {
       const row = listed.rows[at] as number;
@@ -259,6 +279,7 @@ function* storedImports(
 
 function loadImport(state: ShardState, stored: StoredImport): string | undefined {
   const { imports, keyspaces, timeMs, due } = state;
+  if (stored.kind === "columns") return lastOf(imports).draft.load(stored);
   if (stored.kind === "row") {
     const { draft } = lastOf(imports);
     if (!draft.ranges.isNextKey(stored.startKey)) return "staged rows are in order";

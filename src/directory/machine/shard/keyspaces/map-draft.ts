@@ -4,14 +4,17 @@
  */
 
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";
-import { type Bytes, compareBytes } from "../../../../common/base/bytes.ts";
+import { type Bytes, compareBytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import { importedBytes } from "../../../../common/base/import-size.ts";
 import { addRange, type RangesByNode } from "../ranges/by-node.ts";
 import type { Assignment } from "../ranges/record-codec.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
 import type { RangeMap } from "../ranges/store/range-map.ts";
+import { opened, Slot } from "../ranges/store/range-rows.ts";
 import type { SplitId } from "../ranges/store/row-keys.ts";
 import { FIRST_STATUS, StatusPool } from "../ranges/store/statuses.ts";
+import type { RangeStatus } from "../types.ts";
+import { ColumnReader, type RangeColumns } from "./range-columns.ts";
 
 /** A range from startKey to the next row's; startKeys ascend over all parts, the first is empty. */
 export interface ImportRow {
@@ -21,6 +24,8 @@ export interface ImportRow {
 
 export type DraftRow = ImportRow & Assignment;
 
+const NOT_STAGED = "a staged row has nothing but its assignment";
+
 export class MapDraft {
   readonly ranges: RangeMap;
   readonly intended: RangesByNode = new Map();
@@ -28,6 +33,7 @@ export class MapDraft {
   bytes = 0;
   /** Not the shard's pool, because {@link finish} changes these statuses in place. */
   readonly #statuses = new StatusPool();
+  #columns: ColumnReader | undefined;
 
   constructor(ranges: RangeMap) {
     this.ranges = ranges;
@@ -55,16 +61,25 @@ export class MapDraft {
   }
 
   /** Returns false if the id is taken. */
-  append(id: SplitId, { startKey, intendedNodeId, intendedReplicas }: DraftRow): boolean {
-    const status = this.#statuses.of(
-      { ...FIRST_STATUS, intendedNodeId, intendedReplicas },
-      FIRST_STATUS,
-    );
-    const slot = this.ranges.push(id, startKey, status);
-    if (slot === undefined) return false;
-    if (intendedNodeId !== undefined) addRange(this.intended, intendedNodeId, slot);
-    this.bytes += importedBytes(startKey, intendedReplicas);
-    return true;
+  append(id: SplitId, row: DraftRow): boolean {
+    const slot = this.ranges.push(id, row.startKey, this.#statusOf(row));
+    if (slot !== undefined) this.#index(opened(slot).row);
+    return slot !== undefined;
+  }
+
+  /** Adds a block of a snapshot. Returns what is wrong with it, if anything. */
+  load(columns: RangeColumns): string | undefined {
+    const { newHolders, orders } = columns;
+    if (newHolders.length + orders.base + orders.planes.length > 0) return NOT_STAGED;
+    this.#columns ??= new ColumnReader({
+      ranges: this.ranges,
+      pool: this.#statuses,
+      holders: [undefined],
+      // The pool has just given this status out, so it finds it again by the same values.
+      judge: (status) => (this.#statusOf(status) === status ? undefined : NOT_STAGED),
+      index: (row) => this.#index(row),
+    });
+    return this.#columns.load(columns);
   }
 
   /**
@@ -79,4 +94,20 @@ export class MapDraft {
     this.ranges.rows.caches.forgetRecords();
     return list;
   }
+
+  #statusOf(assignment: Assignment): RangeStatus {
+    return this.#statuses.of(stagedStatus(assignment), FIRST_STATUS);
+  }
+
+  #index(row: number): undefined {
+    const { rows } = this.ranges;
+    const { intendedNodeId, intendedReplicas } = rows.status(row);
+    if (intendedNodeId !== undefined) addRange(this.intended, intendedNodeId, new Slot(rows, row));
+    this.bytes += importedBytes(EMPTY_BYTES, intendedReplicas) + rows.keys.keyLength(row);
+  }
+}
+
+/** Of a row until its import is committed. */
+export function stagedStatus({ intendedNodeId, intendedReplicas }: Assignment): RangeStatus {
+  return { ...FIRST_STATUS, intendedNodeId, intendedReplicas };
 }

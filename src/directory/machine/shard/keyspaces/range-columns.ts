@@ -1,5 +1,5 @@
 /**
- * A keyspace's ranges in a snapshot, from cluster version 5: blocks of neighbouring ranges, with
+ * The ranges of a map in a snapshot, from cluster version 5: blocks of neighbouring ranges, with
  * one column for each of key, id, status and detached order (decision 0088).
  *
  * Replicas compare digests of these bytes. They therefore depend on the ranges' values alone, and
@@ -19,8 +19,10 @@ import {
   uint,
 } from "../../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { compareEndKeys } from "../../../../common/base/span.ts";
 import { recordFieldsCodec } from "../ranges/record-codec.ts";
 import type { RangeList } from "../ranges/store/range-list.ts";
+import type { RangeMap } from "../ranges/store/range-map.ts";
 import type { RangeBlock } from "../ranges/store/range-rows.ts";
 import { type IdRun, type KeyBlock, splitId } from "../ranges/store/row-keys.ts";
 import { arrayOf, type RecordFields, type StatusPool } from "../ranges/store/statuses.ts";
@@ -40,7 +42,7 @@ const STATUSES_MAX = 16_384;
 export interface RangeColumns {
   /** Those that the snapshot names here for the first time. */
   readonly newHolders: readonly Holder[];
-  /** Encoded, and numbered from 0 in the order of their first use in the keyspace. */
+  /** Encoded, and numbered from 0 in the order of their first use in the map. */
   readonly newStatuses: readonly Bytes[];
   readonly ids: readonly IdRun[];
   /** How much of the previous start key each one repeats. The first of a block repeats nothing. */
@@ -79,13 +81,21 @@ export class ColumnWriter {
   /** By row. */
   readonly #orders: Float64Array;
   readonly #holders: HolderNumbers;
+  readonly #storedOf: (status: RangeStatus) => RecordFields;
   /** The numbers of statuses, by their bytes. */
   readonly #numbers = new Map<string, number>();
   /** The same by object, which saves encoding them. */
   readonly #seen = new Map<RangeStatus, number>();
   #position = 0;
 
-  constructor(ranges: RangeList, orders: Float64Array, holders: HolderNumbers) {
+  /** `storedOf` gives the fields that are written for a status. */
+  constructor(
+    ranges: RangeList,
+    orders: Float64Array,
+    holders: HolderNumbers,
+    storedOf: (status: RangeStatus) => RecordFields = (status) => status,
+  ) {
+    this.#storedOf = storedOf;
     this.#ranges = ranges;
     this.#orders = orders;
     this.#holders = holders;
@@ -151,7 +161,8 @@ export class ColumnWriter {
   #numberOf(status: RangeStatus, newStatuses: Bytes[]): number {
     const { holder, ownCapMs, ownDeadlineMs } = status;
     const holderNumber = this.#holders.of(holder);
-    const bytes = encode(statusCodec, { fields: status, ownDeadlineMs, ownCapMs, holderNumber });
+    const fields = this.#storedOf(status);
+    const bytes = encode(statusCodec, { fields, ownDeadlineMs, ownCapMs, holderNumber });
     const name = nameOf(bytes);
     let number = this.#numbers.get(name);
     if (number === undefined) {
@@ -170,14 +181,18 @@ function nameOf(bytes: Bytes): string {
 }
 
 export interface ColumnReaderOptions {
+  /** Not published yet, and of no more use after a failure. */
+  readonly ranges: RangeMap;
   readonly pool: StatusPool;
   /** By their numbers. New ones are added. */
   readonly holders: (Holder | undefined)[];
   /** Returns the invariant that a range with this status breaks, if any. */
   readonly judge: (status: RangeStatus) => string | undefined;
+  /** Told of each range's row, in key order. Returns the same. */
+  readonly index: (row: number) => string | undefined;
 }
 
-/** Reads the blocks of one keyspace. Their order among each other is for the caller to check. */
+/** Loads the blocks of one map. */
 export class ColumnReader {
   readonly #options: ColumnReaderOptions;
   #statuses: RangeStatus[] = [];
@@ -186,7 +201,27 @@ export class ColumnReader {
     this.#options = options;
   }
 
-  read(columns: RangeColumns): Result<RangeBlock, string> {
+  /** Returns what is wrong with the block, if anything. */
+  load(columns: RangeColumns): string | undefined {
+    const { index, ranges } = this.#options;
+    const block = this.#read(columns);
+    if (!block.ok) return block.error;
+    const { bytes, ends } = block.value.keys;
+    const lastKey = bytes.subarray(ends.at(-2) ?? 0);
+    const isInOrder =
+      ranges.isNextKey(bytes.subarray(0, ends[0])) &&
+      compareEndKeys(lastKey, ranges.span.endKey) < 0;
+    if (!isInOrder) return "MS1: ranges are in order";
+    const first = ranges.pushBlock(block.value);
+    if (first === undefined) return "MS2: range ids are not repeated";
+    for (let row = first; row < first + ends.length; row++) {
+      const wrong = index(row);
+      if (wrong !== undefined) return wrong;
+    }
+    return undefined;
+  }
+
+  #read(columns: RangeColumns): Result<RangeBlock, string> {
     const { ids } = columns;
     const count = ids.reduce((sum, run) => sum + run.count, 0);
     if (count === 0 || count > BLOCK_RANGES) return failed("a block has 1 to 1,024 ranges");

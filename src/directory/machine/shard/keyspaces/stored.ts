@@ -21,7 +21,7 @@ import {
   text,
   uint,
 } from "../../../../common/base/codec.ts";
-import { compareEndKeys, type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
+import { type Span, spansEqual, WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { lastOf, type Loader, type Table, table } from "../../common/snapshot/table.ts";
 import { RangeIndexer } from "../ranges/indexer.ts";
 import { isClosed } from "../ranges/ranges.ts";
@@ -211,7 +211,7 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
       case "range":
         return this.#addRange(stored);
       case "columns":
-        return this.#addColumns(stored);
+        return defined(this.#columns, "ranges follow their keyspace").load(stored);
     }
   }
 
@@ -239,11 +239,13 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const counted = { unownedCount: 0, importedBy, isClosed: false, epochFloor: 0 as Epoch };
     const keyspace = (this.#keyspace = { terms, updatedRevision, ranges, everGranted, ...counted });
     keyspaces.set(keyspaceId, keyspace);
-    this.#indexer = new RangeIndexer(this.#state, keyspace);
+    const indexer = (this.#indexer = new RangeIndexer(this.#state, keyspace));
     this.#columns = new ColumnReader({
+      ranges,
       pool: this.#state.rangesById.caches.statuses,
       holders: this.#holders,
       judge: (status) => this.#judge(status, keyspace),
+      index: (row) => indexer.add(row),
     });
     return undefined;
   }
@@ -273,26 +275,6 @@ class KeyspaceLoader implements Loader<StoredKeyspace> {
     const slot = id && keyspace.ranges.push(id, stored.startKey, status, stored.detachedOrder);
     if (slot === undefined) return "MS2: range ids are not repeated";
     return this.#indexer?.add(opened(slot).row);
-  }
-
-  #addColumns(columns: RangeColumns): string | undefined {
-    const { ranges } = defined(this.#keyspace, "ranges follow their keyspace");
-    const indexer = defined(this.#indexer, "a keyspace has an indexer");
-    const block = defined(this.#columns, "a keyspace has a reader").read(columns);
-    if (!block.ok) return block.error;
-    const { bytes, ends } = block.value.keys;
-    const lastKey = bytes.subarray(ends.at(-2) ?? 0);
-    const isInOrder =
-      ranges.isNextKey(bytes.subarray(0, ends[0])) &&
-      compareEndKeys(lastKey, ranges.span.endKey) < 0;
-    if (!isInOrder) return "MS1: ranges are in order";
-    const first = ranges.pushBlock(block.value);
-    if (first === undefined) return "MS2: range ids are not repeated";
-    for (let row = first; row < first + ends.length; row++) {
-      const wrong = indexer.add(row);
-      if (wrong !== undefined) return wrong;
-    }
-    return undefined;
   }
 
   #judge(record: RangeStatus, keyspace: Keyspace): string | undefined {
