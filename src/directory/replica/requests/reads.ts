@@ -77,7 +77,8 @@ export class ReadBatches {
     if (youngest === undefined) this.#ahead.push({ sentAtMs, readIndex });
     else if (sentAtMs > youngest.sentAtMs) this.#ahead[1] = { sentAtMs, readIndex };
     if (readIndex > this.confirmedIndex) this.confirmedIndex = readIndex;
-    for (const reader of batch.readers) reader.settle(readIndex);
+    // A Map's discarded tables keep their values, and would keep every finished call with them.
+    for (const reader of batch.readers.splice(0)) reader.settle(readIndex);
   }
 
   /**

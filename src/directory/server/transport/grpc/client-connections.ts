@@ -10,6 +10,7 @@
 import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
 import type { ConnectionInjector } from "@grpc/grpc-js";
+import { LinkedList } from "../../../../common/base/collections/linked-list.ts";
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { Presented } from "../../../../common/tls/presented.ts";
@@ -53,7 +54,6 @@ interface Connection extends MeteredConnection {
   readonly socket: Socket;
   readonly flow: Flow;
   isAnnouncing: boolean;
-  readonly streams: Set<StreamMeter>;
 }
 
 export class ClientConnections {
@@ -124,16 +124,15 @@ export class ClientConnections {
       socket,
       flow: new Flow(() => this.#announce(connection, session)),
       isAnnouncing: false,
-      streams: new Set(),
+      streams: new LinkedList(),
       waiting: this.#waiting,
       bytesMax: this.#requests.eachMax,
       addRequestBytes: (bytes) => this.#addRequestBytes(connection, bytes),
       addAnswerBytes: (bytes) => this.#addAnswerBytes(connection, bytes),
       hasAnswerRoom: () => this.#answers.hasRoom(connection),
-      onStreamClosed: (meter) => {
-        connection.streams.delete(meter);
+      onStreamClosed: () => {
         this.#streams.add(connection, -1);
-        if (connection.streams.size === 0) this.#limit.onIdle(socket);
+        if (connection.streams.isEmpty) this.#limit.onIdle(socket);
       },
     };
     this.#all.add(connection);
@@ -142,8 +141,8 @@ export class ClientConnections {
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
       if (this.#refuseEarly(stream, headers, connection.flow)) return this.#onRefused();
-      if (connection.streams.size === 0) this.#limit.onBusy(socket);
-      connection.streams.add(new StreamMeter(stream, connection));
+      if (connection.streams.isEmpty) this.#limit.onBusy(socket);
+      StreamMeter.attach(stream, connection);
       this.#streams.add(connection, 1);
       this.#shed(this.#streams, this.#streams.totalMax, "streams");
     });
@@ -204,7 +203,7 @@ export class ClientConnections {
   #resetUnread(unreadMsMax: number): void {
     for (const connection of this.#all) {
       if (this.#answers.hasRoom(connection)) continue;
-      for (const meter of connection.streams) {
+      for (const meter of connection.streams.toArray()) {
         if (!meter.resetIfUnread(unreadMsMax)) continue;
         this.#log.warn("unreadStreamReset", "", { client: addressOf(connection), unreadMsMax });
       }

@@ -8,6 +8,7 @@
 
 import { constants, type ServerHttp2Stream } from "node:http2";
 import { defined } from "../../../../common/base/assert.ts";
+import type { LinkedList } from "../../../../common/base/collections/linked-list.ts";
 import { failed, type Result } from "../../../../common/base/result.ts";
 import type { Caller } from "../../../../common/wire/api-services.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
@@ -22,6 +23,8 @@ import type { WaitingFrames } from "./streams/waiting-frames.ts";
 const SMALL_ANSWER_BYTES = 4 * 1024;
 
 export interface MeteredConnection {
+  /** A meter is in this list until its stream closes. */
+  readonly streams: LinkedList<StreamMeter>;
   readonly waiting: WaitingFrames;
   /** The connection's limit, for refusals. */
   readonly bytesMax: number;
@@ -29,14 +32,17 @@ export interface MeteredConnection {
   addRequestBytes(bytes: number): boolean;
   addAnswerBytes(bytes: number): void;
   hasAnswerRoom(): boolean;
-  onStreamClosed(meter: StreamMeter): void;
+  onStreamClosed(): void;
 }
 
 interface Writable {
   write(bytes: Buffer, onTaken: () => void): unknown;
 }
 
-const meters = new WeakMap<ServerHttp2Stream, StreamMeter>();
+/** Not a WeakMap, whose values outlive minor collections, and with them all that a call held. */
+const METER = Symbol("meter");
+
+type MeteredStream = ServerHttp2Stream & { [METER]?: StreamMeter };
 
 /** The meter of the call that a handler was given. */
 export function meterOf(call: object): StreamMeter {
@@ -44,7 +50,7 @@ export function meterOf(call: object): StreamMeter {
 }
 
 export function meterOfStream(stream: ServerHttp2Stream): StreamMeter {
-  return defined(meters.get(stream), "every stream of the client port is metered");
+  return defined((stream as MeteredStream)[METER], "every stream of the client port is metered");
 }
 
 export class StreamMeter {
@@ -60,11 +66,16 @@ export class StreamMeter {
   #isClosed = false;
   #wasRefused = false;
 
-  constructor(stream: ServerHttp2Stream, connection: MeteredConnection) {
+  /** From now on, {@link meterOfStream} finds the stream's meter. */
+  static attach(stream: MeteredStream, connection: MeteredConnection): void {
+    stream[METER] = new StreamMeter(stream, connection);
+  }
+
+  private constructor(stream: ServerHttp2Stream, connection: MeteredConnection) {
     this.caller = callerOf(stream);
     this.connection = connection;
     this.#stream = stream;
-    meters.set(stream, this);
+    const link = connection.streams.push(this);
     stream.on("data", (chunk: Buffer) => {
       // grpc-js discards what arrives after the status was sent.
       if (stream.writableEnded) return;
@@ -75,7 +86,8 @@ export class StreamMeter {
       this.#isClosed = true;
       connection.addRequestBytes(-this.#chargedRequestBytes);
       connection.addAnswerBytes(-this.#answerBytes);
-      connection.onStreamClosed(this);
+      link.remove();
+      connection.onStreamClosed();
     });
   }
 
