@@ -11,6 +11,7 @@
  * Anything that arrives on the first connection ends the check and closes the spare.
  */
 
+import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
 import { failed, type Result } from "../../common/base/result.ts";
 import { type ApiServices, type CallContext, methodOf } from "../../common/wire/api-services.ts";
 import type { Refusal } from "../../common/wire/api.ts";
@@ -36,6 +37,13 @@ const REDIALLED = "redialled";
 
 type Outcome = Result<unknown, Refusal>;
 
+/** A call, or the reader of a stream. It has a link while it waits for the current channel. */
+class Waiter {
+  link: Link | undefined;
+  /** Ends the wait as if the connection had been lost. */
+  end: (() => void) | undefined;
+}
+
 export interface RedialingOptions {
   readonly channels: ChannelFactory;
   readonly clock: Clock;
@@ -52,8 +60,7 @@ export class RedialingChannel implements ServerChannel {
   readonly address: string;
   readonly services: ApiServices;
   readonly #with: RedialingOptions;
-  /** Ends each call, and each read of a stream, that waits for the current channel. */
-  readonly #waiting = new Map<object, () => void>();
+  readonly #waiting = new LinkedList<Waiter>();
   #current: ServerChannel;
   #spare: ServerChannel | undefined;
   #wasHeard = false;
@@ -95,7 +102,7 @@ export class RedialingChannel implements ServerChannel {
     const answer = methodOf(channel.services, named)(request, context);
     this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
     return this.#wait(
-      answer,
+      new Waiter(),
       answer,
       () => this.#lost(named.row.mutates ? "UNCERTAIN" : "TRANSIENT"),
       (outcome) => {
@@ -114,14 +121,14 @@ export class RedialingChannel implements ServerChannel {
       [Symbol.asyncIterator]: () => {
         const inner = (frames as AsyncIterable<Outcome>)[Symbol.asyncIterator]();
         this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
-        const reader = {};
+        const reader = new Waiter();
         return {
           next: () =>
             channel === this.#current
               ? this.#wait(reader, inner.next(), lost, ({ done }) => done !== true)
               : Promise.resolve(lost()),
           return: async () => {
-            if (this.#waiting.delete(reader) && this.#waiting.size === 0) this.#endCheck();
+            if (leave(reader) && this.#waiting.isEmpty) this.#endCheck();
             this.#planLook();
             return (await inner.return?.()) ?? { done: true, value: undefined };
           },
@@ -131,23 +138,24 @@ export class RedialingChannel implements ServerChannel {
   }
 
   #wait<T>(
-    key: object,
+    waiter: Waiter,
     arrival: Promise<T>,
     lost: () => T,
     isHeard: (value: T) => boolean,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.#waiting.size === 0) this.#quietSinceMs = this.#nowMs;
-      this.#waiting.set(key, () => resolve(lost()));
+      if (this.#waiting.isEmpty) this.#quietSinceMs = this.#nowMs;
+      waiter.link ??= this.#waiting.push(waiter);
+      waiter.end = () => resolve(lost());
       this.#planLook();
       arrival.then(
         (value) => {
-          if (this.#waiting.delete(key) && isHeard(value)) this.#noteHeard();
+          if (leave(waiter) && isHeard(value)) this.#noteHeard();
           this.#planLook();
           resolve(value);
         },
         (error: Error) => {
-          this.#waiting.delete(key);
+          leave(waiter);
           this.#planLook();
           reject(error);
         },
@@ -248,14 +256,14 @@ export class RedialingChannel implements ServerChannel {
   }
 
   #replace(spare: ServerChannel): void {
-    const [silent, waiting] = [this.#current, [...this.#waiting.values()]];
+    const [silent, waiting] = [this.#current, this.#waiting.toArray()];
     this.#current = spare;
     this.#spare = undefined;
     this.#replacedAtMs = this.#nowMs;
-    this.#waiting.clear();
+    waiting.forEach(leave);
     this.#endCheck();
     this.#noteHeard();
-    for (const end of waiting) end();
+    for (const { end } of waiting) end?.();
     silent.close();
     this.#with.onReplaced();
   }
@@ -268,7 +276,7 @@ export class RedialingChannel implements ServerChannel {
 
   /** When the next check begins, unless something arrives. */
   get #dueMs(): number {
-    if (this.#waiting.size === 0 || this.#check !== undefined || this.#isClosed) return Infinity;
+    if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
     const patienceMs = this.#wasHeard ? this.#patienceMs : QUIET_MS;
     return Math.min(this.#askedAtMs + patienceMs, this.#quietSinceMs + QUIET_MS);
   }
@@ -281,6 +289,14 @@ export class RedialingChannel implements ServerChannel {
   get #nowMs(): number {
     return this.#with.clock.nowMs();
   }
+}
+
+/** False: it was not waiting. */
+function leave(waiter: Waiter): boolean {
+  const { link } = waiter;
+  link?.remove();
+  waiter.link = undefined;
+  return link !== undefined;
 }
 
 /** An adapter makes the other two reasons by itself, when it gets no answer. */

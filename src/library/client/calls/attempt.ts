@@ -15,7 +15,11 @@ export interface Headed {
   readonly otherHeaders?: readonly Header[] | undefined;
 }
 
-export interface Sent<Answer> {
+/**
+ * Not an object literal. After a burst, V8 would allocate every such literal in the old generation,
+ * where it keeps its finished call alive through minor collections.
+ */
+export class Sent<Answer> {
   readonly address: string;
   readonly sentMs: number;
   /** The same moment by the call's own time, which leaves out pauses. */
@@ -26,6 +30,16 @@ export interface Sent<Answer> {
   readonly answer: Promise<Result<Answer, Refusal>>;
   /** undefined: the channel has not answered yet. */
   result: Result<Answer, Refusal> | undefined;
+
+  constructor(sent: Omit<Sent<Answer>, "result">) {
+    this.address = sent.address;
+    this.sentMs = sent.sentMs;
+    this.sentOwnMs = sent.sentOwnMs;
+    this.limitMs = sent.limitMs;
+    this.floors = sent.floors;
+    this.context = sent.context;
+    this.answer = sent.answer;
+  }
 }
 
 /** Rejects an answer that is older than what was seen, or from another cluster (law 19). */

@@ -27,7 +27,7 @@ import type { CallDependencies, CallOptions, CallSpec } from "./call.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { onAbort } from "../wait.ts";
 import { type AnswerTimes, ATTEMPT_MS, type CallKind, HEDGE_MS } from "./answer-times.ts";
-import { type Headed, isFinal, judged, noAnswer, type Sent } from "./attempt.ts";
+import { type Headed, isFinal, judged, noAnswer, Sent } from "./attempt.ts";
 import { LEASE_CALL, type LeaseCall, type LeaseCallOptions } from "./lease-call.ts";
 import { afterListening, LOOK_MS, OwnTime } from "./own-time.ts";
 
@@ -198,17 +198,7 @@ export class RunningCall<Answer extends Headed> {
     const [floors, sentOwnMs] = [seen.floors(), this.#time.read()];
     const context = new CallScope(Math.max(1, Math.floor(limitMs)));
     const answer = this.#spec.send(servers.channel(address).services, context);
-    const result = undefined;
-    const sent: Sent<Answer> = {
-      address,
-      sentMs,
-      sentOwnMs,
-      limitMs,
-      floors,
-      context,
-      answer,
-      result,
-    };
+    const sent = new Sent({ address, sentMs, sentOwnMs, limitMs, floors, context, answer });
     this.#open.push(sent);
     this.#front = sent;
     // A server is asked a second time only after twice as long.

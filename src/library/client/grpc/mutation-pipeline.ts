@@ -68,12 +68,21 @@ export interface MutationPipelineOptions extends StreamTiming {
   readonly alone: (row: Row, request: Buffer, context: CallContext) => Promise<Answered>;
 }
 
-interface Call {
+/** A class for the same reason as `Sent` in calls/attempt.ts. */
+class Call {
   readonly row: Row;
   readonly request: Buffer;
   readonly context: CallContext;
   readonly endMs: number;
   readonly settle: (answer: Answered | Promise<Answered>) => void;
+
+  constructor({ row, request, context, endMs, settle }: Call) {
+    this.row = row;
+    this.request = request;
+    this.context = context;
+    this.endMs = endMs;
+    this.settle = settle;
+  }
 }
 
 export class MutationPipeline {
@@ -115,7 +124,7 @@ export class MutationPipeline {
     if (!mayStream || request.length > BATCH_BYTES) return undefined;
     return new Promise((settle) => {
       const endMs = nowMs + timeoutMs;
-      this.#unsent.push({ row, request, context, endMs, settle });
+      this.#unsent.push(new Call({ row, request, context, endMs, settle }));
       this.#planFlush();
       this.#wakeAt(endMs, nowMs);
     });
