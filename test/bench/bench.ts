@@ -56,6 +56,8 @@ export interface Finding {
 interface ScenarioHead {
   readonly name: string;
   readonly rows: readonly RowHead[];
+  /** It measures this checkout's source in its own process, so no release can run beside it. */
+  readonly isOfSource?: boolean;
 }
 
 /** Each answers one finding for each row, in order. */

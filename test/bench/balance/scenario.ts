@@ -17,6 +17,7 @@ export const balance: Scenario = {
     against: "consistent hashing",
     floor: HOT_KEY_WORKLOADS.has(name) ? atMost(1, "peer") : atMost(1.15),
   })),
+  isOfSource: true,
   runAlone: () => Promise.resolve(workloads().map(measure)),
 };
 

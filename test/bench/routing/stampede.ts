@@ -11,7 +11,7 @@ import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { failed, ok, refusal } from "../../../src/library/client/index.ts";
 import { serveKeyValue } from "../../../src/cli/demo/wire.ts";
 import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
-import { BINARY } from "../../kit/processes/builds.ts";
+import { SUBJECT } from "../clusters/subject.ts";
 import type { Running } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { demoNode, NodeGroup } from "../../kit/processes/nodes.ts";
@@ -106,7 +106,7 @@ class Stampede {
     const get = () => Promise.resolve(this.#isOverloaded ? full : ok(undefined));
     const store = await serveKeyValue({ get, put: () => Promise.resolve(full) }, this.#at.store);
     cleanups.add(() => store.forceShutdown());
-    const verbs = new Verbs(BINARY, this.#endpoints, { cleanups, keepsTail: true });
+    const verbs = new Verbs(SUBJECT.binary, this.#endpoints, { cleanups, keepsTail: true });
     const line = `router --listen ${this.#at.router} --http ${this.#at.metrics}`;
     await verbs.spawn(line).says("relaying", PATIENCE_MS);
   }

@@ -63,6 +63,7 @@ async function endTurn(): Promise<void> {
 
 async function run(name: string): Promise<readonly Finding[]> {
   const scenario = there(options.scenarios.find((one) => one.name === name));
+  if (!IS_TODAY && scenario.isOfSource === true) throw new Error("it cannot run on a release");
   if ("run" in scenario) await (pair ??= startPair());
   say(`${name}: starting`);
   return "run" in scenario ? scenario.run(await there(pair)) : scenario.runAlone(setting);

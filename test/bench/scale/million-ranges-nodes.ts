@@ -5,7 +5,7 @@
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
-import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
+import { LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { memoryMbOf } from "../../kit/processes/usage.ts";
@@ -13,6 +13,7 @@ import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import type { Setting } from "../bench.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
+import { SUBJECT } from "../clusters/subject.ts";
 import { Profiles } from "../clusters/profiles.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
 
@@ -48,7 +49,7 @@ export async function withReleasedNodes(
 export async function withRealNodes(
   setting: Setting,
   ranges: number,
-  binary: string = BINARY,
+  binary: string = SUBJECT.binary,
 ): Promise<NodesReading> {
   const { cleanups, profiles, say } = setting;
   const cluster = await OurCluster.start(cleanups, profiles.nodeOptions, { binary });

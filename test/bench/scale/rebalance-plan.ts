@@ -53,6 +53,7 @@ export const rebalancePlan: Scenario = {
       floor: atMost(50),
     },
   ],
+  isOfSource: true,
   runAlone: (setting) =>
     Promise.resolve([
       ...measure(setting, rebalance, ROUNDS_MAX),

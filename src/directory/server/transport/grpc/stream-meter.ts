@@ -40,7 +40,7 @@ interface Writable {
 }
 
 /** Not a WeakMap, whose values outlive minor collections, and with them all that a call held. */
-const METER = Symbol("meter");
+const METER: unique symbol = Symbol("meter");
 
 type MeteredStream = ServerHttp2Stream & { [METER]?: StreamMeter };
 
