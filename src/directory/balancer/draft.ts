@@ -8,7 +8,7 @@ import { Budget } from "./budget.ts";
 import type { CopiedKeyspace, CopiesView } from "./copies/types.ts";
 import { isOptional } from "./readiness/asks.ts";
 import { isMassLoss } from "./rules.ts";
-import { Shares } from "./shares.ts";
+import { copySharesOf, Shares } from "./shares.ts";
 import type { Grant, Step } from "./step.ts";
 import {
   type ClusterView,
@@ -73,8 +73,7 @@ export class Draft {
     this.cluster = { ...cluster, keyspaces };
     this.copies = round.copies ?? { ...NO_COPIES, cluster };
     this.owners = new Shares(this.cluster);
-    const copied = this.copies.keyspaces.map((one) => ({ ...one.view, counts: one.copyCounts }));
-    this.copyShares = new Shares({ ...cluster, keyspaces: copied });
+    this.copyShares = copySharesOf(cluster, this.copies);
   }
 
   /** Returns whether the budget has admitted the step. */
@@ -135,11 +134,16 @@ export class Draft {
 
   /** The keyspaces that match. Where one round cannot look at all of them, they take turns. */
   inTurn(matches: (keyspace: KeyspaceView) => boolean): readonly KeyspaceView[] {
-    const all = this.cluster.keyspaces.filter(matches);
-    const size = Math.ceil(TUNING.comparisonsMax / 4 / Math.max(1, this.cluster.nodes.size));
-    const start = ((this.round.number ?? 0) % Math.max(1, Math.ceil(all.length / size))) * size;
-    return all.slice(start, start + size);
+    const { keyspaces, nodes } = this.cluster;
+    return turnOf(keyspaces.filter(matches), nodes.size, this.round.number ?? 0);
   }
+}
+
+/** As many keyspaces as one round can compare with every node. */
+export function turnOf<T>(all: readonly T[], nodeCount: number, round: number): readonly T[] {
+  const size = Math.ceil(TUNING.comparisonsMax / 4 / Math.max(1, nodeCount));
+  const start = (round % Math.max(1, Math.ceil(all.length / size))) * size;
+  return all.slice(start, start + size);
 }
 
 type Data = "local" | "other";

@@ -9,18 +9,40 @@ import { hasCopiesProtocol, steppedDownAtMs } from "../machine/shard/moves/in-sy
 import { isClosed, isSuperseded } from "../machine/shard/ranges/ranges.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../machine/shard/state.ts";
 import type { Observations } from "./observations.ts";
-import type { Moment } from "./processes.ts";
+import { isUnchanged, type Moment } from "./processes.ts";
 import { isSound } from "./rules.ts";
 import { type NodeView, TUNING } from "./types.ts";
 
 type Source = Moment & { readonly observations: Observations };
 
-/** The nodes that have had a mover, and cannot keep copies now. */
-export function awayNodeIds(source: Source): string[] {
-  return [...source.shard.moves.movers.keys()].filter((nodeId) => {
-    const record = source.root.nodes.get(nodeId);
-    return record !== undefined && !isSound(nodeView(source, record));
-  });
+/** Finding a session's interval takes a step for each of its keyspaces. */
+const INTERVALS = new WeakMap<Session, { stamp: number | undefined; intervalMs: number }>();
+
+/** Whether the node has had a mover, and cannot keep copies now. */
+export function isAway(source: Source, nodeId: string): boolean {
+  const record = source.shard.moves.movers.has(nodeId) && source.root.nodes.get(nodeId);
+  return record ? !isSound(nodeView(source, record)) : false;
+}
+
+/** The nodes whose health is "up", without the cost of their pictures. */
+export function upNodeIds(source: Source): string[] {
+  const isUp = (session: Session): boolean => {
+    const record = source.root.nodes.get(session.nodeId);
+    return record !== undefined && healthOf(source, record, session) === "up";
+  };
+  const sessions = source.shard.sessions.toValues();
+  return sessions.filter(isUp).map(({ nodeId }) => nodeId);
+}
+
+function healthOf(source: Source, record: NodeRecord, session: Session): NodeView["health"] {
+  const { dataUuid, incarnation, nodeId } = record;
+  // A later process may have registered and died before it replaced the one that has the session.
+  if (session.incarnation !== incarnation && session.identity?.dataUuid !== dataUuid) return "down";
+  const run = source.observations.processes.runs.get(nodeId);
+  // A process whose successor has registered is taken for dead, unless it has renewed since.
+  const isReplaced =
+    session.incarnation < incarnation && (run?.renewedAtMs ?? 0) <= (run?.replacedAtMs ?? Infinity);
+  return isReplaced || isSilent(source, session) ? "silent" : "up";
 }
 
 export function nodeView(source: Source, record: NodeRecord): NodeView {
@@ -43,23 +65,19 @@ export function nodeView(source: Source, record: NodeRecord): NodeView {
     upMs: 0,
   };
   const session = source.shard.sessions.get(nodeId);
-  // A later process may have registered and died before it replaced the one that has the session.
-  const isOurs = session?.incarnation === incarnation || session?.identity?.dataUuid === dataUuid;
-  if (session === undefined || !isOurs) return down;
+  const health = session === undefined ? "down" : healthOf(source, record, session);
+  if (session === undefined || health === "down") return down;
   const run = processes.runs.get(nodeId);
   const upMs = run?.isRestart
     ? source.nowMs - run.startMs
     : source.observations.ageMs(session.openedRevision, source.nowMs);
   const isRegistered = session.incarnation === incarnation;
-  // A process whose successor has registered is taken for dead, unless it has renewed since.
-  const isReplaced =
-    session.incarnation < incarnation && (run?.renewedAtMs ?? 0) <= (run?.replacedAtMs ?? Infinity);
   const leaves = isRegistered ? isLeaving : run?.isLeaving === true;
   const process: Partial<NodeView> = {
     incarnation: session.incarnation,
     isLeaving: leaves,
     isDraining: isDrained || leaves,
-    health: isReplaced || isSilent(source, session) ? "silent" : "up",
+    health,
     upMs,
     member: isRegistered ? source.root.nodeMembers.get(nodeId) : run?.member,
     isEstablished: blame.isEstablished(nodeId),
@@ -84,7 +102,8 @@ function moverView({ logTimeMs, shard }: Source, session: Session): Partial<Node
  * A session outlasts short leases, and every grant prolongs it. So an open session is no sign of
  * life: a dead node would be granted its own lapsed ranges again and again.
  */
-function isSilent({ logTimeMs, shard }: Source, session: Session): boolean {
+function isSilent(source: Source, session: Session): boolean {
+  const { logTimeMs, shard } = source;
   if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
   // A renewal drops the changes that the node has seen. A range that it released without a
   // successor counts too, because that is what a node does just before it exits.
@@ -93,12 +112,7 @@ function isSilent({ logTimeMs, shard }: Source, session: Session): boolean {
       one.kind === "expired" || (one.kind === "released" && one.range.successor === undefined),
   );
   if (hasUnseenLoss) return true;
-  let intervalMs = Infinity;
-  for (const [keyspaceId, slots] of session.held.entries()) {
-    const terms = slots.size > 0 ? shard.keyspaces.get(keyspaceId)?.terms : undefined;
-    intervalMs = Math.min(intervalMs, terms?.renewIntervalMs ?? Infinity);
-  }
-  if (intervalMs === Infinity) intervalMs = BASE_DURATION_MS / 3;
+  const intervalMs = renewIntervalMs(source, session);
   const base = session.standings.get(BASE_KEYSPACE_ID);
   // Without it the last renewal is over ten seconds old, which is fine for long leases alone.
   if (base === undefined) return 2 * intervalMs <= BASE_DURATION_MS || !isExtended(session);
@@ -109,6 +123,19 @@ function isSilent({ logTimeMs, shard }: Source, session: Session): boolean {
     session.changesFloor !== splitAt &&
     base.extensions.every(({ asOf }) => asOf < session.changesFloor);
   return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
+}
+
+function renewIntervalMs(source: Source, session: Session): number {
+  const known = INTERVALS.get(session);
+  if (known !== undefined && isUnchanged(source, known.stamp)) return known.intervalMs;
+  let intervalMs = Infinity;
+  for (const [keyspaceId, slots] of session.held.entries()) {
+    const terms = slots.size > 0 ? source.shard.keyspaces.get(keyspaceId)?.terms : undefined;
+    intervalMs = Math.min(intervalMs, terms?.renewIntervalMs ?? Infinity);
+  }
+  if (intervalMs === Infinity) intervalMs = BASE_DURATION_MS / 3;
+  INTERVALS.set(session, { stamp: source.stamp, intervalMs });
+  return intervalMs;
 }
 
 function isExtended({ standings }: Session): boolean {

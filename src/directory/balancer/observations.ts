@@ -11,7 +11,7 @@ import { Blame } from "./blame/blame.ts";
 import { Attempts } from "./copies/attempts.ts";
 import { Homes } from "./homes.ts";
 import { Outages } from "./outages.ts";
-import { type Moment, Processes } from "./processes.ts";
+import { isUnchanged, type Moment, Processes } from "./processes.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */
@@ -29,7 +29,8 @@ export class Observations {
   readonly homes: Homes = new Homes();
   readonly outages: Outages = new Outages();
   #samples: Sample[] = [];
-  #awaySinceMs = new Map<string, number>();
+  readonly #awaySinceMs = new Map<string, number>();
+  #awayStamp: number | undefined;
   #presentIds: readonly string[] = [];
   readonly #lostAtMs = new Map<string, number>();
 
@@ -72,9 +73,25 @@ export class Observations {
     }
   }
 
-  /** `nodeIds` are all the movers that cannot keep copies now. */
-  noteAway(nodeIds: readonly string[], nowMs: number): void {
-    this.#awaySinceMs = new Map(nodeIds.map((id) => [id, this.#awaySinceMs.get(id) ?? nowMs]));
+  /** Only an entry can bring back a mover that has no session, so the others are asked more often. */
+  noteAway(moment: Moment, isAway: (nodeId: string) => boolean): void {
+    const { nowMs, shard, stamp } = moment;
+    const nodeIds = isUnchanged(moment, this.#awayStamp)
+      ? shard.sessions.keys()
+      : new Set([...shard.moves.movers.keys(), ...this.#awaySinceMs.keys()]);
+    this.#awayStamp = stamp;
+    for (const nodeId of nodeIds) {
+      if (isAway(nodeId)) this.#awaySinceMs.set(nodeId, this.#awaySinceMs.get(nodeId) ?? nowMs);
+      else this.#awaySinceMs.delete(nodeId);
+    }
+  }
+
+  awayIds(): Iterable<string> {
+    return this.#awaySinceMs.keys();
+  }
+
+  lostIds(): Iterable<string> {
+    return this.#lostAtMs.keys();
   }
 
   awayMs(nodeId: string, nowMs: number): number | undefined {

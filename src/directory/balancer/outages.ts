@@ -6,7 +6,7 @@
 
 import type { Revision } from "../../common/base/brands.ts";
 import { keyspaceProfile, nodeProfile } from "../machine/root/state.ts";
-import type { Moment, Run } from "./processes.ts";
+import { isUnchanged, type Moment, type Run } from "./processes.ts";
 
 interface Outage {
   readonly sinceMs: number;
@@ -19,13 +19,21 @@ interface Outage {
 export class Outages {
   /** By keyspace id. */
   #outages = new Map<number, Outage>();
+  #stamp: number | undefined;
+  /** Without a change or a new run, nothing happens before this time. */
+  #dueAtMs = Infinity;
 
   /** How much longer the keyspace's unowned ranges wait for their nodes. */
   gatheringMs(keyspaceId: number, nowMs: number): number {
     return Math.max(0, (this.#outages.get(keyspaceId)?.gatheredAtMs ?? nowMs) - nowMs);
   }
 
-  observe({ nowMs, root, shard }: Moment, runs: ReadonlyMap<string, Run>): void {
+  observe(moment: Moment, runs: ReadonlyMap<string, Run>): void {
+    const { nowMs, root, shard, stamp } = moment;
+    const isCalm = isUnchanged(moment, this.#stamp) && nowMs < this.#dueAtMs;
+    const hasNewRun = (): boolean => [...runs.values()].some(({ startMs }) => startMs === nowMs);
+    if (isCalm && (this.#outages.size === 0 || !hasNewRun())) return;
+    [this.#stamp, this.#dueAtMs] = [stamp, Infinity];
     const outages = new Map<number, Outage>();
     for (const { everGranted, ranges, terms, unownedCount } of shard.keyspaces.values()) {
       const { keyspaceId, name } = terms;
@@ -44,6 +52,7 @@ export class Outages {
       };
       if (outage.gatheredAtMs === undefined && [...runs.values()].some(isReturn))
         outage.gatheredAtMs = nowMs + reassignAfterMs;
+      this.#dueAtMs = Math.min(this.#dueAtMs, outage.gatheredAtMs ?? Infinity);
       if (nowMs < (outage.gatheredAtMs ?? Infinity)) outages.set(keyspaceId, outage);
     }
     this.#outages = outages;

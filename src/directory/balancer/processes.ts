@@ -28,6 +28,13 @@ export interface Moment {
   readonly nowMs: number;
   /** The shard's log time now, which is ahead of its last entry's. */
   readonly logTimeMs: number;
+  /** It differs after any change of the root or the shard but a renewal. undefined: not known. */
+  readonly stamp?: number;
+}
+
+/** Whether nothing but time and renewals lies between the moment and the stamp. */
+export function isUnchanged({ stamp }: Pick<Moment, "stamp">, since: number | undefined): boolean {
+  return stamp !== undefined && stamp === since;
 }
 
 export interface Run {

@@ -11,6 +11,7 @@
  * serve the same keyspace divide the member's capacity among them.
  */
 
+import type { CopiesView } from "./copies/types.ts";
 import { type Cost, isLess, Ranking } from "./ranking.ts";
 import type { ClusterView, KeyspaceView, NodeView } from "./types.ts";
 
@@ -24,8 +25,22 @@ interface Total {
   readonly nodeIds: string[];
 }
 
+export function meanCapacityOf(nodes: readonly { readonly capacity: number }[]): number {
+  const stated = nodes.filter(({ capacity }) => capacity > 0);
+  const sum = stated.reduce((total, { capacity }) => total + capacity, 0);
+  return stated.length === 0 ? 1 : sum / stated.length;
+}
+
+/** The shares of copies, where the usual ones are of owners. */
+export function copySharesOf(cluster: ClusterView, copies: CopiesView): Shares {
+  const keyspaces = copies.keyspaces.map((one) => ({ ...one.view, counts: one.copyCounts }));
+  return new Shares({ ...cluster, keyspaces, restingCounts: copies.restingCounts });
+}
+
 export class Shares {
-  readonly #counts = new Map<string, Map<string, number>>();
+  /** By keyspace: the picture's own counts, until the plan changes them and they are copied. */
+  readonly #counts = new Map<string, ReadonlyMap<string, number>>();
+  readonly #changed = new Map<string, Map<string, number>>();
   /** By node id. The nodes of a member share one. */
   readonly #totals = new Map<string, Total>();
   /** By node id: the live nodes of its member that serve the same keyspaces, itself included. */
@@ -36,15 +51,20 @@ export class Shares {
   #lightest: Ranked | undefined;
   #heaviest: Ranked | undefined;
 
-  constructor({ keyspaces, nodes }: ClusterView) {
+  constructor({ keyspaces, meanCapacity, nodes, restingCounts }: ClusterView) {
     this.#joinMembers(nodes);
-    for (const keyspace of keyspaces) {
-      this.#counts.set(keyspace.name, new Map());
-      for (const [nodeId, count] of keyspace.counts) this.add(keyspace, nodeId, count);
+    for (const { counts, name } of keyspaces) {
+      this.#counts.set(name, counts);
+      for (const [nodeId, count] of counts) this.#totalOf(nodeId).count += count;
     }
-    const stated = [...nodes.values()].filter(({ capacity }) => capacity > 0);
-    const sum = stated.reduce((total, { capacity }) => total + capacity, 0);
-    this.#defaultCapacity = stated.length === 0 ? 1 : sum / stated.length;
+    for (const [nodeId, count] of restingCounts ?? []) this.#totalOf(nodeId).count += count;
+    this.#defaultCapacity = meanCapacity ?? meanCapacityOf([...nodes.values()]);
+  }
+
+  #totalOf(nodeId: string): Total {
+    let total = this.#totals.get(nodeId);
+    if (total === undefined) this.#totals.set(nodeId, (total = { count: 0, nodeIds: [nodeId] }));
+    return total;
   }
 
   #joinMembers(nodes: ClusterView["nodes"]): void {
@@ -75,9 +95,14 @@ export class Shares {
   }
 
   add(keyspace: KeyspaceView, nodeId: string, count: number): void {
-    this.#counts.get(keyspace.name)?.set(nodeId, this.count(keyspace, nodeId) + count);
-    let total = this.#totals.get(nodeId);
-    if (total === undefined) this.#totals.set(nodeId, (total = { count: 0, nodeIds: [nodeId] }));
+    const { name } = keyspace;
+    if (this.#counts.has(name) && !this.#changed.has(name)) {
+      const copy = new Map(this.#counts.get(name));
+      this.#changed.set(name, copy);
+      this.#counts.set(name, copy);
+    }
+    this.#changed.get(name)?.set(nodeId, this.count(keyspace, nodeId) + count);
+    const total = this.#totalOf(nodeId);
     total.count += count;
     if ((this.#lightest ?? this.#heaviest) === undefined) return;
     for (const id of total.nodeIds) {
@@ -111,9 +136,21 @@ export class Shares {
 
   /** What moving one range would make more even; undefined: nothing. */
   gain(keyspace: KeyspaceView, from: NodeView, to: NodeView): "keyspace" | "total" | undefined {
-    const [now, then] = [this.#cost(keyspace, from, -1), this.#cost(keyspace, to, 1)];
-    if (then[0] < now[0]) return "keyspace";
-    return isLess(then, now) ? "total" : undefined;
+    return gainOf(this.#cost(keyspace, from, -1), this.#cost(keyspace, to, 1));
+  }
+
+  /** The most that any move between two of these nodes would gain. It builds no ranking. */
+  bestGain(keyspace: KeyspaceView, nodes: readonly NodeView[]): "keyspace" | "total" | undefined {
+    let now: Cost = [-Infinity, 0];
+    let then: Cost = [Infinity, 0];
+    for (const node of nodes) {
+      const next = this.#cost(keyspace, node, 1);
+      if (isLess(next, then)) then = next;
+      if (this.count(keyspace, node.nodeId) <= 0) continue;
+      const last = this.#cost(keyspace, node, -1);
+      if (isLess(now, last)) now = last;
+    }
+    return gainOf(now, then);
   }
 
   /** Of the node's next range (1), or of its last (-1). */
@@ -131,6 +168,11 @@ export class Shares {
   #capacityOf({ capacity }: NodeView): number {
     return capacity > 0 ? capacity : this.#defaultCapacity;
   }
+}
+
+function gainOf(now: Cost, then: Cost): "keyspace" | "total" | undefined {
+  if (then[0] < now[0]) return "keyspace";
+  return isLess(then, now) ? "total" : undefined;
 }
 
 function ranked(

@@ -122,6 +122,10 @@ export interface ClusterView {
   readonly nodes: ReadonlyMap<string, NodeView>;
   /** Those with automatic placement. */
   readonly keyspaces: readonly KeyspaceView[];
+  /** By node: its ranges in the settled keyspaces that a plan leaves out. */
+  readonly restingCounts?: ReadonlyMap<string, number> | undefined;
+  /** The mean of the capacities that registered nodes state. Default: of those in `nodes`. */
+  readonly meanCapacity?: number;
   /** Hand-overs under way in those keyspaces. */
   readonly movesUnderWay: number;
   /** By owner: those of them that have only been asked for so far. */

@@ -6,13 +6,16 @@
 
 import { spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
 import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
+import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
 import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
+import type { NodeRecord } from "../machine/root/types.ts";
 import { isLost, minInSyncOf } from "../machine/shard/moves/in-sync.ts";
 import { movesOwner } from "../machine/shard/moves/records.ts";
 import type { Keyspace, ShardState } from "../machine/shard/state.ts";
 import { knownHolder, type RangeSlot } from "../machine/shard/types.ts";
 import { untrustedNodeId } from "../machine/shard/grants/untrusted-marks.ts";
+import { PresentNodes, presentRecords, registryOf } from "./agenda/present-nodes.ts";
 import { crashesText } from "./blame/explain.ts";
 import { planIsolation } from "./blame/isolation.ts";
 import type { Suspects } from "./blame/types.ts";
@@ -48,6 +51,8 @@ export interface ViewSource extends Moment {
   readonly readiness?: Readiness | undefined;
   /** For a dry run: plan as if the balancer were not paused, advise-only or paced. */
   readonly ignoresHolds?: boolean;
+  /** For a plan: list only the nodes that agenda/present-nodes.ts chooses. */
+  readonly skipsAbsent?: boolean;
 }
 
 export function clusterView(
@@ -55,10 +60,13 @@ export function clusterView(
   shown: readonly Keyspace[] = automaticKeyspaces(source.root, source.shard),
 ): ClusterView {
   const { observations, root, shard } = source;
-  const nodes = new Map<string, NodeView>();
+  const { meanCapacity, records } = registryOf(root);
+  const hasLocalData = shown.some(({ terms }) => terms.dataKind === "local");
+  const listed = source.skipsAbsent ? presentRecords(source, hasLocalData) : records;
+  const nodes = source.skipsAbsent ? new PresentNodes(source) : new Map<string, NodeView>();
   const worked = new Set<string>();
   let lostNodeCount = 0;
-  for (const record of rotated(root.nodes.toValues(), shard.group)) {
+  for (const record of rotated(listed, records, shard.group)) {
     const node = nodeView(source, record);
     nodes.set(node.nodeId, node);
     const isWorker = record.addresses.length === 0 && node.health !== "down";
@@ -77,7 +85,7 @@ export function clusterView(
   });
   const { cases, releaseVictimIds } = observations.blame;
   const moves = countRanges(source, tallies);
-  const cluster = { nodes, keyspaces, lostNodeCount, releaseVictimIds, ...moves };
+  const cluster = { nodes, keyspaces, meanCapacity, lostNodeCount, releaseVictimIds, ...moves };
   const { suspects } = cases;
   return suspects.length === 0 ? cluster : withSuspects(cluster, suspects, isolatingIds);
 }
@@ -103,13 +111,22 @@ function withSuspects(
  * Among equal nodes the first wins, and a shard counts only its own ranges. So each shard starts at
  * another node; steps of the golden ratio keep any number of starts well apart.
  */
-function rotated<T>(nodes: readonly T[], group: number): readonly T[] {
-  const start = Math.floor((((group - 1) * 0.618) % 1) * nodes.length);
-  return [...nodes.slice(start), ...nodes.slice(0, start)];
+function rotated(
+  nodes: readonly NodeRecord[],
+  registry: readonly NodeRecord[],
+  group: number,
+): readonly NodeRecord[] {
+  const firstId = registry[Math.floor((((group - 1) * 0.618) % 1) * registry.length)]?.nodeId ?? "";
+  const start = nodes.findIndex(({ nodeId }) => compareStrings(nodeId, firstId) >= 0);
+  return start <= 0 ? nodes : [...nodes.slice(start), ...nodes.slice(0, start)];
 }
 
-export function automaticKeyspaces(root: RootState, shard: ShardState): Keyspace[] {
-  return shard.keyspaces.toValues().filter(({ isClosed: isDeleting, terms }) => {
+export function automaticKeyspaces(
+  root: RootState,
+  shard: ShardState,
+  among: readonly Keyspace[] = shard.keyspaces.toValues(),
+): Keyspace[] {
+  return among.filter(({ isClosed: isDeleting, terms }) => {
     const profile = keyspaceProfile(root, terms.keyspaceId);
     return profile.policy.placement === "auto" && !profile.isDeleting && !isDeleting;
   });
@@ -132,7 +149,10 @@ function countRanges(
   tallies: ReadonlyMap<number, Tally>,
 ): Pick<ClusterView, "movesUnderWay" | "askCounts"> {
   for (const { held, nodeId } of shard.sessions.values()) {
-    for (const [id, slots] of held.entries()) add(tallies.get(id)?.counts, nodeId, slots.size);
+    for (const id of held.size < tallies.size ? held.keys() : tallies.keys()) {
+      const slots = held.get(id);
+      if (slots !== undefined) tallies.get(id)?.counts.set(nodeId, slots.size);
+    }
   }
   let movesUnderWay = 0;
   const handOver = ({ keyspaceId, status }: RangeSlot, toId: string): boolean => {

@@ -44,22 +44,29 @@ export class Condition {
   #failedAtMs = -Infinity;
   #steadyAtMs = -Infinity;
 
+  /** Whether nothing changes here by time alone, once the node's ranges have been counted. */
+  get isCalm(): boolean {
+    return this.failing.size === 0 && this.sickness?.trial === undefined;
+  }
+
   /** `incomingCount` ranges are on their way to the node. Only a node that reports is paced. */
-  fitness(incomingCount: number, isPaced: boolean, nowMs: number): Omit<Fitness, "reportAgeMs"> {
-    const { readyCount, sickness } = this;
-    const slow = [...this.failing.values()].find(({ isSlow }) => isSlow);
-    const facts = { room: 0, isServing: readyCount > 0, why: sickness?.why || (slow?.why ?? "") };
+  fitness(incomingCount: number, isPaced: boolean, nowMs: number, reportAgeMs: number): Fitness {
+    const { failing, readyCount, sickness } = this;
+    const slow = failing.size > 0 ? [...failing.values()].find(({ isSlow }) => isSlow) : undefined;
+    const [isServing, why] = [readyCount > 0, sickness?.why || (slow?.why ?? "")];
+    // A plan asks this for every node in every keyspace, and spreading takes ten times as long.
+    const as = (state: Fitness["state"], room = 0, trialInMs?: number): Fitness => {
+      return { state, room, isServing, reportAgeMs, why, trialInMs };
+    };
     if (sickness !== undefined && nowMs < sickness.trialAtMs) {
       const trialInMs = sickness.trialAtMs === Infinity ? undefined : sickness.trialAtMs - nowMs;
-      return { ...facts, state: "sick", trialInMs };
+      return as("sick", 0, trialInMs);
     }
-    if (slow !== undefined || this.unnamedCount > 0) return { ...facts, state: "slow" };
-    if (sickness !== undefined) {
-      return { ...facts, state: "onTrial", room: sickness.trial ? 0 : 1 - incomingCount };
-    }
-    if (nowMs < this.#steadyAtMs) return { ...facts, state: "recovering" };
+    if (slow !== undefined || this.unnamedCount > 0) return as("slow");
+    if (sickness !== undefined) return as("onTrial", sickness.trial ? 0 : 1 - incomingCount);
+    if (nowMs < this.#steadyAtMs) return as("recovering");
     const room = this.#pace.window(readyCount) - this.#pace.backlog - incomingCount;
-    return { ...facts, state: "ready", room: isPaced ? room : Infinity };
+    return as("ready", isPaced ? room : Infinity);
   }
 
   /** No range is failing or on its way to being ready. */

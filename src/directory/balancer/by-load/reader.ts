@@ -63,7 +63,7 @@ export class PictureReader {
     this.#loads = loads;
     this.#keyspace = keyspace;
     this.#view = view;
-    this.#copies = view.hasLocalData ? copiesView(source) : undefined;
+    this.#copies = view.hasLocalData ? copiesView(source, [keyspace]) : undefined;
   }
 
   picture(cluster: ClusterView): LoadPicture {

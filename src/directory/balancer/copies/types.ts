@@ -58,6 +58,8 @@ export interface CopiesView {
   /** Its keyspaces are those below. */
   readonly cluster: ClusterView;
   readonly keyspaces: readonly CopiedKeyspace[];
+  /** By node: its copies in the settled keyspaces that a plan leaves out. */
+  readonly restingCounts?: ReadonlyMap<string, number>;
   /** By node id. */
   readonly zones: ReadonlyMap<string, string>;
   readonly active: readonly MoveRecord[];

@@ -19,16 +19,27 @@ export interface LiveCopiesView extends CopiesView {
   rangeOf(keyspace: Keyspace, slot: RangeSlot): CopiedRange;
 }
 
-export function copiesView(source: ViewSource): LiveCopiesView {
-  const { root, shard } = source;
+/** The keyspaces with local data whose copies the planner looks after. */
+export function tendedKeyspaces(
+  { root, shard }: ViewSource,
+  among: readonly Keyspace[] = shard.keyspaces.toValues(),
+): Keyspace[] {
   const active = shard.moves.active.toValues();
-  const local = shard.keyspaces.toValues().filter(({ isClosed, terms }) => {
+  return among.filter(({ isClosed, terms }) => {
     const { dataKind, keyspaceId } = terms;
     const { isDeleting: isGoing, policy } = keyspaceProfile(root, keyspaceId);
     if (dataKind !== "local" || isClosed || isGoing) return false;
     const isTended = policy.placement === "auto" || replicaCount(root, keyspaceId) > 1;
     return isTended || active.some((move) => move.keyspaceId === keyspaceId);
   });
+}
+
+export function copiesView(
+  source: ViewSource,
+  local: readonly Keyspace[] = tendedKeyspaces(source),
+): LiveCopiesView {
+  const { shard } = source;
+  const active = shard.moves.active.toValues();
   const cluster = clusterView(source, local);
   const ranges = new Ranges(source, cluster);
   const zones = new Map([...shard.moves.movers.entries()].map(([id, { zone }]) => [id, zone]));

@@ -23,7 +23,11 @@ export function balanceCounts(draft: Draft): void {
  * end. If either must be left alone for now, it waits: any other move might have to be undone.
  */
 function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
+  if (!draft.budget.mayBalance(draft.cluster.nodes.size)) return false;
   const eligible = eligibleNodes(draft.cluster, keyspace);
+  // Asking for every node's fitness costs far more than this.
+  const best = draft.owners.bestGain(keyspace, eligible);
+  if (best !== "keyspace" && best !== goal) return true;
   const steady = eligible.filter((node) => takesShare(keyspace, node));
   const sources = new Map<NodeView, Offers>();
   const deferredBefore = draft.deferredCount;

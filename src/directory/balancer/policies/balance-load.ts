@@ -7,7 +7,7 @@ import { LOAD_TUNING } from "../by-load/types.ts";
 import type { Draft } from "../draft.ts";
 import { isMassLoss } from "../rules.ts";
 import type { ClusterView, KeyspaceView } from "../types.ts";
-import { automaticKeyspaces, type ViewSource } from "../view.ts";
+import type { ViewSource } from "../view.ts";
 
 const EVERY_MS = 1_000;
 
@@ -34,10 +34,9 @@ export function balanceLoad(draft: Draft): number {
 }
 
 function byLoad({ root, shard }: ViewSource, cluster: ClusterView): Map<Keyspace, KeyspaceView> {
-  const views = new Map(cluster.keyspaces.map((view) => [view.name, view]));
-  const pairs = automaticKeyspaces(root, shard).flatMap((keyspace) => {
-    const view = views.get(keyspace.terms.name);
-    return view?.isByLoad === true ? [[keyspace, view] as const] : [];
+  const pairs = cluster.keyspaces.flatMap((view) => {
+    const keyspace = view.isByLoad && shard.keyspaces.get(root.keyspaceIds.get(view.name) ?? 0);
+    return keyspace ? [[keyspace, view] as const] : [];
   });
   return new Map(pairs);
 }

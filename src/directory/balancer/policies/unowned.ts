@@ -9,8 +9,10 @@ import type { KeyspaceView, RangeView } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
 
 export function placeUnowned(draft: Draft): void {
-  for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0)))
+  for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0))) {
+    if (draft.budget.grantsLeft <= 0) return;
     place(draft, keyspace);
+  }
 }
 
 function place(draft: Draft, keyspace: KeyspaceView): void {

@@ -17,6 +17,7 @@ import type { Keyspace, Session, ShardState } from "../../machine/shard/state.ts
 import { type RangeRecord, sameOwner } from "../../machine/shard/types.ts";
 import { Condition } from "../blame/condition.ts";
 import type { Observations } from "../observations.ts";
+import { isUnchanged } from "../processes.ts";
 import { Asks } from "./asks.ts";
 import {
   type Fitness,
@@ -36,12 +37,15 @@ interface Source {
   readonly shard: ShardState;
   readonly observations: Observations;
   readonly nowMs: number;
+  readonly stamp?: number;
 }
 
 interface Process {
   readonly incarnation: Incarnation;
   /** By keyspace id. */
   readonly conditions: Map<number, Condition>;
+  /** The stamp at which it was last followed, unless it has a trial or a failing range. */
+  calmAt?: number | undefined;
   lastReport?: { readonly sequence: number; readonly atMs: number };
   /** No report is expected before this time. */
   restsUntilMs?: number | undefined;
@@ -177,6 +181,7 @@ export class Readiness {
       if (process.fault?.isCrash === true) condition.noteServiceCrash();
       if (isFirst) condition.restartPace();
       this.#alert(condition, nowMs);
+      if (!condition.isCalm) process.calmAt = undefined;
     }
     const hasAnswers = this.asks.noteReport(report, nowMs) || this.toSummon.size > 0;
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
@@ -204,10 +209,21 @@ export class Readiness {
     this.asks.prune(nowMs);
   }
 
+  /** The keyspaces in which a node has reported a range that it cannot serve. */
+  *failingKeyspaceIds(): Generator<number> {
+    for (const { calmAt, conditions } of this.processes.values()) {
+      if (calmAt !== undefined) continue;
+      for (const [keyspaceId, { failing }] of conditions) if (failing.size > 0) yield keyspaceId;
+    }
+  }
+
   #follow(source: Source, session: Session): void {
     const { nowMs, shard } = source;
     const { nodeId } = session;
-    const { conditions } = this.#process(session);
+    const process = this.#process(session);
+    if (isUnchanged(source, process.calmAt)) return;
+    process.calmAt = source.stamp;
+    const { conditions } = process;
     const isReporter = this.isReporter(source, nodeId);
     for (const keyspaceId of session.held.keys()) this.#condition(session, keyspaceId);
     for (const [keyspaceId, condition] of conditions) {
@@ -226,6 +242,7 @@ export class Readiness {
       }
       condition.noteHeld(heldCount(session, keyspaceId), isReporter, nowMs);
       condition.reviewTrial(isReporter ? 0 : terms.leaseDurationMs, nowMs);
+      if (!condition.isCalm) process.calmAt = undefined;
     }
   }
 
@@ -257,17 +274,18 @@ export class Readiness {
     const process = this.processes.get(nodeId);
     const isListening = this.isListening(source, nodeId);
     const condition = process?.conditions.get(terms.keyspaceId) ?? UNUSED;
-    const fitness = condition.fitness(incomingCount, isListening, source.nowMs);
-    if (!this.isReporter(source, nodeId)) return { ...fitness, reportAgeMs: 0 };
-    const reportAgeMs = source.nowMs - (process?.lastReport?.atMs ?? -Infinity);
+    const isReporter = isListening || this.isReporter(source, nodeId);
+    const reportAgeMs = isReporter ? source.nowMs - (process?.lastReport?.atMs ?? -Infinity) : 0;
+    const fitness = condition.fitness(incomingCount, isListening, source.nowMs, reportAgeMs);
+    if (!isReporter) return fitness;
     const fault = process?.fault;
     if (fault !== undefined && (fault.isCrash || fitness.state !== "sick")) {
       const state = fault.isCrash ? "sick" : "slow";
       return { state, room: 0, isServing: false, reportAgeMs, why: fault.why };
     }
-    if (!isListening || reportAgeMs < Infinity) return { ...fitness, reportAgeMs };
+    if (!isListening || reportAgeMs < Infinity) return fitness;
     const state = fitness.state === "ready" ? "unheard" : fitness.state;
-    return { ...fitness, reportAgeMs, state, room: 0 };
+    return Object.assign(fitness, { state, room: 0 });
   }
 
   ofRange({ nowMs, observations }: Source, record: RangeRecord): RangeReadiness {

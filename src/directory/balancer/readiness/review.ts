@@ -9,7 +9,7 @@ import type { RangeRecord } from "../../machine/shard/types.ts";
 import { obstacleOf, ruleAgainst } from "../rules.ts";
 import type { Grant } from "../step.ts";
 import type { ClusterView, KeyspaceView, MoveReason, NodeView, RangeView } from "../types.ts";
-import { clusterView, rangeView, type ViewSource } from "../view.ts";
+import { automaticKeyspaces, clusterView, rangeView, type ViewSource } from "../view.ts";
 import { type Ask, isOptional } from "./asks.ts";
 import type { Readiness } from "./readiness.ts";
 import { takesShare } from "./rules.ts";
@@ -26,7 +26,13 @@ type LeaderSource = ViewSource & { readonly readiness: Readiness };
 export function reviewAsks(source: LeaderSource): (Grant & { readonly ask: Ask })[] {
   const { standing } = source.readiness.asks;
   if (standing.size === 0) return [];
-  const cluster = clusterView(source);
+  const { observations, root, shard } = source;
+  const askedIds = new Set([...standing.values()].map(({ keyspaceId }) => keyspaceId));
+  const asked = [...askedIds].flatMap((keyspaceId) => shard.keyspaces.get(keyspaceId) ?? []);
+  // The choice of hosts for suspects depends on all keyspaces.
+  const among = observations.blame.cases.suspects.length === 0 ? asked : undefined;
+  const shown = automaticKeyspaces(root, shard, among);
+  const cluster = clusterView({ ...source, skipsAbsent: true }, shown);
   return [...standing.values()].flatMap((ask) => {
     const to = ask.state === "proposed" ? undefined : check(source, cluster, ask);
     if (to === undefined || !isDue(source, ask)) return [];

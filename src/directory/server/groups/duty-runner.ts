@@ -5,6 +5,7 @@
  */
 
 import type { MachineRequest } from "../../machine/common/feature.ts";
+import type { RootState } from "../../machine/root/state.ts";
 import type { Clock } from "../../replica/ports.ts";
 import type { GroupAccess, SubmitOutcome } from "../../replica/requests/group-access.ts";
 import type { ClusterGroups, ShardGroup } from "./cluster-groups.ts";
@@ -48,6 +49,17 @@ export function rootLeader<Subject>(
 
 export function shardLeader({ shards }: ClusterGroups): () => readonly ShardGroup[] {
   return () => [...shards.values()].filter(({ access }) => access.replica.core.isLeaderReady);
+}
+
+/** Reads the root once for each of its revisions, so that a duty does not do so at every tick. */
+export function perRootRevision<T>(groups: ClusterGroups, read: (root: RootState) => T): () => T {
+  let last: { readonly revision: number; readonly value: T } | undefined;
+  return () => {
+    const { rootState } = groups;
+    if (last?.revision !== rootState.revision)
+      last = { revision: rootState.revision, value: read(rootState) };
+    return last.value;
+  };
 }
 
 /** Submits an idempotent command, which needs no request id. */

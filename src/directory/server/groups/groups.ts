@@ -237,7 +237,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
-      if (events.length > 0) counts.note(events);
+      counts.note(events, answer, machine.state);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       const { handedOn, inbound, sessions } = machine.state;
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);
@@ -249,6 +249,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       progress.tell();
     },
     onReplaced: () => {
+      counts.otherChanges++;
       isInbound = machine.state.inbound !== undefined;
       // A split's new group has no events before it opens, so watches can enter from its parent.
       if (isInbound) history.add(machine.revision, []);

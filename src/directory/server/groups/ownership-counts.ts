@@ -3,10 +3,16 @@
  * applies. Every server counts the same changes.
  */
 
+import type { ShardAnswer } from "../../machine/shard/answers.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
+import type { ShardState } from "../../machine/shard/state.ts";
 
 export class OwnershipCounts {
   leaseExpiries = 0;
+  /** Entries with events. */
+  changes = 0;
+  /** Entries that may have changed what no event shows, renewals aside, and installed snapshots. */
+  otherChanges = 0;
   /** Grants, by how the previous ownership ended. */
   readonly ownerChanges = {
     first: 0,
@@ -17,8 +23,22 @@ export class OwnershipCounts {
     immediate: 0,
   };
 
-  /** The events of one entry. */
-  note(events: readonly ShardEvent[]): void {
+  #sizes = { keyspaces: 0, sessions: 0 };
+
+  /** After every entry. */
+  note(events: readonly ShardEvent[], answer: ShardAnswer | undefined, state: ShardState): void {
+    const { keyspaces, sessions } = state;
+    // Any entry ends what is due, so an expiry says nothing about the entry's own command.
+    const isExplained = (events[0]?.cause ?? "expired") !== "expired";
+    if (sessions.size !== this.#sizes.sessions || keyspaces.size !== this.#sizes.keyspaces) {
+      this.#sizes = { keyspaces: keyspaces.size, sessions: sessions.size };
+      this.otherChanges++;
+    } else if (!isExplained && answer?.result.kind !== "renewed") this.otherChanges++;
+    if (events.length > 0) this.#noteEvents(events);
+  }
+
+  #noteEvents(events: readonly ShardEvent[]): void {
+    this.changes++;
     const counts = this.ownerChanges;
     const isRestart = events.some(({ cause }) => cause === "restarted");
     for (const { cause, changes } of events) {

@@ -8,17 +8,18 @@ import { defined } from "../../../../common/base/assert.ts";
 import type { KeyspaceRecord } from "../../../machine/root/types.ts";
 import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
 import { isElsewhere, type ShardGroup } from "../../groups/cluster-groups.ts";
-import { type Duty, rootLeader, submitStep } from "../../groups/duty-runner.ts";
+import { type Duty, perRootRevision, rootLeader, submitStep } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
 
 const DELETION_ASK_MS = 1_000;
 
 /** Each shard creates its keyspaces one at a time, in the order of their ids. */
 export function keyspaceCreator(groups: Serving): Duty<ShardGroup> {
+  const creating = perRootRevision(groups, () => beingCreated(groups));
   const firstIn = (shard: ShardGroup): KeyspaceRecord | undefined =>
-    beingCreated(groups).find((keyspace) => shardsOf(groups, keyspace).includes(shard));
+    creating().find((keyspace) => shardsOf(groups, keyspace).includes(shard));
   return {
-    where: rootLeader(groups, () => beingCreated(groups).flatMap((one) => shardsOf(groups, one))),
+    where: rootLeader(groups, () => creating().flatMap((one) => shardsOf(groups, one))),
     followsRoot: true,
     next: (shard) => create(groups, shard, defined(firstIn(shard), "the shard was just listed")),
   };
@@ -50,6 +51,8 @@ async function create(
 export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
   /** The revisions that shards on other servers have confirmed. They go when the record goes. */
   const confirmed = groups.perShard(() => new WeakMap<KeyspaceRecord, number>());
+  /** Nothing was pending with this root and these shards. */
+  let doneAt: string | undefined;
   const pending = () =>
     [...groups.rootState.keyspaceUpdates.entries()].flatMap(([keyspaceId, recordedRevision]) => {
       const keyspace = recordOf(groups, keyspaceId);
@@ -61,8 +64,17 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
         return isDue ? [{ shard, keyspace, recordedRevision }] : [];
       });
     });
+  const behind = (): readonly ShardGroup[] => {
+    const states = [...groups.shards].map(([group, { counts }]) =>
+      isElsewhere(groups, group) ? -1 : counts.otherChanges,
+    );
+    const now = `${groups.rootState.revision} ${groups.replacedShards()} ${states.join()}`;
+    const shards = now === doneAt ? [] : pending().map(({ shard }) => shard);
+    if (shards.length === 0) doneAt = now;
+    return shards;
+  };
   return {
-    where: rootLeader(groups, () => pending().map(({ shard }) => shard)),
+    where: rootLeader(groups, () => (groups.rootState.keyspaceUpdates.size > 0 ? behind() : [])),
     followsRoot: true,
     next: async (shard) => {
       const first = pending().find((one) => one.shard === shard);
@@ -88,6 +100,9 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
 
 /** The shard closes the keyspace, then drops it when its leases have ended; the root follows. */
 export function keyspaceDeleter(groups: Serving): Duty<number> {
+  const deletingIds = perRootRevision(groups, ({ keyspaceProfiles }) =>
+    [...keyspaceProfiles.entries()].filter(([, { isDeleting }]) => isDeleting).map(([id]) => id),
+  );
   const isWaiting = (keyspaceId: number): boolean =>
     shardsOf(groups, recordOf(groups, keyspaceId)).some(({ access, state }) => {
       if (isElsewhere(groups, access.group)) return true;
@@ -95,11 +110,7 @@ export function keyspaceDeleter(groups: Serving): Duty<number> {
       return local?.isClosed === true && leasesRemainingMs(state, local) > 0;
     });
   return {
-    where: rootLeader(groups, () =>
-      [...groups.rootState.keyspaceProfiles.entries()].flatMap(([id, { isDeleting }]) =>
-        isDeleting ? id : [],
-      ),
-    ),
+    where: rootLeader(groups, deletingIds),
     followsRoot: true,
     wakesOn: isWaiting,
     next: (keyspaceId, schedule) => {

@@ -4,18 +4,20 @@
  * descriptor revision that it expects, so a late or deposed controller changes nothing.
  */
 
+import { Agenda, type Picture } from "../../../balancer/agenda/agenda.ts";
 import { SurplusCopies } from "../../../balancer/copies/surplus.ts";
 import type { CopiesView } from "../../../balancer/copies/types.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
-import { awayNodeIds } from "../../../balancer/node-view.ts";
+import { isAway } from "../../../balancer/node-view.ts";
 import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
+import { isUnchanged } from "../../../balancer/processes.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
 import { TUNING } from "../../../balancer/types.ts";
-import { automaticKeyspaces, clusterView, type ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";
@@ -37,9 +39,9 @@ export class PlacementController {
   readonly #contact: RootContact;
   readonly #advisor: LoadAdvisor;
   readonly #observations = new Observations();
+  readonly #agenda = new Agenda();
   readonly #surplus = new SurplusCopies();
   readonly #policiesDueAtMs = new Map<Policy, number>();
-  readonly #copySearches = { cursors: new Map(), copyCursors: new Map() };
   readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
   #cursors = new Map<number, Bytes>();
   #moversSeenAtMs = -Infinity;
@@ -49,6 +51,8 @@ export class PlacementController {
   #awaitsReview = false;
   /** The events up to this revision have been observed. */
   #observedRevision = 0;
+  /** The stamp at which the shard was last found to know all that it needs of the registry. */
+  #syncedStamp: number | undefined;
   #round = 0;
 
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
@@ -62,21 +66,26 @@ export class PlacementController {
 
   /** The state as it is now. Reading it does not disturb the plans. */
   source(): ViewSource {
-    const { access, state } = this.shard;
+    const { access, counts, state } = this.shard;
     const nowMs = this.#groups.clock.nowMs();
     const observations = this.#observations;
     const logTimeMs =
       access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
     const root = this.#groups.rootState;
-    const advisor = this.#advisor;
-    const source = { root, shard: state, observations, nowMs, logTimeMs, advisor };
     const { isLeaderReady, term } = access.replica.core;
-    this.#readiness.noteTerm(source, isLeaderReady ? term : undefined);
-    return {
-      ...source,
+    const source = {
+      root,
+      shard: state,
+      observations,
+      nowMs,
+      logTimeMs,
+      stamp: root.revision + counts.otherChanges + counts.changes,
+      advisor: this.#advisor,
       cursors: new Map(),
       readiness: isLeaderReady ? this.#readiness : undefined,
     };
+    this.#readiness.noteTerm(source, isLeaderReady ? term : undefined);
+    return source;
   }
 
   /** This runs on every tick, even during a round, because the ages of ranges derive from it. */
@@ -89,7 +98,7 @@ export class PlacementController {
     this.#schedule = schedule;
     this.noteRevision();
     this.#observe(this.source());
-    if (!this.#contact.check(this.#groups.clock.nowMs())) return undefined;
+    if (!this.#contact.check(this.#groups.clock.nowMs())) return this.#agenda.forget();
     const steps = this.#nextSteps();
     if (steps.length === 0) return this.#awaitSlots();
     const { revision } = state;
@@ -106,6 +115,7 @@ export class PlacementController {
     this.#observedRevision = history.revision;
     const events = [...history.after(seenRevision)].flatMap((entry) => entry.events);
     for (const event of events) {
+      this.#agenda.noteEvent(event);
       this.#readiness.noteEvent(source, event);
       if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
     }
@@ -113,7 +123,7 @@ export class PlacementController {
     // Every server does this, so that a change of leader does not restart the repair delay.
     if (source.nowMs - this.#moversSeenAtMs >= UPKEEP_EVERY_MS) {
       this.#moversSeenAtMs = source.nowMs;
-      this.#observations.noteAway(awayNodeIds(source), source.nowMs);
+      this.#observations.noteAway(source, (nodeId) => isAway(source, nodeId));
       this.#observations.attempts.prune(state);
     }
     this.#readiness.observe(source);
@@ -150,31 +160,39 @@ export class PlacementController {
   }
 
   #nextSteps(): readonly Promise<unknown>[] {
-    const source = { ...this.source(), cursors: new Map(this.#cursors) };
-    const { cursors, root, shard } = source;
-    const sync = nextRegistrySync(root, shard);
+    const source = { ...this.source(), cursors: new Map(this.#cursors), skipsAbsent: true };
+    const { root, shard, stamp } = source;
+    const sync = isUnchanged(source, this.#syncedStamp) ? undefined : nextRegistrySync(root, shard);
     if (sync !== undefined) return [this.executor.submit(sync)];
-    const hasMovers = shard.moves.movers.size > 0;
-    const automatic = automaticKeyspaces(root, shard);
-    const bars = nextBar(source, automatic).map((command) => this.executor.submit(command));
-    if (!hasMovers && automatic.length === 0) return bars;
-    const copies = hasMovers ? copiesView({ ...source, ...this.#copySearches }) : undefined;
+    this.#syncedStamp = stamp;
+    const bars = nextBar(source).map((command) => this.executor.submit(command));
+    const wideStamp = root.revision + this.shard.counts.otherChanges;
+    const picture = this.#agenda.open(source, wideStamp, this.#round);
+    const started = picture ? this.#plan(source, picture) : [];
+    return [...bars, ...started, ...this.#keepUp(source, picture?.copies)];
+  }
+
+  #plan(source: ViewSource, { cluster, copies }: Picture): readonly Promise<unknown>[] {
+    const { cursors } = source;
     const round = { number: this.#round++, source, copies, advisor: this.#advisor };
-    const { isPaced, steps } = plan(clusterView(source, automatic), round, this.#policiesDueAtMs);
+    const { isPaced, steps } = plan(cluster, round, this.#policiesDueAtMs);
     // A large keyspace is searched for unowned ranges over several ticks.
     const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
     if (isPaced || isSearching) this.#schedule?.dueIn(0);
     // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
     if (!isPaced) this.#cursors = cursors;
-    const started = this.executor.start(source, steps);
-    return [...bars, ...started, ...(copies ? this.#keepUp(source, copies) : [])];
+    return this.executor.start(source, steps);
   }
 
-  #keepUp(source: ViewSource, copies: CopiesView): readonly Promise<unknown>[] {
+  #keepUp(source: ViewSource, planned: CopiesView | undefined): readonly Promise<unknown>[] {
+    const { active, movers, retired, settling } = source.shard.moves;
     const { atMs = -Infinity, logTimeMs = Infinity } = this.#lastUpkeep ?? {};
-    if (source.nowMs - atMs < UPKEEP_EVERY_MS) return [];
+    if (movers.size === 0 || source.nowMs - atMs < UPKEEP_EVERY_MS) return [];
     this.#lastUpkeep = { atMs: source.nowMs, logTimeMs: source.shard.timeMs };
     logAborts(source, logTimeMs, this.#logger);
+    const tables = [active, retired, settling, source.root.replicaUpdates];
+    if (tables.every(({ size }) => size === 0)) return [];
+    const copies = planned ?? copiesView(source, []);
     const commands = [...moveUpkeep(source, copies), ...this.#surplus.next(source, copies.cluster)];
     return commands.map((command) => this.executor.submit(command));
   }

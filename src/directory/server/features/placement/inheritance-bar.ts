@@ -3,22 +3,20 @@
  * nodes whose crashes the leader is watching.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import { automaticKeyspaces, type ViewSource } from "../../../balancer/view.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { type BarInheritance, barOf, NO_BAR } from "../../../machine/shard/grants/inheritance.ts";
-import type { Keyspace } from "../../../machine/shard/state.ts";
 
 /** With more nodes crashing than this, the release is at fault, and moving ranges does not help. */
 const NODES_MAX = 1_000;
 
 /** Returns the command that is due, if one is. */
-export function nextBar(
-  { observations, root, shard }: ViewSource,
-  automatic: readonly Keyspace[],
-): BarInheritance[] {
+export function nextBar({ observations, root, shard }: ViewSource): BarInheritance[] {
   if (root.version < GROWTH_VERSION) return [];
-  const watched = automatic.length === 0 ? [] : observations.blame.watchedNodeIds();
+  const crashing = observations.blame.watchedNodeIds();
+  const automatic = crashing.length === 0 ? [] : automaticKeyspaces(root, shard);
+  const watched = automatic.length === 0 ? [] : crashing;
   const nodeIds = watched.slice(0, NODES_MAX).toSorted(compareStrings);
   const keyspaceIds = automatic.map(({ terms }) => terms.keyspaceId);
   const [wanted, present] = [

@@ -39,9 +39,10 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     return slot && explanationOf(source, slot);
   };
   const idle = new Set<string>();
+  let leavers: Leavers | undefined;
   for (const { name, unowned, unownedCount: count } of cluster.keyspaces) {
     if (count === 0) continue;
-    if (isIdle(source, name)) idle.add(name);
+    if (isIdle(source, (leavers ??= leaversOf(source)), name)) idle.add(name);
     else yield { kind: "rangesUnowned", ...about(name), count, ...causeOf(explainFirst(unowned)) };
     // An older server that asks for the findings has no words for this kind.
     if (idle.has(name) && source.root.version >= GROWTH_VERSION)
@@ -64,15 +65,24 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
   yield* stuckMoves(source);
 }
 
-/** Whether every node that serves the keyspace has left cleanly, and at least one has. */
-function isIdle({ root, shard }: ViewSource, name: string): boolean {
-  let hasLeftNode = false;
+/** By keyspace name: whether all the nodes that name it have left. "" stands for naming none. */
+type Leavers = ReadonlyMap<string, boolean>;
+
+function leaversOf({ root }: ViewSource): Leavers {
+  const leavers = new Map<string, boolean>();
   for (const nodeId of root.nodes.keys()) {
     const { isLeaving, keyspaces } = nodeProfile(root, nodeId);
-    if (keyspaces.length > 0 && !keyspaces.includes(name)) continue;
-    if (!isLeaving) return false;
-    hasLeftNode = true;
+    for (const name of keyspaces.length === 0 ? [""] : keyspaces)
+      leavers.set(name, isLeaving && leavers.get(name) !== false);
   }
+  return leavers;
+}
+
+/** Whether every node that serves the keyspace has left cleanly, and at least one has. */
+function isIdle({ root, shard }: ViewSource, leavers: Leavers, name: string): boolean {
+  const answers = [leavers.get(name), leavers.get("")];
+  if (answers.includes(false)) return false;
+  const hasLeftNode = answers.includes(true);
   const keyspace = shard.keyspaces.get(root.keyspaceIds.get(name) ?? 0);
   return hasLeftNode || (keyspace !== undefined && wasLeftCleanly(shard, keyspace));
 }
