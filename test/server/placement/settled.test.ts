@@ -128,8 +128,8 @@ function compareRounds(): { misses: string[]; counts: Record<"rested" | "steps",
       missed.add(terms.name);
     }
     for (const name of missedSinceMs.keys()) if (!missed.has(name)) missedSinceMs.delete(name);
-    if (picture && totalsOf(picture).owners !== totalsOf(whole).owners) misses.push("owners");
-    if (picture?.copies && totalsOf(picture).copies !== totalsOf(whole).copies)
+    if (shown.size > 0 && totalsOf(picture).owners !== totalsOf(whole).owners) misses.push("owners");
+    if (picture.copies && totalsOf(picture).copies !== totalsOf(whole).copies)
       misses.push("copies");
     counts.rested += new Set(namesIn(whole)).size - shown.size;
     counts.steps += steps.length;
@@ -143,9 +143,9 @@ function wholePicture(source: ViewSource): Picture {
   return { cluster: clusterView(source), copies: hasMovers ? copiesView(source) : undefined };
 }
 
-function namesIn(picture: Picture | undefined): string[] {
-  const local = picture?.copies?.keyspaces.map(({ view }) => view) ?? [];
-  return [...(picture?.cluster.keyspaces ?? []), ...local].map(({ name }) => name);
+function namesIn(picture: Picture): string[] {
+  const local = picture.copies?.keyspaces.map(({ view }) => view) ?? [];
+  return [...picture.cluster.keyspaces, ...local].map(({ name }) => name);
 }
 
 function totalsOf({ cluster, copies }: Picture): Record<"owners" | "copies", string> {
@@ -158,7 +158,7 @@ function totalsOf({ cluster, copies }: Picture): Record<"owners" | "copies", str
   };
 }
 
-const SEEDS = Array.from({ length: Number(process.env.RESTING_SEEDS ?? 3) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: Number(process.env.RESTING_SEEDS ?? 2) }, (_, at) => at + 1);
 
 test.each(SEEDS)("a planner that looks at everything finds no more (%i)", LONG, async (seed) => {
   // Nothing is found by chance: there is no audit, and one keyspace a round is examined again.

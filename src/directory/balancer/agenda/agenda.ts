@@ -33,6 +33,12 @@ export interface Picture {
   readonly copies: CopiesView | undefined;
 }
 
+/** The policies still run on this, so that those which rest between searches keep their beat. */
+const NOTHING: Picture = {
+  cluster: { nodes: new Map(), keyspaces: [], movesUnderWay: 0, lostNodeCount: 0 },
+  copies: undefined,
+};
+
 /** By node: its ranges in automatic keyspaces, its ranges with local data, and its copies. */
 const MEASURES = ["automatic", "local", "copies"] as const;
 type Counts<T> = Readonly<Record<(typeof MEASURES)[number], T>>;
@@ -69,17 +75,14 @@ export class Agenda {
     this.#seen = undefined;
   }
 
-  /**
-   * `stamp` differs after any change that no event shows, renewals aside. Returns undefined if
-   * there is nothing to plan.
-   */
-  open(source: ViewSource, stamp: number, round: number): Picture | undefined {
+  /** `stamp` differs after any change that no event shows, renewals aside. */
+  open(source: ViewSource, stamp: number, round: number): Picture {
     const { observations, root, shard } = source;
     const hasSuspects = observations.blame.cases.suspects.length > 0;
     if (this.#hasWideChange(source, stamp) || hasSuspects) this.#wakeAll(source);
     const busyIds = busyKeyspaceIds(source);
     this.#wakeChanged(source, busyIds);
-    if (this.#awake.size === 0) return undefined;
+    if (this.#awake.size === 0) return NOTHING;
     const awake = [...this.#awake]
       .toSorted((a, b) => a - b)
       .flatMap((keyspaceId) => shard.keyspaces.get(keyspaceId) ?? []);
@@ -89,7 +92,7 @@ export class Agenda {
     this.#awake = new Set(planned.map(({ terms }) => terms.keyspaceId));
     for (const { terms } of awake)
       if (!this.#awake.has(terms.keyspaceId)) this.#resting.set(terms.keyspaceId, UNPLANNED);
-    if (planned.length === 0) return undefined;
+    if (planned.length === 0) return NOTHING;
     const whole = this.#withTotals({
       cluster: clusterView(source, automatic),
       copies: local.length > 0 ? copiesView({ ...source, ...this.#searches }, local) : undefined,
@@ -98,8 +101,7 @@ export class Agenda {
     const calm = planned.filter((one) => !busyIds.has(one.terms.keyspaceId));
     const examined = calm.filter((one) => !mayHaveStandIns(source, one));
     const settled = this.#settle(whole, turnOf(examined, whole.cluster.nodes.size, round));
-    if (this.#awake.size === 0) return undefined;
-    return this.#withTotals(whole, settled);
+    return this.#awake.size === 0 ? NOTHING : this.#withTotals(whole, settled);
   }
 
   #hasWideChange(source: ViewSource, stamp: number): boolean {

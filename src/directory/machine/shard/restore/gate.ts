@@ -115,7 +115,8 @@ export function restoreBlock(
 
 /** The names of the keyspaces in which nothing may be granted. */
 export function blockedKeyspaces(state: ShardState, timeMs: number): ReadonlySet<string> {
-  const all = state.generation === 0 ? [] : state.keyspaces.toValues();
+  const isOpen = gateOf(state).awaited.size === 0 && !restoreBlock(state, undefined, timeMs);
+  const all = isOpen ? [] : state.keyspaces.toValues();
   const waiting = all.filter(({ terms }) => restoreBlock(state, terms, timeMs) !== undefined);
   return new Set(waiting.map(({ terms }) => terms.name));
 }

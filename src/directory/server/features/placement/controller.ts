@@ -168,8 +168,7 @@ export class PlacementController {
     const bars = nextBar(source).map((command) => this.executor.submit(command));
     const wideStamp = root.revision + this.shard.counts.otherChanges;
     const picture = this.#agenda.open(source, wideStamp, this.#round);
-    const started = picture ? this.#plan(source, picture) : [];
-    return [...bars, ...started, ...this.#keepUp(source, picture?.copies)];
+    return [...bars, ...this.#plan(source, picture), ...this.#keepUp(source, picture.copies)];
   }
 
   #plan(source: ViewSource, { cluster, copies }: Picture): readonly Promise<unknown>[] {
