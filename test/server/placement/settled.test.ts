@@ -108,7 +108,8 @@ class History extends World {
 /** Beside every round, plans from a picture of everything, and notes what the round misses. */
 function compareRounds(): { misses: string[]; counts: Record<"rested" | "steps", number> } {
   const [misses, counts] = [[] as string[], { rested: 0, steps: 0 }];
-  const open = there(Object.getOwnPropertyDescriptor(Agenda.prototype, "open")).value as Agenda["open"];
+  const open = there(Object.getOwnPropertyDescriptor(Agenda.prototype, "open"))
+    .value as Agenda["open"];
   const missedSinceMs = new Map<string, number>();
   vi.spyOn(Agenda.prototype, "open").mockImplementation(function (this: Agenda, real, ...rest) {
     const picture = open.call(this, real, ...rest);
@@ -128,7 +129,8 @@ function compareRounds(): { misses: string[]; counts: Record<"rested" | "steps",
       missed.add(terms.name);
     }
     for (const name of missedSinceMs.keys()) if (!missed.has(name)) missedSinceMs.delete(name);
-    if (shown.size > 0 && totalsOf(picture).owners !== totalsOf(whole).owners) misses.push("owners");
+    if (shown.size > 0 && totalsOf(picture).owners !== totalsOf(whole).owners)
+      misses.push("owners");
     if (picture.copies && totalsOf(picture).copies !== totalsOf(whole).copies)
       misses.push("copies");
     counts.rested += new Set(namesIn(whole)).size - shown.size;
