@@ -139,6 +139,7 @@ check(
       toServer: to,
       commands: [{ id: 1, ...command }],
       cancelledIds: [4],
+      probes: [{ call: { id: 2, ...command }, method: "Vitals" }],
     },
   ],
   own(FORWARDED_COMMANDS),

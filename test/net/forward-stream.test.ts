@@ -3,8 +3,8 @@
  * unary calls for a server of the first release.
  */
 
-import { Server, ServerCredentials, type ServiceError, status } from "@grpc/grpc-js";
-import { afterEach, expect, test } from "vitest";
+import { Client, Server, ServerCredentials, type ServiceError, status } from "@grpc/grpc-js";
+import { afterEach, expect, test, vi } from "vitest";
 import type { LogIndex } from "../../src/common/base/brands.ts";
 import { openPeerChannel, PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
@@ -27,6 +27,9 @@ import {
 import { there } from "../there.ts";
 
 afterEach(closeAll);
+
+const OFFERS_NOTHING = { takesForwardMany: false, takesProbes: false };
+const PROBE = { method: "Vitals", isProbe: true };
 
 function applied(index: number, bytes = 0): ForwardAnswer {
   return { kind: "applied", index: index as LogIndex, result: new Uint8Array(bytes) };
@@ -68,6 +71,22 @@ test("commands and answers that together exceed a gRPC message are split", async
   await arrived(9);
   for (const { answer } of held) answer(applied(5, 600_000));
   expect((await Promise.all(answers)).map(({ kind }) => kind)).toEqual(Array(9).fill("applied"));
+});
+
+test("probes share one stream, on which no command waits before them", async () => {
+  const { held, forward, arrived, names } = await holding();
+  const unary = vi.spyOn(Client.prototype, "makeUnaryRequest");
+  const opened = vi.spyOn(Client.prototype, "makeBidiStreamRequest");
+  const command = new Uint8Array(600_000).fill(1);
+  for (let count = 0; count < 9; count++) void forward(1, { command });
+  const answers = [forward(2, PROBE), forward(3, PROBE)];
+  await arrived(11);
+  expect(names().indexOf(3)).toBeLessThan(9);
+  for (const { call, answer } of held) answer(applied(there(call.command[0])));
+  expect(await Promise.all(answers)).toEqual([applied(2), applied(3)]);
+  expect(held.flatMap(({ call }) => call.method ?? [])).toEqual(["Vitals", "Vitals"]);
+  expect([unary.mock.calls.length, opened.mock.calls.length]).toEqual([0, 1]);
+  vi.restoreAllMocks();
 });
 
 test("a command that is given up before it is written is not sent", async () => {
@@ -113,7 +132,7 @@ test("a server whose Hello does not offer the stream gets unary calls (law 37)",
     Exchange: (call) => {
       call.on("error", () => {});
       call.once("data", ({ hello }: PeerFrame__Output) => {
-        const own = { fromServer: 2, toServer: 1, storeUuid: "old", takesForwardMany: false };
+        const own = { fromServer: 2, toServer: 1, storeUuid: "old", ...OFFERS_NOTHING };
         call.write({ hello: { ...there(hello), ...own } });
       });
     },
@@ -127,6 +146,8 @@ test("a server whose Hello does not offer the stream gets unary calls (law 37)",
   await until("it is reachable", () => one.told.includes("reachable 2"));
   const call = { group: id.group(1), command: Uint8Array.of(1), timeoutMs: 20_000 };
   expect(await one.network.forwarder.forward(id.server(2), call)).toEqual(applied(9));
+  const probe = { ...call, ...PROBE };
+  expect(await one.network.forwarder.forward(id.server(2), probe)).toEqual(applied(9));
   old.forceShutdown();
 });
 

@@ -172,7 +172,8 @@ testType("a Raft batch", ROOT.lookupType("PeerFrame"), BATCH_FRAME, frame);
 
 const command = record({ id, group: id, command: payload, timeoutMs: id, mayRelay: fc.boolean() });
 const ids = { protocolVersion: id, clusterId: fc.string(), fromServer: id, toServer: id };
-const commands = record({ ...ids, commands: array(command), cancelledIds: array(id) });
+const probes = array(record({ call: command, method: fc.string() }));
+const commands = record({ ...ids, commands: array(command), cancelledIds: array(id), probes });
 testType("forwarded commands", ROOT.lookupType("ForwardedCommands"), FORWARDED_COMMANDS, commands);
 
 const applied = record({ kind: constant("applied"), index: id, result: payload });

@@ -129,6 +129,8 @@ export interface ForwardCall {
    * from its own replicas; `group` means nothing then.
    */
   readonly method?: string;
+  /** The method is small, and called for as long as the server runs. It may go on a stream. */
+  readonly isProbe?: boolean | undefined;
   /** Overtakes the other commands that wait to be sent. */
   readonly isUrgent?: boolean | undefined;
   /** Whether the caller has cancelled, as far as this server knows. */

@@ -243,6 +243,16 @@ export interface _cadastre_peer_v1_ForwardedCommands_Command__Output {
   'mayRelay': (boolean);
 }
 
+export interface _cadastre_peer_v1_ForwardedCommands_Probe {
+  'call'?: (_cadastre_peer_v1_ForwardedCommands_Command | null);
+  'method'?: (string);
+}
+
+export interface _cadastre_peer_v1_ForwardedCommands_Probe__Output {
+  'call': (_cadastre_peer_v1_ForwardedCommands_Command__Output | null);
+  'method': (string);
+}
+
 export interface ForwardedCommands {
   'protocolVersion'?: (number);
   'clusterId'?: (string);
@@ -250,6 +260,7 @@ export interface ForwardedCommands {
   'toServer'?: (number | string | Long);
   'commands'?: (_cadastre_peer_v1_ForwardedCommands_Command)[];
   'cancelledIds'?: (number | string | Long)[];
+  'probes'?: (_cadastre_peer_v1_ForwardedCommands_Probe)[];
 }
 
 export interface ForwardedCommands__Output {
@@ -259,6 +270,7 @@ export interface ForwardedCommands__Output {
   'toServer': (string);
   'commands': (_cadastre_peer_v1_ForwardedCommands_Command__Output)[];
   'cancelledIds': (string)[];
+  'probes': (_cadastre_peer_v1_ForwardedCommands_Probe__Output)[];
 }
 
 export interface Heartbeat {
@@ -297,6 +309,7 @@ export interface Hello {
   'isJoined'?: (boolean);
   'servers'?: (Buffer | Uint8Array | string);
   'takesForwardMany'?: (boolean);
+  'takesProbes'?: (boolean);
 }
 
 export interface Hello__Output {
@@ -311,6 +324,7 @@ export interface Hello__Output {
   'isJoined': (boolean);
   'servers': (Buffer);
   'takesForwardMany': (boolean);
+  'takesProbes': (boolean);
 }
 
 export interface MemberQuery {

@@ -7,7 +7,12 @@
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { ServerId } from "../../../common/base/brands.ts";
 import type { ForwardAnswer, ForwardCall, Timers } from "../../replica/ports.ts";
-import type { ForwardedAnswer, ForwardedAnswers, ForwardedCommands } from "../wire/forward-many.ts";
+import type {
+  ForwardedAnswer,
+  ForwardedAnswers,
+  ForwardedCommand,
+  ForwardedCommands,
+} from "../wire/forward-many.ts";
 import { Flaw } from "../../../common/wire/protobuf/codec.ts";
 import type { Refusal } from "../connect/handshake.ts";
 import { BatchWriter, ITEM_BYTES } from "./batch-writer.ts";
@@ -56,24 +61,26 @@ export class ForwardReceiver {
 
   #receive(batch: ForwardedCommands | Flaw): void {
     if (this.#isEnded) return;
-    const { call, refusalOf, onForward } = this.#options;
+    const { call, refusalOf } = this.#options;
     const refusal = refusalOf(batch);
     if (refusal !== undefined || batch instanceof Flaw) {
       call.emit("error", refusal);
       return;
     }
     for (const id of batch.cancelledIds) if (this.#isWanted.has(id)) this.#isWanted.set(id, false);
-    for (const { id, group, command, timeoutMs, mayRelay } of batch.commands) {
-      if (this.#isDraining) {
-        this.#answer(id, SHUTTING_DOWN);
-        continue;
-      }
-      this.#isWanted.set(id, true);
-      const isAbandoned = (): boolean => this.#isWanted.get(id) !== true;
-      const forwarded = { group, command, timeoutMs, mayRelay, isAbandoned };
-      // A rejection is a bug of the handler and reaches the process as one: it is not caught here.
-      void onForward(batch.fromServer, forwarded).then((answer) => this.#answer(id, answer));
-    }
+    for (const command of batch.commands) this.#handOn(batch.fromServer, command);
+    for (const probe of batch.probes) this.#handOn(batch.fromServer, probe.call, probe.method);
+  }
+
+  #handOn(from: ServerId, one: ForwardedCommand, method?: string): void {
+    const { id, group, command, timeoutMs, mayRelay } = one;
+    if (this.#isDraining) return this.#answer(id, SHUTTING_DOWN);
+    this.#isWanted.set(id, true);
+    const isAbandoned = (): boolean => this.#isWanted.get(id) !== true;
+    const plain = { group, command, timeoutMs, mayRelay, isAbandoned };
+    const forwarded = method === undefined ? plain : { ...plain, method };
+    // A rejection is a bug of the handler and reaches the process as one: it is not caught here.
+    void this.#options.onForward(from, forwarded).then((answer) => this.#answer(id, answer));
   }
 
   #answer(id: number, answer: ForwardAnswer): void {

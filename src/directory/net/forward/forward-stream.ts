@@ -92,11 +92,12 @@ export class ForwardStream {
     const { clock, tuning } = this.#context;
     const nowMs = clock.nowMs();
     const commands: ForwardedCommand[] = [];
+    const probes: ForwardedCommands["probes"][number][] = [];
     let bytes = 0;
     for (const waiting of [this.#urgent, this.#ordinary]) {
       for (const open of waiting) {
         if (bytes >= tuning.frameBytesMax) break;
-        const { group, command, mayRelay = false, isAbandoned } = open.call;
+        const { group, command, mayRelay = false, isAbandoned, method } = open.call;
         const timeoutMs = Math.min(Math.ceil(open.deadlineMs - nowMs), TIMEOUT_MS_MAX);
         if (timeoutMs <= 0 || isAbandoned?.() === true) {
           this.#fail(open, "deadlineExceeded");
@@ -104,14 +105,21 @@ export class ForwardStream {
         }
         waiting.delete(open);
         open.state = "sent";
-        commands.push({ id: open.id, group, command, timeoutMs, mayRelay });
+        const call = { id: open.id, group, command, timeoutMs, mayRelay };
+        if (method === undefined) commands.push(call);
+        else probes.push({ call, method });
         bytes += ITEM_BYTES + command.length;
       }
     }
-    if (commands.length === 0 && this.#cancelledIds.length === 0) return undefined;
-    const { protocolVersion, clusterId, from, to } = localIds(this.#context, this.#peer);
+    if (commands.length + probes.length + this.#cancelledIds.length === 0) return undefined;
+    const {
+      protocolVersion,
+      clusterId,
+      from: fromServer,
+      to: toServer,
+    } = localIds(this.#context, this.#peer);
     const cancelledIds = this.#cancelledIds.splice(0);
-    return { protocolVersion, clusterId, fromServer: from, toServer: to, commands, cancelledIds };
+    return { protocolVersion, clusterId, fromServer, toServer, commands, cancelledIds, probes };
   }
 
   #receive(batch: ForwardedAnswers | Flaw): void {

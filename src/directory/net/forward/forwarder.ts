@@ -1,8 +1,8 @@
 /**
  * The calling side of forwarded commands. Each peer has a channel for them beside its stream, so
  * that a large command never stands before a heartbeat; it is opened by the first call. Commands
- * travel on a stream (forward-stream.ts). Reads, and commands for a server of the first release,
- * are unary calls.
+ * travel on a stream (forward-stream.ts), and probes on a second one, where no command delays them.
+ * Reads, and whatever an older server does not take on a stream, are unary calls.
  *
  * What matters is when a command may have had an effect. A call is made only on a channel that is
  * ready: until then the outcome is `notApplied` for certain. From then on every failure is
@@ -21,7 +21,7 @@ import { FORWARDED_ANSWERS, FORWARDED_COMMANDS } from "../wire/forward-many.ts";
 import { forwardToProto, protoToForwardAnswer } from "../wire/peer-forward.ts";
 import { localIds } from "../connect/handshake.ts";
 import { peerCredentials } from "../connect/peer-identity.ts";
-import type { NetworkContext } from "../stream/peer-link.ts";
+import type { NetworkContext, Offer } from "../stream/peer-link.ts";
 import { openPeerChannel, PEER_SERVICE, type PeerChannel } from "../peer-channel.ts";
 import { channelOptions } from "../tuning.ts";
 import { ForwardStream } from "./forward-stream.ts";
@@ -30,13 +30,13 @@ interface ForwardChannel extends PeerChannel {
   readonly address: string;
   /** Since when it has been connecting; undefined while it is ready. */
   connectingSinceMs: number | undefined;
-  stream?: ForwardStream;
+  readonly streams: Map<Offer, ForwardStream>;
 }
 
 export class GrpcForwarder implements Forwarder {
   readonly #context: NetworkContext;
   readonly #addressOf: (peer: ServerId) => string | undefined;
-  readonly #takesMany: (peer: ServerId) => boolean;
+  readonly #offers: (peer: ServerId, what: Offer) => boolean;
   readonly #channels = new Map<ServerId, ForwardChannel>();
   /** Channels that take no new calls. */
   readonly #retired = new Map<ServerId, ForwardChannel>();
@@ -47,9 +47,9 @@ export class GrpcForwarder implements Forwarder {
   constructor(
     context: NetworkContext,
     addressOf: (peer: ServerId) => string | undefined,
-    takesMany: (peer: ServerId) => boolean,
+    offers: (peer: ServerId, what: Offer) => boolean,
   ) {
-    this.#takesMany = takesMany;
+    this.#offers = offers;
     this.#context = context;
     this.#addressOf = addressOf;
   }
@@ -59,13 +59,16 @@ export class GrpcForwarder implements Forwarder {
       call.command.length <= ENTRY_PAYLOAD_BYTES_MAX,
       "a forwarded command is within its bound",
     );
-    const stream = this.#channels.get(to)?.stream;
-    if (stream?.isEnded === false && this.#isForStream(to, call)) return stream.forward(call);
+    const kind = this.#streamKind(to, call);
+    const stream = kind && this.#channels.get(to)?.streams.get(kind);
+    if (stream?.isEnded === false) return stream.forward(call);
     return this.#connectAndForward(to, call);
   }
 
-  #isForStream(to: ServerId, call: ForwardCall): boolean {
-    return call.method === undefined && this.#takesMany(to);
+  /** undefined: it is a unary call. */
+  #streamKind(to: ServerId, { isProbe, method }: ForwardCall): Offer | undefined {
+    const kind = method === undefined ? "takesForwardMany" : isProbe && "takesProbes";
+    return kind && this.#offers(to, kind) ? kind : undefined;
   }
 
   async #connectAndForward(to: ServerId, call: ForwardCall): Promise<ForwardAnswer> {
@@ -85,14 +88,16 @@ export class GrpcForwarder implements Forwarder {
     const remaining = { ...call, timeoutMs: leftMs };
     // The channel can have been closed while this call waited for it.
     if (this.#channels.get(to) !== channel) return notApplied("unreachable");
-    if (!this.#isForStream(to, call)) return this.#call(to, channel.client, remaining);
-    if (channel.stream?.isEnded !== false) {
+    const kind = this.#streamKind(to, call);
+    if (kind === undefined) return this.#call(to, channel.client, remaining);
+    let stream = channel.streams.get(kind);
+    if (stream?.isEnded !== false) {
       const { path } = PEER_SERVICE.ForwardMany;
       const [{ encode }, { decode }] = [FORWARDED_COMMANDS, FORWARDED_ANSWERS];
       const opened = channel.client.makeBidiStreamRequest(path, encode, decode);
-      channel.stream = new ForwardStream(to, opened, this.#context);
+      channel.streams.set(kind, (stream = new ForwardStream(to, opened, this.#context)));
     }
-    return channel.stream.forward(remaining);
+    return stream.forward(remaining);
   }
 
   /**
@@ -106,7 +111,7 @@ export class GrpcForwarder implements Forwarder {
     if (earlier !== undefined) this.#discard(peer, earlier);
     this.#channels.delete(peer);
     this.#retired.set(peer, channel);
-    channel.stream?.retire();
+    for (const stream of channel.streams.values()) stream.retire();
     channel.close();
   }
 
@@ -132,7 +137,8 @@ export class GrpcForwarder implements Forwarder {
     if (address === undefined) return undefined;
     const credentials = peerCredentials(this.#context.trust, peer, address);
     const opened = openPeerChannel(address, channelOptions(this.#context.tuning), credentials);
-    const channel: ForwardChannel = { ...opened, address, connectingSinceMs: undefined };
+    const streams = new Map<Offer, ForwardStream>();
+    const channel: ForwardChannel = { ...opened, address, connectingSinceMs: undefined, streams };
     this.#channels.set(peer, channel);
     return channel;
   }
@@ -200,7 +206,8 @@ export class GrpcForwarder implements Forwarder {
 
   #discard(peer: ServerId, channel: ForwardChannel): void {
     if (this.#channels.get(peer) === channel) this.#channels.delete(peer);
-    channel.stream?.end(this.#isClosed ? "shuttingDown" : "unreachable");
+    for (const stream of channel.streams.values())
+      stream.end(this.#isClosed ? "shuttingDown" : "unreachable");
     channel.cut();
   }
 }

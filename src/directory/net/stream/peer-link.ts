@@ -38,6 +38,8 @@ export interface NetworkContext {
   readonly randomFraction: () => number;
 }
 
+export type Offer = keyof Pick<Hello, "takesForwardMany" | "takesProbes">;
+
 export interface PeerStats {
   readonly peer: ServerId;
   readonly isReachable: boolean;
@@ -80,8 +82,8 @@ export class PeerLink {
   }
 
   /** Whether the peer's present process has said so. False while there is no stream. */
-  get takesForwardMany(): boolean {
-    return this.isReachable && this.#accepted?.takesForwardMany === true;
+  offers(what: Offer): boolean {
+    return this.isReachable && this.#accepted?.[what] === true;
   }
 
   get stats(): PeerStats {
@@ -127,7 +129,8 @@ export class PeerLink {
     const { storeUuid, isJoined } = standing;
     const known = { servers: standing.servers(), acknowledged: this.#seen.all };
     const ids = localIds(this.#context, this.peer);
-    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known, takesForwardMany: true };
+    const offers = { takesForwardMany: true, takesProbes: true } as const;
+    return { ...ids, bootNonce, attempt, storeUuid, isJoined, ...known, ...offers };
   }
 
   /** The Hello exchange is complete. `onEnd` is called when it breaks, not when it is replaced. */

@@ -44,6 +44,7 @@ export interface ForwardedCommands extends Omit<PeerIds, "from" | "to"> {
   readonly toServer: ServerId;
   readonly commands: readonly ForwardedCommand[];
   readonly cancelledIds: readonly number[];
+  readonly probes: readonly { readonly call: ForwardedCommand; readonly method: string }[];
 }
 
 export interface ForwardedAnswer {
@@ -55,6 +56,14 @@ export interface ForwardedAnswers {
   readonly answers: readonly ForwardedAnswer[];
 }
 
+const command = message<ForwardedCommand>({
+  id: uint64(),
+  group: uint64(),
+  command: bytes(ENTRY_PAYLOAD_BYTES_MAX),
+  timeoutMs: uint32({ min: 1, max: TIMEOUT_MS_MAX }),
+  mayRelay: bool,
+});
+
 export const FORWARDED_COMMANDS: Serializer<ForwardedCommands> = peerSerializer(
   "ForwardedCommands",
   message<ForwardedCommands>({
@@ -62,16 +71,9 @@ export const FORWARDED_COMMANDS: Serializer<ForwardedCommands> = peerSerializer(
     clusterId: string,
     fromServer: uint64({ min: 1 }),
     toServer: uint64({ min: 1 }),
-    commands: list(
-      message<ForwardedCommand>({
-        id: uint64(),
-        group: uint64(),
-        command: bytes(ENTRY_PAYLOAD_BYTES_MAX),
-        timeoutMs: uint32({ min: 1, max: TIMEOUT_MS_MAX }),
-        mayRelay: bool,
-      }),
-    ),
+    commands: list(command),
     cancelledIds: list(uint64()),
+    probes: list(inferred({ call: command, method: string })),
   }),
 );
 

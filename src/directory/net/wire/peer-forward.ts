@@ -53,6 +53,8 @@ export interface Hello extends PeerIds {
   readonly acknowledged: readonly SeenAcknowledged[];
   /** The sender serves ForwardMany. Absent from the Hello of the first release. */
   readonly takesForwardMany?: true;
+  /** It takes probes on that stream, too. */
+  readonly takesProbes?: true;
 }
 
 /** The most that a replica was seen to acknowledge: it held and promised this, durably. */
@@ -106,7 +108,11 @@ export function protoToHello(proto: Hello__Output): Result<Hello, InvalidArgumen
   }));
   if (fields.error !== undefined) return failed(fields.error);
   const hello = { ...ids, bootNonce, attempt, storeUuid, isJoined, servers, acknowledged };
-  return ok(proto.takesForwardMany ? { ...hello, takesForwardMany: true } : hello);
+  return ok({
+    ...hello,
+    ...(proto.takesForwardMany && { takesForwardMany: true }),
+    ...(proto.takesProbes && { takesProbes: true }),
+  });
 }
 
 function protoToServers(bytes: Bytes, fields: Fields): ServerList | undefined {

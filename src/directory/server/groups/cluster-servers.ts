@@ -19,6 +19,8 @@ export class ClusterServers {
   readonly self: ServerId;
   readonly #configured: readonly ServerRecord[];
   #list: ServerList | undefined;
+  /** Every tick asks for them. */
+  #others: readonly ServerId[] | undefined;
   #onChange: () => void = () => {};
 
   constructor({ cluster, server }: Pick<ServerConfig, "cluster" | "server">) {
@@ -49,6 +51,7 @@ export class ClusterServers {
     // The revision stays that of the change: peers are told of newer lists, not of each entry.
     if (isSame) return;
     this.#list = { revision, servers };
+    this.#others = undefined;
     this.#onChange();
   }
 
@@ -94,7 +97,9 @@ export class ClusterServers {
   }
 
   get others(): readonly ServerId[] {
-    return this.all.map(({ serverId }) => serverId).filter((id) => id !== this.self);
+    return (this.#others ??= this.all
+      .map(({ serverId }) => serverId)
+      .filter((id) => id !== this.self));
   }
 
   /** What the root records of a server. */

@@ -37,7 +37,9 @@ export interface Schedule {
   runNow(): void;
 }
 
-export const everyServer = (): readonly unknown[] => ["server"];
+const SERVER: readonly unknown[] = ["server"];
+
+export const everyServer = (): readonly unknown[] => SERVER;
 
 /** The duty runs on the root's leader: once, or once for each of `subjects`. */
 export function rootLeader<Subject>(
@@ -75,11 +77,14 @@ interface Lane extends Schedule {
   runsAgain: boolean;
   dueAtMs: number;
   seen?: unknown;
+  /** The last look that found its subject listed. A list may name a subject twice. */
+  look: number;
 }
 
 export class DutyRunner {
   readonly #clock: Clock;
   readonly #duties = new Map<Duty, Map<unknown, Lane>>();
+  #lookCount = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -98,15 +103,24 @@ export class DutyRunner {
   }
 
   #look(duty: Duty, lanes: Map<unknown, Lane>): void {
-    const subjects = new Set(duty.where());
-    // A busy lane is kept, so a leader that is deposed and elected again does no work twice.
-    for (const [subject, { isBusy }] of lanes)
-      if (!isBusy && !subjects.has(subject)) lanes.delete(subject);
+    const subjects = duty.where();
+    if (subjects.length + lanes.size === 0) return;
+    const look = ++this.#lookCount;
+    const nowMs = this.#clock.nowMs();
+    let seenCount = 0;
     for (const subject of subjects) {
       const lane = lanes.get(subject) ?? this.#open(duty, subject, lanes);
-      const isDue = this.#clock.nowMs() >= lane.dueAtMs || duty.wakesOn?.(subject) !== lane.seen;
-      if (isDue && !lane.isBusy) this.#run(duty, subject, lane);
+      if (lane.look === look) continue;
+      lane.look = look;
+      seenCount++;
+      if (lane.isBusy) continue;
+      const isDue = nowMs >= lane.dueAtMs || duty.wakesOn?.(subject) !== lane.seen;
+      if (isDue) this.#run(duty, subject, lane);
     }
+    if (seenCount === lanes.size) return;
+    // A busy lane is kept, so a leader that is deposed and elected again does no work twice.
+    for (const [subject, lane] of lanes)
+      if (!lane.isBusy && lane.look < look) lanes.delete(subject);
   }
 
   #open(duty: Duty, subject: unknown, lanes: Map<unknown, Lane>): Lane {
@@ -114,6 +128,7 @@ export class DutyRunner {
       isBusy: false,
       runsAgain: false,
       dueAtMs: -Infinity,
+      look: 0,
       dueIn: (ms) => void (lane.dueAtMs = this.#clock.nowMs() + ms),
       runNow: () => {
         lane.runsAgain = lane.isBusy;

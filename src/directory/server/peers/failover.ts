@@ -41,6 +41,8 @@ export interface PeerCall<Request, Answer> {
   readonly group?: GroupId;
   /** Only this server is asked, whatever the method's target is. */
   readonly server?: ServerId;
+  /** See `ForwardCall.isProbe`. */
+  readonly isProbe?: boolean;
   /** This receives the answers of hedged attempts that arrive after the call has ended. */
   readonly discard?: (answer: Answer) => void;
 }
@@ -110,7 +112,7 @@ export function lacksReplica({ metadata }: Refusal): boolean {
 /** Encodes the call once for all attempts. Returns undefined if it does not fit a message. */
 function senderOf<Request, Answer>(
   { forwarder, holders }: PeerPorts,
-  { group = ROOT_GROUP, method, request }: PeerCall<Request, Answer>,
+  { group = ROOT_GROUP, isProbe, method, request }: PeerCall<Request, Answer>,
   context: CallContext,
 ): ((server: ServerId) => Promise<Reply<Answer>>) | undefined {
   const { codecs, ifUnknown } = method;
@@ -123,7 +125,7 @@ function senderOf<Request, Answer>(
   return async (server) => {
     const { timeoutMs } = context;
     if (timeoutMs <= 0 || isAbandoned?.() === true) return { server, outcome: "notApplied" };
-    const reply = await forwarder.forward(server, { ...call, timeoutMs, isAbandoned });
+    const reply = await forwarder.forward(server, { ...call, timeoutMs, isAbandoned, isProbe });
     if (reply.kind === "applied") {
       const { result } = reply;
       const outcome = carriesErrors ? bytesToOutcome(result, codecs) : codecs.decodeAnswer(result);

@@ -32,13 +32,14 @@ export class HealthService implements HealthApi {
   readonly #options: HealthOptions;
   /** What the watches have been told or are about to be told. */
   #wasReady = false;
+  #watchCount = 0;
   /** Each wakes a watch that waits for a change. */
   readonly #waiting = new Set<() => void>();
 
   constructor(options: HealthOptions) {
     this.#options = options;
     this.#names = new Set(["", ...options.services]);
-    options.drain.onBegin(() => this.refresh());
+    options.drain.onBegin(() => this.#look());
   }
 
   check({ service }: HealthRequest): Answer<ServingStatus> {
@@ -60,7 +61,19 @@ export class HealthService implements HealthApi {
     { service }: HealthRequest,
     { signal }: { readonly signal?: AbortSignal },
   ): AsyncGenerator<Result<ServingStatus, Refusal>> {
-    this.refresh();
+    this.#look();
+    this.#watchCount++;
+    try {
+      yield* this.#changes(service, signal);
+    } finally {
+      this.#watchCount--;
+    }
+  }
+
+  async *#changes(
+    service: string,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<Result<ServingStatus, Refusal>> {
     let told: ServingStatus | undefined;
     for (;;) {
       const status = this.#statusOf(service, this.#wasReady);
@@ -75,8 +88,12 @@ export class HealthService implements HealthApi {
     }
   }
 
-  /** Looks whether readiness has changed, and tells the watches. */
+  /** Looks whether readiness has changed, and tells the watches, if there are any. */
   refresh(): void {
+    if (this.#watchCount > 0) this.#look();
+  }
+
+  #look(): void {
     const isReady = this.#options.isReady();
     if (isReady === this.#wasReady && !this.#options.drain.hasBegun) return;
     this.#wasReady = isReady;

@@ -23,7 +23,9 @@ export function accessOf(groups: ClusterGroups, group: GroupId): Access | undefi
 }
 
 export function accessesOf({ root, shards }: ClusterGroups): readonly Access[] {
-  return [root, ...[...shards.values()].map(({ access }) => access)];
+  const accesses: Access[] = [root];
+  for (const { access } of shards.values()) accesses.push(access);
+  return accesses;
 }
 
 /** Without the shards that other servers answer for. */

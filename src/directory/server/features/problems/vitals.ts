@@ -247,7 +247,7 @@ export class Vitals {
     if (!this.#options.isReachable(server)) return undefined;
     const isTimed = !link.isTiming && sentMs - link.timedAtMs >= SAMPLE_EVERY_MS;
     if (isTimed) [link.isTiming, link.timedAtMs] = [true, sentMs];
-    const call = { server, method: PROBE, request: { from: this.#options.self } };
+    const call = { server, method: PROBE, request: { from: this.#options.self }, isProbe: true };
     const answer = await callPeer(ports, call, { timeoutMs: PROBE_TIMEOUT_MS });
     const atMs = this.#awakeMs();
     if (isTimed) link.isTiming = false;

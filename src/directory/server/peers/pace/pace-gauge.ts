@@ -10,7 +10,7 @@
 import type { ServerId } from "../../../../common/base/brands.ts";
 import { FAST_PACE, type Pace } from "../../../raft/types.ts";
 import type { Clock, Logger, LogStore } from "../../../replica/ports.ts";
-import { DiskDelays, LinkDelays, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
+import { DiskDelays, LinkDelays, type Round, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
 import { type Load, OwnTime } from "./own-time.ts";
 import { type PaceReport, type PeerAnswer, PeerReports, type Probe } from "./peer-reports.ts";
 import { Probation } from "./probation.ts";
@@ -71,6 +71,9 @@ export class PaceGauge {
   #askedMs = -Infinity;
   #slowness: Slowness | undefined;
   #pace: Pace = FAST_PACE;
+  #lastRound: Round | undefined;
+  /** The last judgement found nothing slow, and nothing has been measured since. */
+  #isCalm = false;
 
   constructor(options: PaceGaugeOptions) {
     this.#options = options;
@@ -105,6 +108,7 @@ export class PaceGauge {
       submit: (step) => {
         if (disk.pendingSinceMs !== undefined) return store.submit(step);
         const beganMs = (disk.pendingSinceMs = this.#time.nowMs());
+        this.#isCalm = false;
         const onDurable = (): void => {
           const nowMs = this.#time.nowMs();
           disk.pendingSinceMs = undefined;
@@ -139,6 +143,9 @@ export class PaceGauge {
   tick(load: Load, takesPart: boolean): Pace {
     this.#time.tick(load);
     const nowMs = this.#time.nowMs();
+    const isAskDue = nowMs - this.#askedMs >= ASK_EVERY_MS.calm;
+    // Time alone only makes old delays fade, so most ticks of an idle server end here.
+    if (this.#isCalm && !isAskDue && this.#time.suspectMs === undefined) return this.#pace;
     const voters = this.#options.voters();
     const answers = this.#peers.current().filter(({ server }) => voters.includes(server));
     const majority = Math.floor((voters.length + 1) / 2) + 1;
@@ -148,11 +155,21 @@ export class PaceGauge {
     const likeOursMs = this.#disk.done.presentMs(nowMs);
     const syncsMs = answers.map(({ report }) => report?.syncMs ?? likeOursMs);
     const fastest = [this.#disk.presentMs(nowMs), ...syncsMs].toSorted((a, b) => a - b);
-    return (this.#pace = {
+    this.#pace = {
       roundTripTicks: this.#toTicks(this.#links.done.presentMs(nowMs)),
       syncTicks: this.#toTicks(fastest[majority - 1] ?? likeOursMs),
       standsLast: this.#slowSpells.isRunning(this.#options.clock.nowMs()),
-    });
+    };
+    this.#isCalm = this.#findsNothing(Math.max(...fastest, this.#links.worstMs(nowMs)));
+    return this.#pace;
+  }
+
+  #findsNothing(worstMs: number): boolean {
+    const isRoundOpen = this.#lastRound !== undefined && this.#lastRound.tookMs === undefined;
+    if (isRoundOpen || this.#disk.pendingSinceMs !== undefined) return false;
+    if (this.#suspected.size > 0 || this.#slowness || this.#pace.standsLast) return false;
+    const slowestMs = Math.max(worstMs, ...this.#links.latestMs(this.#time.nowMs()));
+    return slowestMs < Math.min(this.#options.tickMs, SLOW_LINK_MS);
   }
 
   #toTicks(ms: number): number {
@@ -165,9 +182,11 @@ export class PaceGauge {
     if (nowMs - this.#askedMs < ASK_EVERY_MS[isAlert ? "alert" : "calm"]) return;
     this.#askedMs = nowMs;
     const round = voters.length > 0 ? this.#links.begin(nowMs) : undefined;
+    this.#lastRound = round;
     let missing = majority - 1;
     for (const server of this.#options.others()) {
       void this.#peers.ask(server).then((hasAnswered) => {
+        this.#isCalm = false;
         const isLast = hasAnswered && voters.includes(server) && --missing === 0;
         if (isLast && round !== undefined) this.#links.end(round, this.#time.nowMs());
       });
