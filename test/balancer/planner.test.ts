@@ -226,6 +226,19 @@ test("with thousands of nodes a plan does less, and every keyspace still gets it
   expect(model.counts()["nobody"]).toBeUndefined();
 });
 
+test("a large fleet is given its first ranges several at a time, and ends even", () => {
+  const model = new Model(...named(500));
+  model.keyspace("kv", 20_000);
+  let batchCount = 0;
+  for (let steps = model.step(); steps.length > 0; steps = model.step()) {
+    expect(steps.every(({ reason }) => reason === "assign")).toBe(true);
+    expect(steps.some((one, at) => one.toNodeId === steps[at + 1]?.toNodeId)).toBe(false);
+    batchCount += new Set(steps.map(({ toNodeId }) => toNodeId)).size;
+  }
+  expect(batchCount).toBeLessThan(20_000 / 4);
+  expect(new Set(Object.values(model.counts()))).toEqual(new Set([40]));
+});
+
 test("a node counts as lost only within the window, and until it is back", () => {
   const seen = new Observations();
   seen.notePresent(["a", "b"], 0);

@@ -124,6 +124,29 @@ export class Shares {
     return this.#lightest.ranking.best;
   }
 
+  /** The lightest nodes: at least `count` of them, with at least this part of the capacity. */
+  lightestFew(
+    keyspace: KeyspaceView,
+    nodes: readonly NodeView[],
+    { count, part }: Record<"count" | "part", number>,
+  ): readonly NodeView[] {
+    const taken = new Set<NodeView>();
+    const ranking = new Ranking(nodes, (node) =>
+      taken.has(node) ? undefined : this.#cost(keyspace, node, 1),
+    );
+    let lacking = part * nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
+    for (
+      let node = ranking.best;
+      node && (taken.size < count || lacking > 0);
+      node = ranking.best
+    ) {
+      taken.add(node);
+      lacking -= this.#weightOf(node);
+      ranking.update(node.nodeId);
+    }
+    return [...taken];
+  }
+
   /** Whose last range costs most. */
   heaviest(keyspace: KeyspaceView, nodes: readonly NodeView[]): NodeView | undefined {
     this.#heaviest = ranked(this.#heaviest, keyspace, nodes, (node) => {

@@ -3,10 +3,14 @@
  */
 
 import type { Draft } from "../draft.ts";
+import { fittest } from "../readiness/rules.ts";
 import { bestTargets, eligibleNodes } from "../rules.ts";
 import { Shares } from "../shares.ts";
-import type { KeyspaceView, RangeView } from "../types.ts";
+import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
+
+/** Neighbouring ranges still go to different nodes. */
+const GRANTS_PER_NODE = 10;
 
 export function placeUnowned(draft: Draft): void {
   for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0))) {
@@ -30,12 +34,32 @@ function place(draft: Draft, keyspace: KeyspaceView): void {
       if (to !== undefined) draft.grant(keyspace, "failover", range, to);
     }
   }
-  const targetsOf = bestTargets(keyspace, eligible);
+  const isBulk = free.length >= draft.budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
+  const targetsOf = bestTargets(keyspace, isBulk ? fewOf(draft, keyspace, eligible) : eligible);
   for (const range of free) {
     const { epoch } = range;
     const to = draft.owners.lightest(keyspace, targetsOf(range));
     if (to !== undefined) draft.grant(keyspace, epoch === 0 ? "assign" : "failover", range, to);
   }
+}
+
+/**
+ * A node that is granted anything costs a watch frame, an entry and a renewal. So while many more
+ * plans will follow, this one serves only some of the nodes. They have twice the part of the
+ * capacity that it has of the ranges, so none gets more than it would have had in the end.
+ */
+function fewOf(
+  draft: Draft,
+  keyspace: KeyspaceView,
+  eligible: readonly NodeView[],
+): readonly NodeView[] {
+  const { grantsLeft } = draft.budget;
+  const few = {
+    count: grantsLeft / GRANTS_PER_NODE,
+    part: (2 * grantsLeft) / keyspace.unownedCount,
+  };
+  if (few.count >= eligible.length || few.part >= 1) return eligible;
+  return draft.owners.lightestFew(keyspace, fittest(keyspace, eligible), few);
 }
 
 /** In a manual keyspace, only a range with replicas or one in mid-cutover is granted again. */
