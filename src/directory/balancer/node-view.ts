@@ -13,19 +13,19 @@ import { isUnchanged, type Moment } from "./processes.ts";
 import { isSound } from "./rules.ts";
 import { type NodeView, TUNING } from "./types.ts";
 
-type Source = Moment & { readonly observations: Observations };
+export type NodeSource = Moment & { readonly observations: Observations };
 
 /** Finding a session's interval takes a step for each of its keyspaces. */
 const INTERVALS = new WeakMap<Session, { stamp: number | undefined; intervalMs: number }>();
 
 /** Whether the node has had a mover, and cannot keep copies now. */
-export function isAway(source: Source, nodeId: string): boolean {
+export function isAway(source: NodeSource, nodeId: string): boolean {
   const record = source.shard.moves.movers.has(nodeId) && source.root.nodes.get(nodeId);
   return record ? !isSound(nodeView(source, record)) : false;
 }
 
 /** The nodes whose health is "up", without the cost of their pictures. */
-export function upNodeIds(source: Source): string[] {
+export function upNodeIds(source: NodeSource): string[] {
   const isUp = (session: Session): boolean => {
     const record = source.root.nodes.get(session.nodeId);
     return record !== undefined && healthOf(source, record, session) === "up";
@@ -34,7 +34,7 @@ export function upNodeIds(source: Source): string[] {
   return sessions.filter(isUp).map(({ nodeId }) => nodeId);
 }
 
-function healthOf(source: Source, record: NodeRecord, session: Session): NodeView["health"] {
+function healthOf(source: NodeSource, record: NodeRecord, session: Session): NodeView["health"] {
   const { dataUuid, incarnation, nodeId } = record;
   // A later process may have registered and died before it replaced the one that has the session.
   if (session.incarnation !== incarnation && session.identity?.dataUuid !== dataUuid) return "down";
@@ -45,7 +45,7 @@ function healthOf(source: Source, record: NodeRecord, session: Session): NodeVie
   return isReplaced || isSilent(source, session) ? "silent" : "up";
 }
 
-export function nodeView(source: Source, record: NodeRecord): NodeView {
+export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
   const { blame, processes } = source.observations;
   const { nodeId, incarnation, dataUuid, capacity, labels } = record;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(source.root, nodeId);
@@ -85,7 +85,7 @@ export function nodeView(source: Source, record: NodeRecord): NodeView {
   return Object.assign(down, process, moverView(source, session));
 }
 
-function moverView({ logTimeMs, shard }: Source, session: Session): Partial<NodeView> {
+function moverView({ logTimeMs, shard }: NodeSource, session: Session): Partial<NodeView> {
   const mover = shard.moves.movers.get(session.nodeId);
   if (mover?.incarnation !== session.incarnation) return { hasMover: false };
   const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
@@ -102,7 +102,7 @@ function moverView({ logTimeMs, shard }: Source, session: Session): Partial<Node
  * A session outlasts short leases, and every grant prolongs it. So an open session is no sign of
  * life: a dead node would be granted its own lapsed ranges again and again.
  */
-function isSilent(source: Source, session: Session): boolean {
+function isSilent(source: NodeSource, session: Session): boolean {
   const { logTimeMs, shard } = source;
   if (isClosed(shard, session) || isSuperseded(shard, session)) return true;
   // A renewal drops the changes that the node has seen. A range that it released without a
@@ -125,7 +125,7 @@ function isSilent(source: Source, session: Session): boolean {
   return hasMissedChanges || logTimeMs - renewedAtMs > 2 * intervalMs;
 }
 
-function renewIntervalMs(source: Source, session: Session): number {
+function renewIntervalMs(source: NodeSource, session: Session): number {
   const known = INTERVALS.get(session);
   if (known !== undefined && isUnchanged(source, known.stamp)) return known.intervalMs;
   let intervalMs = Infinity;

@@ -73,7 +73,7 @@ export class Observations {
     }
   }
 
-  /** Only an entry can bring back a mover that has no session, so the others are asked more often. */
+  /** Only an entry can bring back a mover without a session, so others are asked more often. */
   noteAway(moment: Moment, isAway: (nodeId: string) => boolean): void {
     const { nowMs, shard, stamp } = moment;
     const nodeIds = isUnchanged(moment, this.#awayStamp)

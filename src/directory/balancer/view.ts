@@ -113,10 +113,10 @@ function withSuspects(
  */
 function rotated(
   nodes: readonly NodeRecord[],
-  registry: readonly NodeRecord[],
+  all: readonly NodeRecord[],
   group: number,
 ): readonly NodeRecord[] {
-  const firstId = registry[Math.floor((((group - 1) * 0.618) % 1) * registry.length)]?.nodeId ?? "";
+  const firstId = all[Math.floor((((group - 1) * 0.618) % 1) * all.length)]?.nodeId ?? "";
   const start = nodes.findIndex(({ nodeId }) => compareStrings(nodeId, firstId) >= 0);
   return start <= 0 ? nodes : [...nodes.slice(start), ...nodes.slice(0, start)];
 }

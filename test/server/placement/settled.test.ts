@@ -91,7 +91,7 @@ class History extends World {
   async #drain(nodeId: string): Promise<void> {
     await this.cadastre.client.ownership.drainNode({ nodeId });
     await this.pass(3_000);
-    await this.cadastre.client.ownership.undrainNode({ nodeId });
+    await this.cadastre.client.ownership.drainNode({ nodeId, undrain: true });
   }
 
   async #split(keyspace: string, prng: Prng): Promise<void> {

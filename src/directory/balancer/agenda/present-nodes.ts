@@ -7,10 +7,9 @@
 import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
-import { nodeView } from "../node-view.ts";
+import { type NodeSource, nodeView } from "../node-view.ts";
 import { meanCapacityOf } from "../shares.ts";
 import type { NodeView } from "../types.ts";
-import type { ViewSource } from "../view.ts";
 
 interface Registry {
   readonly revision: number;
@@ -31,7 +30,7 @@ export function registryOf(root: RootState): Registry {
 }
 
 /** By id, ascending. A node that is away holds up the balancing of copies for a while. */
-export function presentRecords(source: ViewSource, hasLocalData: boolean): NodeRecord[] {
+export function presentRecords(source: NodeSource, hasLocalData: boolean): NodeRecord[] {
   const { observations, root, shard } = source;
   const awayIds = hasLocalData ? observations.awayIds() : [];
   const absentIds = [...observations.lostIds(), ...awayIds];
@@ -43,10 +42,10 @@ export function presentRecords(source: ViewSource, hasLocalData: boolean): NodeR
 }
 
 export class PresentNodes extends Map<string, NodeView> {
-  readonly #source: ViewSource;
+  readonly #source: NodeSource;
   readonly #absent = new Map<string, NodeView>();
 
-  constructor(source: ViewSource) {
+  constructor(source: NodeSource) {
     super();
     this.#source = source;
   }
