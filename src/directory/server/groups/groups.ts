@@ -237,7 +237,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
     onApplied: ({ revision, events, addressedNodeId, answer, summonedNodeIds }) => {
       if (answer?.result.kind === "digestMarked") shared.onDigestMark(group);
       history.add(revision, events);
-      counts.note(events, answer, machine.state);
+      counts.note({ answer, events, summonedNodeIds }, machine.state);
       if (addressedNodeId !== undefined) noteAddresses(addressedNodeId);
       const { handedOn, inbound, sessions } = machine.state;
       if (isInbound && inbound === undefined) for (const id of sessions.keys()) noteAddresses(id);

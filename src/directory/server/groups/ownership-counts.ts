@@ -3,15 +3,18 @@
  * applies. Every server counts the same changes.
  */
 
+import type { AppliedEntry } from "../../machine/group.ts";
 import type { ShardAnswer } from "../../machine/shard/answers.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { ShardState } from "../../machine/shard/state.ts";
+
+type Entry = Pick<AppliedEntry<ShardAnswer, ShardEvent>, "answer" | "events" | "summonedNodeIds">;
 
 export class OwnershipCounts {
   leaseExpiries = 0;
   /** Entries with events. */
   changes = 0;
-  /** Entries that may have changed what no event shows, renewals aside, and installed snapshots. */
+  /** Installed snapshots, and entries that may change a plan in a way that no event shows. */
   otherChanges = 0;
   /** Grants, by how the previous ownership ended. */
   readonly ownerChanges = {
@@ -26,14 +29,15 @@ export class OwnershipCounts {
   #sizes = { keyspaces: 0, sessions: 0 };
 
   /** After every entry. */
-  note(events: readonly ShardEvent[], answer: ShardAnswer | undefined, state: ShardState): void {
+  note({ answer, events, summonedNodeIds }: Entry, state: ShardState): void {
     const { keyspaces, sessions } = state;
+    const isInert = answer?.result.kind === "renewed" || summonedNodeIds !== undefined;
     // Any entry ends what is due, so an expiry says nothing about the entry's own command.
     const isExplained = (events[0]?.cause ?? "expired") !== "expired";
     if (sessions.size !== this.#sizes.sessions || keyspaces.size !== this.#sizes.keyspaces) {
       this.#sizes = { keyspaces: keyspaces.size, sessions: sessions.size };
       this.otherChanges++;
-    } else if (!isExplained && answer?.result.kind !== "renewed") this.otherChanges++;
+    } else if (!isExplained && !isInert) this.otherChanges++;
     if (events.length > 0) this.#noteEvents(events);
   }
 
