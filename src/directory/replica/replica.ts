@@ -92,6 +92,7 @@ export class Replica<Request, Answer, Event> {
       ...options.snapshots,
       group,
       durable: snapshot,
+      replayedIndex: this.replayedIndex,
       inUse: () => this.core.snapshotsInUse,
       appliedPosition: () => this.#applier.position,
       post: (input) => this.#post({ ...input, nowMs: this.#now() }),

@@ -220,7 +220,7 @@ test.each<[string, Partial<RangeColumns>, Partial<RangeColumns>?]>([
   ["a new status is used", { statusNumbers: packed(0, 0, 0) }],
   ["a holder is unknown", { newStatuses: [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 1)] }],
   ["MS3: revisions are", { newStatuses: [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 99, 0, 0, 0)] }],
-])("columns under a correct digest are refused by name: %s", (reason, change, next = undefined) => {
+])("columns under a correct digest are refused by name: %s", (reason, change, next?) => {
   const bytes = snapshotOf(smallShard());
   const records = payloadsOf(bytes).flatMap((payload) => {
     if (payload[0] !== COLUMNS_TAG) return [payload];

@@ -24,7 +24,7 @@ class Fixture {
   readonly checkpointer: Checkpointer;
   #index = 0;
 
-  constructor(clock = new VirtualClock(), turns = new Turns()) {
+  constructor(clock = new VirtualClock(), turns = new Turns(), replayedIndex = 0) {
     const { machine, logger, store } = this;
     this.clock = clock;
     this.files = new SnapshotKeeper({
@@ -43,6 +43,7 @@ class Fixture {
       timers: clock,
       logger,
       bytesMin: BYTES_MIN,
+      replayedIndex,
       position: () => at(this.#index),
       onTaken: (position) => void this.taken.push(position),
     });
@@ -77,38 +78,38 @@ test("a small log that takes long to apply is not left to a restart", async () =
 });
 
 test.each([
-  { encodedMs: 700, replayMs: 1_400 },
-  { encodedMs: 60_000, replayMs: 2_000 },
-])(
-  "a large state's log holds twice the work of writing it: %o",
-  async ({ encodedMs, replayMs }) => {
-    const fixture = new Fixture();
-    const { clock, store } = fixture;
-    const create = store.create.bind(store);
-    store.create = (name) => {
-      const writer = create(name);
-      let leftMs = encodedMs;
-      return {
-        append: (piece) => {
-          clock.freeze(leftMs);
-          leftMs = 0;
-          return writer.append(piece);
-        },
-        publish: () => writer.publish().then(() => 20_000_000),
-        abort: () => writer.abort(),
-      };
-    };
-    for (const [ms, takenAt] of [
-      [1_000, [1]],
-      [replayMs - 1, [1]],
-      [1, [1, 3]],
-    ] as const) {
-      fixture.apply(1, ms);
-      await clock.advance(100_000);
-      expect(fixture.takenAt).toEqual(takenAt);
-    }
-  },
-);
+  { piecesMs: Array<number>(10).fill(70), replayMs: 1_400 },
+  { piecesMs: [60_000], replayMs: 1_000 },
+])("a large state's log holds twice the work of encoding it: $replayMs ms", async (times) => {
+  const fixture = new Fixture();
+  const { clock, machine } = fixture;
+  for (let entry = 0; entry < 40; entry++) fixture.apply(0);
+  const leftMs = [...times.piecesMs];
+  const openCut = machine.openCut.bind(machine);
+  machine.openCut = () => {
+    const cut = openCut();
+    return { ...cut, next: () => (clock.freeze(leftMs.pop() ?? 0), cut.next()) };
+  };
+  for (const [ms, takenAt] of [
+    [1_000, [41]],
+    [times.replayMs - 1, [41]],
+    [1, [41, 43]],
+  ] as const) {
+    fixture.apply(1, ms);
+    await clock.advance(100_000);
+    expect(fixture.takenAt).toEqual(takenAt);
+  }
+});
+
+test("a checkpoint waits until a restart has replayed its log", async () => {
+  const fixture = new Fixture(new VirtualClock(), new Turns(), 2);
+  fixture.apply(BYTES_MIN, 5_000);
+  await fixture.clock.settle();
+  expect(fixture.takenAt).toEqual([]);
+  fixture.apply(0);
+  await fixture.clock.settle();
+  expect(fixture.takenAt).toEqual([2]);
+});
 
 test("a checkpoint is taken when the entries applied since the last one reach the bound", async () => {
   const fixture = new Fixture();

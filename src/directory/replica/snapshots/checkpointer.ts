@@ -34,8 +34,10 @@ const BEHIND_MS_MAX = 250;
 const REPLAY_MS_MAX = 1_000;
 /** A large state takes too long to write for that, so its log may hold this many times as much. */
 const REPLAY_PER_WRITE = 2;
-/** States are written at this rate or more. A measured time above it includes a pause. */
-const BYTES_PER_WRITE_MS = 20_000;
+/** About how fast states are encoded, until this process has measured it. */
+const ENCODED_BYTES_PER_MS = 20_000;
+/** A piece that took longer to encode has met a pause of the process, which does not count. */
+const PIECE_MS_MAX = 100;
 
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 60_000;
@@ -64,6 +66,8 @@ export interface CheckpointerOptions {
   readonly bytesMin: number;
   /** Of the last applied entry, where the machine stands. */
   readonly position: () => LogPosition;
+  /** A restart replays the log up to here, and no checkpoint takes the thread from that. */
+  readonly replayedIndex?: number;
   /** The file is durable, and held until the core has judged it. */
   readonly onTaken: (position: LogPosition) => void;
 }
@@ -90,8 +94,8 @@ export class Checkpointer {
   #work: AppliedWork = NO_WORK;
   /** Of the present snapshot, about. */
   #fileBytes = 0;
-  /** How long this thread took to encode it; Infinity: another process did. */
-  #encodedMs = Infinity;
+  /** How long this thread took to encode it, or would take. */
+  #encodedMs = 0;
   #run: AbortController | undefined;
   #running: Promise<void> = Promise.resolve();
   readonly #backoff = new Backoff({ firstMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX });
@@ -111,7 +115,7 @@ export class Checkpointer {
   /** The machine's state was replaced by a snapshot of this size. */
   replaced(fileBytes: number): void {
     this.#work = NO_WORK;
-    this.#encodedMs = Infinity;
+    this.#encodedMs = fileBytes / ENCODED_BYTES_PER_MS;
     this.#fileBytes = fileBytes;
   }
 
@@ -140,7 +144,8 @@ export class Checkpointer {
   #startIfDue(): void {
     if (this.#isStopped || this.#isHeldBack || this.#run !== undefined) return;
     if (this.#cancelRetry !== undefined) return;
-    if (!this.#isDue()) return;
+    const { position, replayedIndex = 0 } = this.#options;
+    if (!this.#isDue() || position().index < replayedIndex) return;
     const run = new AbortController();
     this.#run = run;
     this.#running = this.#take(run.signal).finally(() => {
@@ -153,8 +158,7 @@ export class Checkpointer {
   #isDue(): boolean {
     const { bytes, ms } = this.#work;
     if (bytes >= Math.max(this.#options.bytesMin, this.#fileBytes)) return true;
-    const writeMs = Math.min(this.#encodedMs, this.#fileBytes / BYTES_PER_WRITE_MS);
-    return ms >= Math.max(REPLAY_MS_MAX, REPLAY_PER_WRITE * writeMs);
+    return ms >= Math.max(REPLAY_MS_MAX, REPLAY_PER_WRITE * this.#encodedMs);
   }
 
   async #take(signal: AbortSignal): Promise<void> {
@@ -193,7 +197,7 @@ export class Checkpointer {
       const durationMs = Math.round(clock.nowMs() - startedAtMs);
       this.#work = { bytes: this.#work.bytes - atCut.bytes, ms: this.#work.ms - atCut.ms };
       this.#fileBytes = fileBytes;
-      this.#encodedMs = encodedMs ?? Infinity;
+      this.#encodedMs = encodedMs ?? 0;
       this.#backoff.reset();
       this.stats.taken++;
       this.stats.durationMs += durationMs;
@@ -227,7 +231,7 @@ export class Checkpointer {
       const piece = cut.next();
       if (piece === undefined) return encodedMs;
       const appended = writer.append(piece);
-      encodedMs += clock.nowMs() - startMs;
+      encodedMs += Math.min(clock.nowMs() - startMs, PIECE_MS_MAX);
       await appended;
       const pace = this.#work.ms - atCut.ms > encodedMs + BEHIND_MS_MAX ? hurried : calm;
       if (pace.isSliceOver) await pace.rest();

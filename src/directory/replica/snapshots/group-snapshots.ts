@@ -34,6 +34,8 @@ export interface GroupSnapshotsOptions extends SnapshotPorts {
   readonly machine: { openCut(): SnapshotCut; beginRestore(): SnapshotRestore };
   /** What the disk names. */
   readonly durable: LogPosition;
+  /** See {@link CheckpointerOptions.replayedIndex}. */
+  readonly replayedIndex?: number;
   readonly inUse: () => readonly LogPosition[];
   readonly appliedPosition: () => LogPosition;
   readonly post: (input: Unstamped) => void;
