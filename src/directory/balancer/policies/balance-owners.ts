@@ -47,7 +47,7 @@ function chainFrom(draft: Draft, keyspace: CopiedKeyspace, from: NodeView): read
   const { view } = keyspace;
   const chains = new Map<NodeView, readonly Link[]>([[from, []]]);
   for (const [node, chain] of chains) {
-    for (const range of some(keyspace.ownedBy(node.nodeId))) {
+    for (const range of offersOf(draft, keyspace, node)) {
       if (!draft.budget.spend(0)) return [];
       if (range.ageMs < TUNING.residenceMs || !isIdle(draft, range)) continue;
       if (draft.returns.has(range.rangeId)) continue;
@@ -61,5 +61,24 @@ function chainFrom(draft: Draft, keyspace: CopiedKeyspace, from: NodeView): read
       }
     }
   }
+  return [];
+}
+
+/**
+ * Displaced ranges come first, and a node that has just been given one keeps all that it has. Its
+ * own ranges have no home to return to, so moving them would undo a restart's return (law 44).
+ */
+function offersOf(
+  draft: Draft,
+  keyspace: CopiedKeyspace,
+  { nodeId }: NodeView,
+): Iterable<CopiedRange> {
+  const ranges = some(keyspace.ownedBy(nodeId));
+  if ((keyspace.view.homeIds?.length ?? 0) === 0) return ranges;
+  const all = [...ranges];
+  const guests = all.filter(({ homeIds }) => homeIds !== undefined);
+  if (guests.every(({ ageMs }) => ageMs >= TUNING.residenceMs))
+    return [...guests, ...all.filter(({ homeIds }) => homeIds === undefined)];
+  draft.budget.spend(0, all.length);
   return [];
 }
