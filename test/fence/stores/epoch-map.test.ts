@@ -1,7 +1,7 @@
 // Epochs by span: a later one forgets only what it covers wholly.
 import fc from "fast-check";
-import { expect, test } from "vitest";
-import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { compareStrings, OrderedMap } from "../../../src/common/base/collections/ordered-map.ts";
 import { EpochMap, spanKey } from "../../../src/library/fence/epochs/epoch-map.ts";
 import type { RememberedEpoch } from "../../../src/library/fence/epochs/epochs.ts";
 import { span } from "../../client/support.ts";
@@ -134,4 +134,17 @@ test("neither does remembering the parts of ranges that were split", () => {
     }
   }
   expect(map.lowWater("k", { startKey: key(0), endKey: key(60_000) })).toBe(8);
+});
+
+test("the bounds of ranges that were merged again leave nothing behind (law 45)", () => {
+  const set = vi.spyOn(OrderedMap.prototype, "set");
+  onTestFinished(() => set.mockRestore());
+  const map = new EpochMap();
+  for (let at = 100; at < 200; at++) {
+    const spans = [span("", `${at}`), span(`${at}`, ""), span("", "")];
+    for (const [order, one] of spans.entries())
+      map.apply(map.changeFor([{ keyspace: "k", span: one, epoch: epoch(3 * at + order) }]));
+  }
+  const tables = new Set(set.mock.contexts as OrderedMap<unknown, unknown>[]);
+  expect([...tables].reduce((sum, { size }) => sum + size, 0)).toBe(1);
 });

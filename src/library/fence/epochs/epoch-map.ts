@@ -114,6 +114,23 @@ export class EpochMap {
       }
       this.#replace(next, [next]);
     }
+    if (drop.length > 0) for (const next of put) this.#joinSteps(next);
+  }
+
+  /** Drops the steps in a span that a merge has made needless. No level and no record changes. */
+  #joinSteps({ keyspace, span }: RememberedEpoch): void {
+    const { exceptions, steps } = this.#ofKeyspace(keyspace);
+    let before: readonly [Bytes, number] | undefined;
+    for (const [key, level] of inside(steps, span)) {
+      if (before?.[1] !== level || this.#recordsAt(keyspace, key).length > 0) {
+        before = [key, level];
+        continue;
+      }
+      const records = this.#recordsAt(keyspace, before[0]);
+      steps.delete(key);
+      exceptions.delete(key);
+      this.#setRecordsAt(keyspace, before[0], records);
+    }
   }
 
   /** Divides a step at the key. No level and no record changes. */
