@@ -4,6 +4,7 @@
  * valid until the next entry is applied.
  */
 
+import { thinOut } from "../../common/base/collections/thin-out.ts";
 import { spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
 import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
@@ -264,6 +265,7 @@ function* unownedRanges(source: ViewSource, keyspace: Keyspace): Generator<Range
   for (const slot of keyspace.ranges.valuesFrom(cursors.get(keyspaceId) ?? EMPTY_BYTES)) {
     const isLast = looks++ === SCAN_LOOKS_MAX;
     if (!isLast && slot.status.owner !== undefined) continue;
+    if (!cursors.has(keyspaceId)) thinOut(cursors, (id) => !source.shard.keyspaces.has(id));
     cursors.set(keyspaceId, slot.record.startKey);
     if (isLast) return;
     yield rangeView(source, keyspace, slot);

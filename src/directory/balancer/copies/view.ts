@@ -2,6 +2,7 @@
  * The picture of local data. Like the main one, it reads ranges only when they are asked for.
  */
 
+import { thinOut } from "../../../common/base/collections/thin-out.ts";
 import { defined } from "../../../common/base/assert.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { keyspaceProfile, repairAfterMs, replicaCount } from "../../machine/root/state.ts";
@@ -211,6 +212,9 @@ class Ranges {
   ): Generator<CopiedRange> {
     const cursors = this.#source.copyCursors;
     const name = `${search} ${keyspace.terms.keyspaceId}`;
+    const { keyspaces } = this.#source.shard;
+    if (cursors?.has(name) === false)
+      thinOut(cursors, (old) => !keyspaces.has(Number(old.split(" ")[1])));
     const { ranges } = keyspace;
     let looks = search === "all" ? ranges.size : Math.min(ranges.size, TUNING.looksMax);
     for (const from of [cursors?.get(name) ?? EMPTY_BYTES, EMPTY_BYTES]) {
