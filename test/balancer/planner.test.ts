@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { explain } from "../../src/directory/balancer/explain.ts";
 import { Observations } from "../../src/directory/balancer/observations.ts";
+import { plan } from "../../src/directory/balancer/planner.ts";
 import { TUNING } from "../../src/directory/balancer/types.ts";
 import type { Revision } from "../../src/common/base/brands.ts";
 import { grantsOf, Model } from "./model.ts";
@@ -237,6 +238,18 @@ test("a large fleet is given its first ranges several at a time, and ends even",
   }
   expect(batchCount).toBeLessThan(20_000 / 4);
   expect(new Set(Object.values(model.counts()))).toEqual(new Set([40]));
+});
+
+test("balancing takes short turns, and evens out the totals only after a whole sweep", () => {
+  const model = new Model("first");
+  for (const name of named(100)) model.keyspace(name, 1);
+  model.settle();
+  for (const nodeId of named(99)) model.node(nodeId);
+  model.age(TUNING.residenceMs);
+  const sweep = { evenCount: 0 };
+  const turn = (number: number) => plan(model.view(), { number, sweep }).steps.length;
+  expect([turn(0), sweep.evenCount]).toEqual([0, TUNING.pairsMax / 100]);
+  expect(turn(1)).toBeGreaterThan(0);
 });
 
 test("a node counts as lost only within the window, and until it is back", () => {

@@ -26,6 +26,13 @@ export interface Round {
   readonly source?: ViewSource;
   readonly copies?: CopiesView | undefined;
   readonly advisor?: LoadAdvisor;
+  /** Kept from round to round, so that balancing by count can take short turns. */
+  readonly sweep?: Sweep | undefined;
+}
+
+export interface Sweep {
+  /** How many keyspaces in a row were found even. */
+  evenCount: number;
 }
 
 /** A range that is expected to go back to its home. */
@@ -140,8 +147,13 @@ export class Draft {
 }
 
 /** As many keyspaces as one round can compare with every node. */
-export function turnOf<T>(all: readonly T[], nodeCount: number, round: number): readonly T[] {
-  const size = Math.ceil(TUNING.comparisonsMax / 4 / Math.max(1, nodeCount));
+export function turnOf<T>(
+  all: readonly T[],
+  nodeCount: number,
+  round: number,
+  pairsMax: number = TUNING.comparisonsMax / 4,
+): readonly T[] {
+  const size = Math.ceil(pairsMax / Math.max(1, nodeCount));
   const start = (round % Math.max(1, Math.ceil(all.length / size))) * size;
   return all.slice(start, start + size);
 }

@@ -164,13 +164,14 @@ export class Shares {
 
   /** The most that any move between two of these nodes would gain. It builds no ranking. */
   bestGain(keyspace: KeyspaceView, nodes: readonly NodeView[]): "keyspace" | "total" | undefined {
+    const counts = this.#counts.get(keyspace.name);
     let now: Cost = [-Infinity, 0];
     let then: Cost = [Infinity, 0];
     for (const node of nodes) {
-      const next = this.#cost(keyspace, node, 1);
+      const count = counts?.get(node.nodeId) ?? 0;
+      const next = this.#costAt(count, node, 1);
       if (isLess(next, then)) then = next;
-      if (this.count(keyspace, node.nodeId) <= 0) continue;
-      const last = this.#cost(keyspace, node, -1);
+      const last = count > 0 ? this.#costAt(count, node, -1) : now;
       if (isLess(now, last)) now = last;
     }
     return gainOf(now, then);
@@ -178,7 +179,11 @@ export class Shares {
 
   /** Of the node's next range (1), or of its last (-1). */
   #cost(keyspace: KeyspaceView, node: NodeView, step: 1 | -1): Cost {
-    const own = 2 * this.count(keyspace, node.nodeId) + step;
+    return this.#costAt(this.count(keyspace, node.nodeId), node, step);
+  }
+
+  #costAt(count: number, node: NodeView, step: 1 | -1): Cost {
+    const own = 2 * count + step;
     const total = 2 * (this.#totals.get(node.nodeId)?.count ?? 0) + step;
     return [own / this.#weightOf(node), total / this.#capacityOf(node)];
   }

@@ -177,6 +177,8 @@ export const TUNING = {
   grantsMax: 1_000,
   /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
   comparisonsMax: 200_000,
+  /** Keyspaces times nodes that one round examines for balance: some milliseconds. */
+  pairsMax: 5_000,
   /** What reading one range costs, in comparisons of nodes. */
   comparisonsPerLook: 20,
   /** Ranges of one node, or of one keyspace, that a search looks at. */

@@ -242,7 +242,7 @@ function readinessView(
     },
     unreadyOf(nodeId) {
       const condition = readiness?.processes.get(nodeId)?.conditions.get(keyspaceId);
-      return rangesNamed(source, keyspace, condition?.failing.keys() ?? []);
+      return condition?.failing.size ? rangesNamed(source, keyspace, condition.failing.keys()) : [];
     },
   };
 }

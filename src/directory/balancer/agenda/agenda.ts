@@ -13,15 +13,15 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { CopiesView } from "../copies/types.ts";
 import { copiesView, tendedKeyspaces } from "../copies/view.ts";
-import { turnOf } from "../draft.ts";
+import { type Sweep, turnOf } from "../draft.ts";
 import { upNodeIds } from "../node-view.ts";
-import type { ClusterView } from "../types.ts";
+import { type ClusterView, TUNING } from "../types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../view.ts";
 import { Settlement } from "./settled.ts";
 
 export const AGENDA_TUNING = {
-  /** The keyspaces that one round examines again, times the sessions: about a millisecond. */
-  pairsMax: 5_000 as number,
+  /** The keyspaces that one round examines again, times the sessions. */
+  pairsMax: (TUNING.pairsMax / 2) as number,
   /** So many resting keyspaces are examined so often without a cause. */
   auditCount: 32 as number,
   auditEveryMs: 5_000,
@@ -47,6 +47,7 @@ type Counts<T> = Readonly<Record<(typeof MEASURES)[number], T>>;
 const UNPLANNED: Counts<undefined> = { automatic: undefined, local: undefined, copies: undefined };
 
 export class Agenda {
+  readonly sweep: Sweep = { evenCount: 0 };
   #awake = new Set<number>();
   /** By keyspace id. The one that was examined longest ago is first. */
   readonly #resting = new Map<number, Counts<ReadonlyMap<string, number> | undefined>>();
@@ -100,15 +101,18 @@ export class Agenda {
     if (hasSuspects) return whole;
     const calm = planned.filter((one) => !busyIds.has(one.terms.keyspaceId));
     const examined = calm.filter((one) => !mayHaveStandIns(source, one));
-    const settled = this.#settle(whole, turnOf(examined, whole.cluster.nodes.size, round));
+    const turn = turnOf(examined, whole.cluster.nodes.size, round, TUNING.pairsMax);
+    const settled = this.#settle(whole, turn);
     return this.#awake.size === 0 ? NOTHING : this.#withTotals(whole, settled);
   }
 
   #hasWideChange(source: ViewSource, stamp: number): boolean {
     const [before, upIds] = [this.#seen, upNodeIds(source)];
     this.#seen = { stamp, upIds };
-    if (before?.stamp !== stamp || before.upIds.length !== upIds.length) return true;
-    return upIds.some((nodeId, at) => nodeId !== before.upIds[at]);
+    const areSame =
+      before?.upIds.length === upIds.length && upIds.every((id, at) => id === before.upIds[at]);
+    if (!areSame) this.sweep.evenCount = 0;
+    return !areSame || before.stamp !== stamp;
   }
 
   #wakeAll({ shard }: ViewSource): void {

@@ -100,6 +100,9 @@ export class Condition {
     isCutShort: boolean,
     nowMs: number,
   ): void {
+    // A report names every keyspace of its node, and in most of them nothing fails.
+    if (this.failing.size + this.#paused.size + unready.length === 0)
+      return this.#noteCounts(counts, isCutShort ? counts.unready : 0, nowMs);
     const hadFailures = this.#failures().length > 0;
     const earlier = new Map(this.failing);
     const isTrial = this.sickness?.trial !== undefined;
@@ -121,15 +124,7 @@ export class Condition {
         isTrial: known?.isTrial ?? isTrial,
       });
     }
-    this.unnamedCount = isCutShort ? Math.max(0, counts.unready - unready.length) : 0;
-    this.readyCount = counts.ready;
-    this.#preparingCount = counts.preparing;
-    const backlog = Math.max(counts.preparing, this.#heldCount - counts.ready - counts.unready);
-    this.#pace.noteBacklog(backlog, nowMs);
-    // Ranges that were ready and are preparing again have workers that are beginning to fail.
-    if (counts.preparing - this.#pace.backlog > counts.ready) {
-      this.#steadyAtMs = Math.max(this.#steadyAtMs, nowMs + TUNING.spreadMs);
-    }
+    this.#noteCounts(counts, isCutShort ? Math.max(0, counts.unready - unready.length) : 0, nowMs);
     // Ranges recover one by one, so a node can count as well before its last range has.
     const recovered = [...earlier.values()].filter(({ rangeId }) => !this.failing.has(rangeId));
     for (const { rangeId, sinceMs } of recovered.filter(({ isSlow }) => !isSlow)) {
@@ -140,6 +135,18 @@ export class Condition {
       });
     }
     this.#judge(hadFailures, nowMs);
+  }
+
+  #noteCounts(counts: Omit<Counts, "keyspace">, unnamedCount: number, nowMs: number): void {
+    this.unnamedCount = unnamedCount;
+    this.readyCount = counts.ready;
+    this.#preparingCount = counts.preparing;
+    const backlog = Math.max(counts.preparing, this.#heldCount - counts.ready - counts.unready);
+    this.#pace.noteBacklog(backlog, nowMs);
+    // Ranges that were ready and are preparing again have workers that are beginning to fail.
+    if (counts.preparing - this.#pace.backlog > counts.ready) {
+      this.#steadyAtMs = Math.max(this.#steadyAtMs, nowMs + TUNING.spreadMs);
+    }
   }
 
   #judge(hadFailures: boolean, nowMs: number): void {

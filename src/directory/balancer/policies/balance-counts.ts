@@ -2,20 +2,22 @@
  * The policy that evens out the number of ranges in keyspaces without local data (law 35).
  */
 
-import type { Draft } from "../draft.ts";
+import { type Draft, turnOf } from "../draft.ts";
 import { isAtRest, suitsBalance, takesShare } from "../readiness/rules.ts";
 import { allowsBalance, eligibleNodes, some } from "../rules.ts";
 import { type KeyspaceView, type NodeView, type RangeView, TUNING } from "../types.ts";
 
 export function balanceCounts(draft: Draft): void {
-  if (!draft.isCalm("other")) return;
-  const whole = draft
-    .inTurn(({ hasLocalData }) => !hasLocalData)
-    .filter((view) => allowsBalance(view) && !view.isByLoad);
-  const areEven = whole.map((keyspace) => balance(draft, keyspace, "keyspace"));
+  const { keyspaces, nodes } = draft.cluster;
+  if (!draft.isCalm("other") || !draft.budget.mayBalance(nodes.size)) return;
+  const { number = 0, sweep } = draft.round;
+  const all = keyspaces.filter((one) => !one.hasLocalData && allowsBalance(one) && !one.isByLoad);
+  const turn = turnOf(all, nodes.size, number, sweep && TUNING.pairsMax);
+  const areEven = turn.map((keyspace) => balance(draft, keyspace, "keyspace")).every(Boolean);
+  if (sweep) sweep.evenCount = areEven ? sweep.evenCount + turn.length : 0;
   // Evening out the totals any sooner would move ranges that have to move back.
-  if (draft.busy.size > 0 || !areEven.every(Boolean)) return;
-  for (const keyspace of whole) balance(draft, keyspace, "total");
+  if (draft.busy.size > 0 || !areEven || (sweep && sweep.evenCount < all.length)) return;
+  for (const keyspace of turn) balance(draft, keyspace, "total");
 }
 
 /**

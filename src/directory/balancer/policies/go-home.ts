@@ -14,7 +14,8 @@ import { type KeyspaceView, type NodeView, TUNING } from "../types.ts";
 
 export function expectReturns(draft: Draft): void {
   for (const keyspace of draft.inTurn(({ homeIds = [] }) => homeIds.length > 0)) {
-    if (keyspace.heldBy !== undefined) continue;
+    const isBack = (nodeId: string): boolean => draft.cluster.nodes.get(nodeId)?.health === "up";
+    if (keyspace.heldBy !== undefined || keyspace.homeIds?.some(isBack) !== true) continue;
     const takers = eligibleNodes(draft.cluster, keyspace).filter((to) => takesShare(keyspace, to));
     const returns = candidates(draft, keyspace, takers);
     const shareOf = draft.owners.sharesOf(keyspace, takers);

@@ -34,6 +34,7 @@ function place(draft: Draft, keyspace: KeyspaceView): void {
       if (to !== undefined) draft.grant(keyspace, "failover", range, to);
     }
   }
+  if (free.length === 0) return;
   const isBulk = free.length >= draft.budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
   const targetsOf = bestTargets(keyspace, isBulk ? fewOf(draft, keyspace, eligible) : eligible);
   for (const range of free) {

@@ -26,6 +26,7 @@ import {
   READINESS_TUNING as TUNING,
   type Report,
   type ServiceFault,
+  type Unready,
 } from "./types.ts";
 
 const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
@@ -164,20 +165,13 @@ export class Readiness {
     this.#follow(source, session);
     for (const [keyspaceId, condition] of process.conditions) {
       const named = unready.filter(({ record }) => record?.keyspaceId === keyspaceId);
-      // A range that the node has stopped in order to hand it over has not recovered.
-      const leaving = [...condition.failing.values()].filter(
-        ({ rangeId }) =>
-          this.asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
-      );
       const own = counts.get(shard.keyspaces.get(keyspaceId)?.terms.name ?? "") ?? NO_RANGES;
-      const failing = new Map(
-        [...leaving, ...named.map(({ one }) => one)].map((one) => [one.rangeId, one]),
-      );
-      const hasFailed = failing.size > condition.failing.size;
+      const failing = this.#failingNow(shard, condition, named);
+      const hasFailed = failing.length > condition.failing.size;
       // The next plan asks for a failed trial back, and the node should hear of that soon.
       if (hasFailed && condition.sickness?.trial) this.asks.expect(session.nodeId, nowMs);
       hasNews ||= hasFailed || own.ready > condition.readyCount;
-      condition.noteReport(own, [...failing.values()], isCutShort, nowMs);
+      condition.noteReport(own, failing, isCutShort, nowMs);
       if (process.fault?.isCrash === true) condition.noteServiceCrash();
       if (isFirst) condition.restartPace();
       this.#alert(condition, nowMs);
@@ -185,6 +179,21 @@ export class Readiness {
     }
     const hasAnswers = this.asks.noteReport(report, nowMs) || this.toSummon.size > 0;
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
+  }
+
+  #failingNow(
+    shard: ShardState,
+    { failing }: Condition,
+    named: readonly { one: Unready }[],
+  ): Unready[] {
+    if (failing.size + named.length === 0) return [];
+    // A range that the node has stopped in order to hand it over has not recovered.
+    const leaving = [...failing.values()].filter(
+      ({ rangeId }) =>
+        this.asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
+    );
+    const all = [...leaving, ...named.map(({ one }) => one)];
+    return [...new Map(all.map((one) => [one.rangeId, one])).values()];
   }
 
   /** Returns whether the service has crashed or come back. */

@@ -173,7 +173,8 @@ export class PlacementController {
 
   #plan(source: ViewSource, { cluster, copies }: Picture): readonly Promise<unknown>[] {
     const { cursors } = source;
-    const round = { number: this.#round++, source, copies, advisor: this.#advisor };
+    const { sweep } = this.#agenda;
+    const round = { number: this.#round++, source, copies, advisor: this.#advisor, sweep };
     const { isPaced, steps } = plan(cluster, round, this.#policiesDueAtMs);
     // A large keyspace is searched for unowned ranges over several ticks.
     const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
