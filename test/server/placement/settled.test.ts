@@ -22,7 +22,7 @@ import { there } from "../../there.ts";
 const LONG = { timeout: 120_000 };
 const NODE_IDS = ["a", "b", "c", "d"];
 const KEYSPACES: Record<string, KeyspaceOptions> = {
-  many: { partitions: 7 },
+  many: { partitions: 7, leaseMs: 10_000 },
   one: { partitions: 1 },
   two: { partitions: 2, reassignAfterMs: 4_000 },
   racked: { partitions: 3, requiredLabels: { rack: "1" } },
@@ -70,7 +70,7 @@ class History extends World {
     const acts: (() => Promise<unknown>)[] = [
       () => this.end(nodeId, "abandon"),
       () => this.end(nodeId, "leave"),
-      () => this.#fail(`${nodeId} ${keyspace}`),
+      () => this.fail(`${nodeId} ${keyspace}`),
       () => this.#drain(nodeId),
       () => ownership.updateNode({ nodeId, capacity: prng.nextInteger(1, 4) }),
       () => ownership.updateNode({ nodeId, setLabels: { rack: prng.pick(["1", "2"]) } }),
@@ -82,7 +82,7 @@ class History extends World {
       .catch(() => {});
   }
 
-  async #fail(what: string): Promise<void> {
+  async fail(what: string): Promise<void> {
     this.#failing.add(what);
     await this.pass(8_000);
     this.#failing.delete(what);
@@ -170,7 +170,10 @@ test.each(SEEDS)("a planner that looks at everything finds no more (%i)", LONG, 
   const [world, prng] = [new History(), Prng.fromSeed(seed)];
   for (const [name, options] of Object.entries(KEYSPACES)) await world.create(name, options);
   for (const id of NODE_IDS) await world.start(id);
-  for (let step = 0; step < 14; step++) {
+  await world.pass(6_000);
+  // A report is the only cause that is not in the log, so every history has one.
+  await world.fail("a many");
+  for (let step = 0; step < 12; step++) {
     await world.pass(prng.pick([100, 2_000, 9_000]));
     await world.disturb(prng);
   }
