@@ -76,6 +76,15 @@ test("a node does not rest while its watch is silent", async () => {
   expect(readiness.mock.calls.filter(([{ mayRest }]) => mayRest)).toEqual([]);
 });
 
+test("a node whose renewals go unanswered sends no load reports", async () => {
+  const { load, placed } = await idle();
+  for (const id of placed.cluster.ids) placed.cluster.crash(id);
+  await placed.pass(7_000);
+  load.mockClear();
+  await placed.pass(15_000);
+  expect(load.mock.calls.length).toBe(0);
+});
+
 test("nobody rests while a server could not read a summons", async () => {
   const versionOf = (id: number) => (id === 3 ? COPIES_VERSION : undefined);
   const { placed, readiness } = await idle(5_000, { versionOf });

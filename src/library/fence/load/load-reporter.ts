@@ -7,7 +7,7 @@
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../common/base/usage.ts";
 import { sleep } from "../../client/wait.ts";
 import type { Owner, ReportLoadRequest } from "../../../common/wire/api.ts";
-import type { Summons } from "../group/summons.ts";
+import type { GroupSeat } from "../group/group-seat.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
 import type { SeatOptions } from "../seat-options.ts";
 import type { LoadMeter } from "./load-meter.ts";
@@ -33,7 +33,7 @@ export async function reportLoads(
   { client, clock, maxRequestsPerSecond = 0, measures, timers }: SeatOptions,
   parts: {
     readonly meter: LoadMeter;
-    readonly groups: readonly (GuardedGroup & { readonly summons: Summons })[];
+    readonly groups: readonly (GuardedGroup & Pick<GroupSeat, "session" | "summons">)[];
     readonly owner: Owner;
     readonly stopped: AbortSignal;
   },
@@ -63,7 +63,7 @@ export async function reportLoads(
     const { nodeRequests } = measured;
     const measuresBytes = measures && true;
     const common = { owner, sequence, nodeRequests, maxRequestsPerSecond, measuresBytes };
-    const sent = groups.flatMap(({ keeper: { group }, summons }) => {
+    const sent = groups.flatMap(({ keeper: { group }, session, summons }) => {
       const line = lines.get(summons) ?? { ...first, summoned: undefined };
       lines.set(summons, line);
       const listing = measured.listing(group, line.rangesWanted);
@@ -73,6 +73,11 @@ export async function reportLoads(
       const isKnown = isSameLeader && line.emptyCount >= EMPTY_REPORTS;
       if (isEmpty && isKnown && elapsedMs < RESTING_EVERY_MS) return [];
       [line.sinceMs, line.summoned] = [nowMs, summons.revision];
+      // A shard that has no time for renewals must not spend any on load.
+      if (session.isClusterAway) {
+        line.emptyCount = 0;
+        return [];
+      }
       const report = { ...common, group, elapsedMs, ...listing };
       return send(line, report, isEmpty ? line.emptyCount + 1 : 0);
     });
