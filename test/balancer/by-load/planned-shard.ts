@@ -73,6 +73,8 @@ export class PlannedShard {
       );
     }
     const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;
+    const { terms } = there(this.#machine.state.keyspaces.get(keyspaceId));
+    this.#root.keyspaceIds.set(terms.name, keyspaceId);
     this.#root.keyspaceProfiles.set(keyspaceId, { policy, splitKeys: [], isDeleting: false });
     this.#root.keyspaceBalancing.set(keyspaceId, {
       balanceBy: "load",
