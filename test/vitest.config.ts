@@ -20,8 +20,13 @@ const BUSY = tests(
   "integration/{counters,history,sidecar-load,soak,stop,watchers}/*",
   "integration/{chaos/one-minute,cli/manual,members/operators-path}",
 );
-/** The short forms of `npm run explore`, `npm run mutants` and the manual's simulations. */
-const VERIFY_UNIT = tests("sim/explore/*", "sim/mutants/verdicts", "docs/commands/simulations");
+/** The short forms of `npm run explore`, `npm run mutants`, the week, and the manual's seeds. */
+const VERIFY_UNIT = tests(
+  "sim/explore/*",
+  "sim/mutants/verdicts",
+  "docs/commands/simulations",
+  "week/week",
+);
 /** Debian has no Helm. Without it, the tests of the chart's values are left to `npm run verify`. */
 const hasHelm = spawnSync("sh", ["-c", "command -v helm"]).status === 0;
 /** The short forms of `npm run bench`, `npm run chaos` and `npm run disks`, and deployments. */

@@ -15,15 +15,18 @@ import { withoutScheme } from "../../library/http/address.ts";
 import { NodeAgent } from "../../library/http/node-agent.ts";
 
 export class MemoryHttp {
-  readonly #servers = new Map<string, Server>();
+  readonly #servers = new Map<string, { server: Server; connections: Set<Duplex> }>();
 
   /** Replaces whatever was serving at this `host:port`. An address with TLS is served without. */
   serve(address: string, listener: RequestListener | Server): void {
-    const { hostname, port } = new URL(`http://${withoutScheme(address)}`);
-    this.#servers.set(
-      `${hostname.replace(/^\[|\]$/g, "")}:${port || 80}`,
-      typeof listener === "function" ? createServer(listener) : listener,
-    );
+    const server = typeof listener === "function" ? createServer(listener) : listener;
+    this.#servers.set(keyOf(address), { server, connections: new Set() });
+  }
+
+  /** Stops serving at the address and breaks its connections, as the end of a process does. */
+  close(address: string): void {
+    for (const one of this.#servers.get(keyOf(address))?.connections ?? []) one.destroy();
+    this.#servers.delete(keyOf(address));
   }
 
   /** An agent whose connections reach these servers and nothing else. */
@@ -33,17 +36,23 @@ export class MemoryHttp {
         { host, port }: ClientRequestArgs,
         done: (error: Error) => void,
       ): Duplex | undefined => {
-        const server = this.#servers.get(`${host}:${port}`);
-        if (server === undefined) {
+        const served = this.#servers.get(`${host}:${port}`);
+        if (served === undefined) {
           done(new Error("no handler at this address"));
           return undefined;
         }
         const [near, far] = streamPair();
-        server.emit("connection", far);
+        served.connections.add(far.once("close", () => served.connections.delete(far)));
+        served.server.emit("connection", far);
         return near;
       },
     });
   }
+}
+
+function keyOf(address: string): string {
+  const { hostname, port } = new URL(`http://${withoutScheme(address)}`);
+  return `${hostname.replace(/^\[|\]$/g, "")}:${port || 80}`;
 }
 
 function streamPair(): readonly [Duplex, Duplex] {

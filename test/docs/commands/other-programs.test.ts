@@ -18,6 +18,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^curl /, "integration/http/documented"],
   [/^grpcurl /, "integration/foreign/reflection"],
   [/\| psql /, "integration/postgres/documented"],
+  [/^node .* test\/week\/main\.ts/, "week/week"],
   [/^redis-cli /, "importers/redis-cluster"],
   [/^cockroach /, "importers/cockroach-ranges"],
 ];
