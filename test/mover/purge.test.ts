@@ -100,3 +100,21 @@ test("after a restore, a later keyspace's marks do not vouch for a purged one", 
   await holdings.write({ ...descriptor, namespace: "kv@20", role: "owner", epoch: 30 });
   expect(proven()).toBe(0);
 });
+
+test("nor do those of a later keyspace without local data, also after a restart", async () => {
+  const [epochs, store] = [await new MemoryNodeData().open("a"), new MemoryStore()];
+  const range = { keyspace: "kv", namespace: "kv", span: WHOLE_SPAN };
+  const before = await Holdings.load(store);
+  await before.write({ ...range, role: "dropped", epoch: 5 });
+  await before.erase(range, []);
+  await epochs.remember([{ ...range, epoch: 30 as Epoch }]);
+  for (const holdings of [before, await Holdings.load(store)]) {
+    const proven = (epoch: number): Epoch =>
+      provenEpoch({ epochs, holdings, tail: undefined, emptiedEpoch: 0 }, {
+        descriptor: { ...range, epoch, replicas: [] },
+        mustHoldEpoch: 5,
+      } as never);
+    expect(proven(2 ** 44 + 40), "in a later generation").toBe(0);
+    expect(proven(40), "without a restore").toBe(30);
+  }
+});

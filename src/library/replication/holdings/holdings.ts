@@ -20,6 +20,10 @@ import { entryOf, pagesOf } from "../store/reading.ts";
 import { StoreError } from "../store/watched-store.ts";
 
 const NAMESPACE = "#holdings";
+const PURGED: Change = {
+  namespace: "#purged",
+  entries: [{ key: EMPTY_BYTES, value: Uint8Array.of(1) }],
+};
 /** For so many purged namespaces, the ready store still refuses a late write of this process. */
 const ERASED_KEPT = 1_000;
 /**
@@ -48,6 +52,8 @@ const STORED: codec.Codec<{ readonly format: number; readonly holding: Holding }
 };
 
 export class Holdings {
+  /** A purge has erased records, so a span without one may once have had data. */
+  hasErased = false;
   readonly #store: RangeMover | undefined;
   /**
    * By namespace, so that the data of a deleted keyspace stays on record beside its successor's.
@@ -88,6 +94,7 @@ export class Holdings {
       }
     }
     if (entries.length > 0) await store.apply([{ namespace: NAMESPACE, entries }]);
+    holdings.hasErased = (await entryOf(store, PURGED.namespace, EMPTY_BYTES)).value !== undefined;
     return holdings;
   }
 
@@ -174,7 +181,8 @@ export class Holdings {
     const gone = this.overlapping(range).filter(({ role }) => role === "dropped");
     this.#checkSettled(gone);
     const entries = gone.map((one) => ({ key: keyOf(one), value: undefined }));
-    await this.#applyGathered([...changes, { namespace: NAMESPACE, entries }]);
+    this.hasErased = true;
+    await this.#applyGathered([...changes, PURGED, { namespace: NAMESPACE, entries }]);
     for (const one of gone) this.#index.delete(range.namespace, one);
     const [oldest = ""] = this.#erased.add(range.namespace);
     if (this.#erased.size > ERASED_KEPT) this.#erased.delete(oldest);

@@ -2,7 +2,7 @@
  * What a node's holdings prove to the seat and to a restored cluster (laws 17 and 31).
  */
 
-import type { Epoch } from "../../../common/base/brands.ts";
+import { type Epoch, generationOf, type Revision } from "../../../common/base/brands.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import { gapsIn, type Span } from "../../../common/base/span.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
@@ -41,13 +41,18 @@ export function provenEpoch(memory: Memory, record: RangeRecord): Epoch {
 }
 
 /**
- * Whether the span's marks are those of a later keyspace of the name. After a restore they must not
- * vouch for the earlier one, which a purge may have erased without a trace.
+ * Whether the span's marks may be those of a later keyspace of the name. After a restore they must
+ * not vouch for the earlier one, which a purge may have erased. A later keyspace without local data
+ * leaves nothing but its marks, so a store that has ever been purged needs a holding then.
  */
 function isTakenOver({ epochs, holdings }: Memory, record: RangeRecord, span: Span): boolean {
   const { descriptor, epochFloor = 0, mustHoldEpoch } = record;
   const { keyspace } = descriptor;
   if (!mustHoldEpoch) return false;
+  const [now, then] = [descriptor.epoch, mustHoldEpoch].map((one) =>
+    generationOf(one as number as Revision),
+  );
+  if (holdings.hasErased && now !== then) return true;
   const mark = epochs.highWater(keyspace, span);
   return holdings.floorsOf(keyspace).some((floor) => floor > epochFloor && floor < mark);
 }
