@@ -41,27 +41,14 @@ async function withUnanswered(count: number, timing = BURSTS) {
     await turn();
     return { answers: Promise.all(calls.flatMap((call) => call ?? [])) };
   };
-  /** Callers that each make one more call when their first is answered. */
-  const loop = (length: number) => {
-    const call = () => pipeline.call(ROW, Buffer.of(1), 2_000, {});
-    for (let at = 0; at < length; at++) void call().then(call);
-    return turn();
-  };
   const answerLast = () => {
     const outcomes = batches.at(-1).map(({ id }) => ({ id, response: Buffer.of(1) }));
     stream.emit("data", MUTATION_STREAM.encodeAnswer({ outcomes }));
     return turn();
   };
   // The first call of a burst goes alone.
-  const first = await send(1 + count);
-  return {
-    answerLast,
-    first,
-    loop,
-    send,
-    stream,
-    sizes: () => batches.map(({ length }) => length),
-  };
+  await send(1 + count);
+  return { answerLast, send, stream, sizes: () => batches.map(({ length }) => length) };
 }
 
 test("small batches for a busy server become one, which leaves with the answer", async () => {
@@ -93,24 +80,6 @@ test.each([
   const { send, sizes } = await withUnanswered(unanswered, timing);
   await send(calls, timeoutMs);
   expect(sizes()).toEqual([unanswered, calls]);
-});
-
-test.each([
-  { what: "leaves the server idle", callers: 256, others: 1, next: [128, 128] },
-  { what: "leaves the server busy", callers: 256, others: 64, next: [256] },
-  { what: "is small", callers: 127, others: 1, next: [127] },
-])("after an answer that $what, the next calls leave as $next", async (given) => {
-  const { answerLast, loop, sizes } = await withUnanswered(given.others);
-  await loop(given.callers);
-  await answerLast();
-  expect(sizes().slice(2)).toEqual(given.next);
-});
-
-test("calls whose answers have arrived get them, although the stream ends at once", async () => {
-  const { answerLast, first, stream } = await withUnanswered(200);
-  void answerLast();
-  stream.emit("end");
-  expect(await first.answers).toEqual(Array.from({ length: 200 }, () => ok("streamed")));
 });
 
 test("held calls go alone, once, when the stream ends", async () => {

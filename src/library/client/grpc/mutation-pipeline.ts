@@ -11,7 +11,6 @@
  */
 
 import type { ClientDuplexStream } from "@grpc/grpc-js";
-import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { failed, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import type { CallContext } from "../../../common/wire/api-services.ts";
@@ -20,7 +19,6 @@ import {
   BATCH_BYTES,
   MUTATION_STREAM,
   type StreamedCall,
-  type StreamedOutcome,
 } from "../../../common/wire/streams/mutation-stream.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import type { MethodRow } from "../../../common/wire/rpc.ts";
@@ -240,15 +238,11 @@ export class MutationPipeline {
       this.#end(stream, batch.error);
       return stream.cancel();
     }
-    const { outcomes } = batch.value;
-    const calls = outcomes.map(({ id }) => this.#sent.take(id));
+    for (const { id, error, response = bytes.subarray(0, 0) } of batch.value.outcomes) {
+      const call = this.#sent.take(id);
+      call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
+    }
     this.#sent.trim();
-    // Half of the callers then hear a turn later, so that the server works on the first half's next
-    // calls while this process makes those of the second.
-    const leavesIdle = calls.length >= 2 * FULL_BATCH && this.#sent.size < FULL_BATCH;
-    const half = leavesIdle ? calls.length >> 1 : calls.length;
-    settleAll(calls.slice(0, half), outcomes);
-    if (leavesIdle) setImmediate(() => settleAll(calls.slice(half), outcomes.slice(half)));
     this.#planFlush();
     if (this.#sent.size === 0)
       this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
@@ -325,16 +319,6 @@ export class MutationPipeline {
   #notApplied(why: string): Refusal {
     const { address } = this.#options;
     return refusal("TRANSIENT", `${address}: ${why}`, { metadata: { address } });
-  }
-}
-
-function settleAll(
-  calls: readonly (Call | undefined)[],
-  outcomes: readonly StreamedOutcome[],
-): void {
-  for (const [at, call] of calls.entries()) {
-    const { error, response = EMPTY_BYTES } = outcomes[at] as StreamedOutcome;
-    call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
   }
 }
 
