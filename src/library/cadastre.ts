@@ -21,6 +21,7 @@ import {
   warnOfShardingOptions,
   warnOfWorkOptions,
 } from "./option-names.ts";
+import type { Owners } from "./owners.ts";
 import { Front } from "./proxy/front.ts";
 import { KeyRuleReporter } from "./proxy/key/reporter.ts";
 import { proxyListener } from "./proxy/listeners.ts";
@@ -30,6 +31,11 @@ import type { WorkFunction } from "./work/runs.ts";
 import type { Worker } from "./work/worker.ts";
 import type { WorkOptions } from "./work/work-options.ts";
 
+export interface HandleHost extends Host {
+  /** In virtual time it must not wait for the disk, as `import()` does. */
+  loadOwners(): Promise<Owners>;
+}
+
 /**
  * A connection to a cluster; one is enough for a process. Its methods throw a CoordinationError
  * when the cluster rejects a call.
@@ -37,13 +43,13 @@ import type { WorkOptions } from "./work/work-options.ts";
 export class Cadastre {
   /** The full API of `cadastre/client`, on the same connections. */
   readonly client: Client;
-  readonly #host: Host;
+  readonly #host: HandleHost;
   /** Includes the nodes that are still joining. */
   readonly #nodes = new Set<Promise<StorageNode | Worker>>();
   readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
-  constructor(host: Host) {
+  constructor(host: HandleHost) {
     this.client = host.client;
     this.#host = host;
   }

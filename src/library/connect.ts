@@ -12,10 +12,9 @@ import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
 import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
-import { Cadastre } from "./cadastre.ts";
+import { Cadastre, type HandleHost } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
-import type { Host } from "./host.ts";
 import { NodeAgent } from "./http/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
@@ -77,7 +76,7 @@ export function connect(
   const revocations =
     files &&
     openRevocationFeed(client, (fields) => log?.write("warn", "revocations unavailable", fields));
-  const host: Host = {
+  const host: HandleHost = {
     log,
     client,
     clock,
@@ -107,7 +106,7 @@ export class SecuredCadastre extends Cadastre {
   readonly #revocations: RevocationFeed;
   #closing: Promise<void> | undefined;
 
-  constructor(host: Host, revocations: RevocationFeed) {
+  constructor(host: HandleHost, revocations: RevocationFeed) {
     super(host);
     this.#revocations = revocations;
   }

@@ -12,7 +12,6 @@ import type { MoverLimits } from "./replication/limits.ts";
 import type { OpenTransfer } from "./replication/ports.ts";
 import type { TlsFiles } from "../common/tls/tls-files.ts";
 import type { Log } from "./observe/log.ts";
-import type { Owners } from "./owners.ts";
 
 export interface Host {
   readonly client: Client;
@@ -29,8 +28,6 @@ export interface Host {
   readonly member?: string | undefined;
   /** The process is a `node:cluster` worker, so other processes may listen on its ports. */
   readonly sharesPorts?: boolean | undefined;
-  /** In virtual time it must not wait for the disk, as `import()` does. */
-  loadOwners(): Promise<Owners>;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */

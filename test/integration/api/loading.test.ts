@@ -31,7 +31,8 @@ async function loadedBy(script: string): Promise<{ packages: string[]; folders: 
   const folders = files
     .filter((file) => file.startsWith(BUNDLE))
     .flatMap((file) => readFileSync(file, "utf8").match(/(?<=^\/\/ src\/).*(?=\/)/gm) ?? []);
-  return { packages: [...new Set(packages)].toSorted(), folders: [...new Set(folders)] };
+  const sorted = [...new Set(packages)].toSorted((a, b) => (a < b ? -1 : 1));
+  return { packages: sorted, folders: [...new Set(folders)] };
 }
 
 const GRPC = ["@grpc/grpc-js", "@js-sdsl/ordered-map"];

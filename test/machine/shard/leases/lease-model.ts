@@ -245,6 +245,7 @@ export class LeaseModel {
       case "refuseWish":
       case "setAddresses":
       case "expire":
+      case "summon":
       case "stageImport":
       case "commitImport":
       case "abortImport":
