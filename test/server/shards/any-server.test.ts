@@ -94,7 +94,9 @@ test("a relayed change keeps its caller, and a relayed watch tells of it and is 
   await cluster.create("users", 2);
   const watches = (): number =>
     cluster.ids.reduce((sum, id) => sum + cluster.core(id).watches(), 0);
-  const before = watches();
+  // Two nodes watch two shards, once the watches that they left at the split have ended.
+  const before = 4;
+  await cluster.until(() => watches() === before, 5_000);
   const frames = directory
     .watch(watchRequest({ keyspace: "users", severalShards: true }), {})
     [Symbol.asyncIterator]();
