@@ -33,7 +33,7 @@ const EXPORT_GETTER =
 
 const SHARED = { cwd: ROOT, platform: "node", external: isExternal };
 
-/** Zod checks the configuration. By itself it loads a hundred files, and most are translations. */
+/** Zod checks the configuration. By itself it loads a hundred files. */
 function isExternal(id) {
   return id !== "zod" && !id.startsWith(".") && !path.isAbsolute(id);
 }
@@ -86,6 +86,8 @@ async function bundle(folder) {
   await build({
     ...SHARED,
     input: entries(),
+    // It would also drop a call that is made only to see whether it throws.
+    treeshake: false,
     plugins: [precompute, { name: "plain-exports", renderChunk: withPlainExports }],
     transform: { define: { "import.meta.url": OWN_URL } },
     checks: { pluginTimings: false },
@@ -94,6 +96,7 @@ async function bundle(folder) {
       format: "cjs",
       strict: true,
       chunkFileNames: "[name].part.js",
+      minify: false,
       keepNames: true,
       comments: false,
       sourcemap: true,

@@ -63,6 +63,23 @@ test("every file loads where require cannot take an ES module", async () => {
   expect(await printedBy(script, "--no-experimental-require-module")).toBeGreaterThan(100);
 });
 
+test("the bundle keeps every call of a built-in function, even if its result is unused", () => {
+  const callsIn = (code: string): number =>
+    code.match(/^\s*(decodeURI|encodeURI|JSON\.parse|BigInt|new (URL|RegExp))\w*\(.*;$/gm)
+      ?.length ?? 0;
+  const modules = readdirSync(BUNDLE)
+    .filter((file) => file.endsWith(".js"))
+    .flatMap((file) => readFileSync(path.join(BUNDLE, file), "utf8").split(/^\/\/ (?=\S+$)/m))
+    .filter((code) => /^src\/.*\.ts\n/.test(code))
+    .map((code) => {
+      const [file = ""] = code.split("\n", 1);
+      const written = callsIn(readFileSync(path.join(ROOT, file), "utf8"));
+      return { file, written, kept: callsIn(code) };
+    });
+  expect(modules.filter(({ written }) => written > 0).length).toBeGreaterThan(0);
+  expect(modules.filter(({ kept, written }) => kept < written)).toEqual([]);
+});
+
 test("import and require give the same values, and entry points share their classes", async () => {
   const script = `(async () => {
     const values = [];
