@@ -84,6 +84,8 @@ class SeedSimulation {
   #healed: Healed = { working: [], isChain: false };
   /** Ranges that are to change hands: their lapses are no losses. */
   readonly #handedOver = new Set<string>();
+  /** When the planner last handed a range over in the healthy cluster. */
+  #handedOverAtMs = -Infinity;
 
   constructor(seed: number, { print, plant, ...chosen }: SeedOptions) {
     this.#seed = seed;
@@ -214,8 +216,10 @@ class SeedSimulation {
     // The trials that follow crashes end minutes later, and balancing then goes on (law 44).
     const isHandOver =
       event.kind === "handingOver" || (event.kind === "ended" && event.why === "handedOver");
-    if (isHandOver && event.keyspace === AUTO && this.#world.shardOracle.placement.mayHaveTrials)
+    if (isHandOver && event.keyspace === AUTO && this.#world.shardOracle.placement.mayHaveTrials) {
       this.#handedOver.add(event.rangeId);
+      this.#handedOverAtMs = this.#world.clock.nowMs();
+    }
     const isLoss =
       event.kind === "sessionOpened" ||
       ((event.kind === "expired" || event.kind === "ended") &&
@@ -363,6 +367,9 @@ class SeedSimulation {
     await this.#pass(waitMs + STEADY_MS - (clock.nowMs() - startMs));
     const isStable = this.#world.trace.coverage.elections === elections;
     must(isStable, 23, "a leader changes in a healthy cluster");
+    // A hand-over that the planner has just begun gets the time that every hand-over has.
+    const leftMs = this.#handedOverAtMs + this.#shape.drainMs + HAND_OVER_SLACK_MS - clock.nowMs();
+    if (leftMs > 0) await this.#pass(leftMs, () => this.#unserved().length === 0);
     const lacks = this.#unserved();
     must(lacks.length === 0, 27, `${lacks.join(", ")} is served by nobody in a healthy cluster`);
   }
