@@ -77,8 +77,8 @@ export class Relay {
   readonly #progress: Beats;
   /** Those that wait for the mirror, each with the revision that it needs. */
   readonly #waiting = new Map<Waker, Revision>();
-  /** undefined: before the first snapshot. */
   #checkedNodeCount = 0;
+  /** undefined: before the first snapshot. */
   #mirror: Mirror | undefined;
   #heardAtMs = -Infinity;
   /** What the directory had has not come in time: frames may keep coming, and all be old. */

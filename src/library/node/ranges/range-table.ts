@@ -84,7 +84,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const { hold, kind } = event;
     const [entry, isAsked] = [entryOf(hold), kind === "draining" && hold.handOver !== undefined];
     if (kind === "granted") {
-      this.#parts.keyspaces.refresh(hold.record.descriptor.keyspace);
+      this.#parts.keyspaces.refresh(hold.keyspace);
       this.#unsettle(entry);
     } else if (kind === "held") {
       // The record may have changed since the grant.
