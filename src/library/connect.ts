@@ -28,6 +28,9 @@ const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
 /** Below the 5 s after which Node's HTTP server closes an idle connection. */
 const IDLE_CONNECTION_MS = 4_000;
 
+/** One for the process, because each reads the uptime four times a second while it is in use. */
+let ownerClock: OwnerClock | undefined;
+
 /** The options of `connect`. */
 export interface ConnectOptions {
   /** How long one call to the cluster may take, with its retries. Default: 10,000 ms. */
@@ -64,7 +67,7 @@ export function connect(
     throw new TypeError(`"${bad}" is not a server address; give host:port, as in 127.0.0.1:7400`);
   }
   checkLimits({ timeoutMs });
-  const clock = new OwnerClock();
+  const clock = (ownerClock ??= new OwnerClock());
   const log = openLog(logger, clock, processTimers);
   warnOfConnectOptions(options, log);
   warnOfTlsOptions(tls, log);

@@ -70,6 +70,25 @@ test.each([read, mutate])("a frozen server costs half a second (%#)", async (cal
   expect(signal?.aborted).toBe(true);
 });
 
+test.each([
+  { patienceMs: 2_000, agoMs: 29_000, deadlineMs: 9_000, hedgeMs: 2_000 },
+  { patienceMs: 2_000, agoMs: 30_000, deadlineMs: 9_000, hedgeMs: 500 },
+  { patienceMs: 2_000, agoMs: 0, deadlineMs: 1_500, hedgeMs: 1_000 },
+  { patienceMs: 60_000, agoMs: 0, deadlineMs: 9_000, hedgeMs: 3_000 },
+])("the patience that a crowded server has asked for delays a hedge: %j", async (given) => {
+  const { agoMs, deadlineMs, hedgeMs, patienceMs } = given;
+  const { client, finish, first, network, sent } = await world();
+  network.serve([first], () => answer({ patienceMs }));
+  await read(client);
+  await network.clock.advance(agoMs);
+  network.serve([first], () => new Promise(() => {}));
+  await finish(read(client, { deadlineMs }));
+  expect(sent().slice(1)).toEqual([
+    ["first", agoMs],
+    ["other", agoMs + hedgeMs],
+  ]);
+});
+
 test("a slow server's answer still counts when the others are down", async () => {
   const { after, client, finish, first, network, others, sent } = await world();
   network.serve([first], after(1_500, answer()));

@@ -34,6 +34,7 @@ class SilentLines {
   /** So many of the next connections lead nowhere. */
   deadEnds = 0;
   probes = 0;
+  patienceMs: number | undefined;
 
   constructor(endpoints: readonly string[]) {
     const { clock } = this;
@@ -93,8 +94,11 @@ class SilentLines {
     }
     const call = (isProbe: boolean, { timeoutMs }: CallContext): Promise<Answer> => {
       if (isProbe) this.probes++;
+      const { patienceMs } = this;
       return Promise.race([
-        arrive(isProbe ? 0 : this.workMs).then(() => (isProbe ? status([]) : answer())),
+        arrive(isProbe ? 0 : this.workMs).then(() =>
+          isProbe ? status([]) : answer({ patienceMs }),
+        ),
         pass(this.clock, timeoutMs).then(() => refuse("UNCERTAIN")),
       ]);
     };
@@ -167,6 +171,23 @@ test.each([400, 900, 3_000, 20_000])("calls that take %i ms cause no dial", asyn
   for (let call = 0; call < 5; call++) expect(await world.lookUp()).toBe(workMs + 2);
   expect(world.lines).toHaveLength(1);
   expect(world.probes).toBeLessThanOrEqual(5 * Math.ceil(workMs / 2_500));
+});
+
+test("a crowded server gets no probe for a slow call, and is still redialled in a lease", async () => {
+  const world = await connected();
+  world.patienceMs = 3_000;
+  await world.lookUp();
+  world.workMs = 2_900;
+  await world.lookUp();
+  expect(world.probes).toBe(0);
+  world.workMs = 0;
+  for (const leaseMs of [10_000, 5_000]) {
+    await world.lookUp();
+    world.forget();
+    const tookMs = await world.lookUp({ deadlineMs: leaseMs, attemptMs: leaseMs });
+    expect(tookMs).toBeLessThan(0.6 * leaseMs);
+    await world.clock.advance(10_000);
+  }
 });
 
 test.each([500, 1_200, 2_500])("round trips of %i ms cause at most one dial", async (ms) => {

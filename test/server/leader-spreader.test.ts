@@ -75,6 +75,7 @@ class Fixture {
   readonly slow = new Set<number>();
   readonly drain = new AbortController();
   mayMove = true;
+  sessionCount = 0;
   handedOver: GroupId[] = [];
   readonly #runner = new DutyRunner(this.clock);
 
@@ -83,6 +84,7 @@ class Fixture {
     const { duties } = new LeaderSpreader({
       self: SELF,
       groups: () => this.groups,
+      sessionCount: (group) => (group === 0 ? 0 : this.sessionCount),
       host: { takeHandedOver: () => this.handedOver.splice(0) },
       others: () => [2, 3] as ServerId[],
       isReachable: (server) => !this.unreached.has(server),
@@ -120,6 +122,16 @@ test("one leadership at a time, with a settling time between, until all lead as 
   expect(server.asked).toEqual(["5>2"]);
   await server.run(10 * SETTLE_MS);
   expect(server.asked).toEqual(["2>3", "3>2", "4>3", "5>2"]);
+});
+
+test.each([
+  [2, 100, ["1>2"]],
+  [2, 101, ["0>2"]],
+  [3, 101, ["0>3", "2>2"]],
+])("of %i groups with %i sessions a shard, %j move", async (groups, sessionCount, moved) => {
+  const server = Object.assign(new Fixture(groups), { sessionCount });
+  await server.run(10 * SETTLE_MS);
+  expect(server.asked).toEqual(moved);
 });
 
 test("while one transfer runs, no other is begun; one that failed waits a minute", async () => {

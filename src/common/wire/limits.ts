@@ -108,3 +108,5 @@ export const SHARDS_MAX = 64;
 export const REPAIR_AFTER_MS_MAX = 86_400_000;
 /** The nodes in each list of a check-in and of its answer. */
 export const PROBES_MAX = 64;
+/** What a crowded server may ask for. A default lease outlasts it, and a redial after it. */
+export const PATIENCE_MS_MAX = 3_000;

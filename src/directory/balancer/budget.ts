@@ -13,6 +13,9 @@ import { causeOf, type Grant, isEmptyCopy, type Move, type Step } from "./step.t
 import { type ClusterView, type KeyspaceView, TUNING } from "./types.ts";
 import type { ViewSource } from "./view.ts";
 
+/** A node that takes longer to confirm a grant may be dead, and holds up no other. */
+const TAKING_MS_MAX = 5_000;
+
 export class Budget {
   /** The names of the keyspaces in which a restore holds grants back. */
   readonly blocked: ReadonlySet<string>;
@@ -78,6 +81,18 @@ export class Budget {
   mayBalance(nodeCount = 0): boolean {
     const scaled = Math.floor(nodeCount / TUNING.nodesPerBalanceMove);
     return this.#handOverCount < Math.max(this.#balanceMovesMax, scaled);
+  }
+
+  /** The nodes that have grants of this plan, or recent ones that no renewal has confirmed. */
+  takingCount(): number {
+    const source = this.#source;
+    if (source === undefined || source.ignoresHolds === true) return 0;
+    const { nowMs, observations, shard } = source;
+    const earlier = shard.sessions.toValues().filter(({ changes: [first], nodeId }) => {
+      if (first === undefined || this.#grantsByNode.has(nodeId)) return false;
+      return observations.ageMs(first.revision, nowMs) < TAKING_MS_MAX;
+    });
+    return earlier.length + this.#grantsByNode.size;
   }
 
   /** Whether the search may still compare so many nodes and read so many ranges. */

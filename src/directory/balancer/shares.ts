@@ -85,9 +85,13 @@ export class Shares {
 
   /** Each node's share, rounded up, if these nodes had all of the keyspace's ranges. */
   sharesOf(keyspace: KeyspaceView, nodes: readonly NodeView[]): (node: NodeView) => number {
+    const perWeight = this.#perWeight(keyspace, nodes);
+    return (node) => Math.ceil(perWeight * this.#weightOf(node) - 1e-9);
+  }
+
+  #perWeight(keyspace: KeyspaceView, nodes: readonly NodeView[]): number {
     const all = [...keyspace.counts.values()].reduce((a, b) => a + b, keyspace.unownedCount);
-    const weights = nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
-    return (node) => Math.ceil((all * this.#weightOf(node)) / weights - 1e-9);
+    return all / nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
   }
 
   count(keyspace: KeyspaceView, nodeId: string): number {
@@ -124,27 +128,20 @@ export class Shares {
     return this.#lightest.ranking.best;
   }
 
-  /** The lightest nodes: at least `count` of them, with at least this part of the capacity. */
-  lightestFew(
-    keyspace: KeyspaceView,
-    nodes: readonly NodeView[],
-    { count, part }: Record<"count" | "part", number>,
-  ): readonly NodeView[] {
+  /** The nodes that are below their shares, lightest first, with the ranges that each lacks. */
+  *lacking(keyspace: KeyspaceView, nodes: readonly NodeView[]): Generator<[NodeView, number]> {
+    const perWeight = this.#perWeight(keyspace, nodes);
+    const lackOf = (node: NodeView): number =>
+      Math.floor(perWeight * this.#weightOf(node) + 1e-9) - this.count(keyspace, node.nodeId);
     const taken = new Set<NodeView>();
     const ranking = new Ranking(nodes, (node) =>
-      taken.has(node) ? undefined : this.#cost(keyspace, node, 1),
+      taken.has(node) || lackOf(node) <= 0 ? undefined : this.#cost(keyspace, node, 1),
     );
-    let lacking = part * nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
-    for (
-      let node = ranking.best;
-      node && (taken.size < count || lacking > 0);
-      node = ranking.best
-    ) {
+    for (let node = ranking.best; node !== undefined; node = ranking.best) {
       taken.add(node);
-      lacking -= this.#weightOf(node);
       ranking.update(node.nodeId);
+      yield [node, lackOf(node)];
     }
-    return [...taken];
   }
 
   /** Whose last range costs most. */

@@ -28,7 +28,7 @@ export interface Upstream {
 }
 
 export function relayedHeader(header: Header): Header {
-  return { ...header, serverId: 0 as ServerId, leaderServerId: undefined };
+  return { ...header, serverId: 0 as ServerId, leaderServerId: undefined, patienceMs: undefined };
 }
 
 export async function relayedAnswer<

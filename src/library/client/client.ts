@@ -127,6 +127,14 @@ export class Client {
     return this.#seen.clusterId;
   }
 
+  /**
+   * How long crowded servers have asked this client to wait before it adds a call because an answer
+   * is late. It is 0 while none has. The client's own hedges and retries obey it.
+   */
+  get patienceMs(): number {
+    return this.#servers.patience.ms;
+  }
+
   /** The highest revision of a group that this client has seen; undefined: none yet. */
   seenRevision(group: GroupId): Revision | undefined {
     return this.#seen.revision(group);
@@ -367,9 +375,10 @@ export class Client {
   /**
    * Every known server is asked, not the first that answers: each that has left the cluster knows
    * only those of its own time, and the way to today's leads through the one that left last.
+   * Servers that were crowded a moment ago are more likely slow than gone, and are asked rarely.
    */
   #searchServers(): void {
-    if (!this.#takeStatusTurn(SEARCH_INTERVAL_MS)) return;
+    if (!this.#takeStatusTurn(SEARCH_INTERVAL_MS + 5 * this.patienceMs)) return;
     for (const address of this.#servers.addresses) void this.#askForServers(address);
   }
 

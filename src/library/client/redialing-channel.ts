@@ -18,6 +18,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { byMethod, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
+import type { Patience } from "./patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 
@@ -48,6 +49,8 @@ export interface RedialingOptions {
   readonly channels: ChannelFactory;
   readonly clock: Clock;
   readonly timers: Timers;
+  /** A crowded server is probed only after this time, or after a third of a call's timeout. */
+  readonly crowd: Pick<Patience, "ms">;
   readonly onReplaced: () => void;
 }
 
@@ -66,6 +69,8 @@ export class RedialingChannel implements ServerChannel {
   #wasHeard = false;
   /** When the first request was sent since anything arrived. */
   #askedAtMs = Infinity;
+  /** The shortest timeout of the calls since then. */
+  #timeoutMs = Infinity;
   #quietSinceMs = 0;
   #replacedAtMs = -Infinity;
   #roundTripMs = 0;
@@ -101,6 +106,7 @@ export class RedialingChannel implements ServerChannel {
     const [channel, sentMs] = [this.#current, this.#nowMs];
     const answer = methodOf(channel.services, named)(request, context);
     this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
+    this.#timeoutMs = Math.min(this.#timeoutMs, context.timeoutMs);
     return this.#wait(
       new Waiter(),
       answer,
@@ -168,7 +174,7 @@ export class RedialingChannel implements ServerChannel {
     const silentMs = this.#nowMs - this.#askedAtMs;
     if (this.#check !== undefined) this.#roundTripMs = Math.max(this.#roundTripMs, silentMs);
     this.#wasHeard = true;
-    this.#askedAtMs = Infinity;
+    this.#askedAtMs = this.#timeoutMs = Infinity;
     this.#quietSinceMs = this.#nowMs;
     this.#endCheck();
   }
@@ -277,8 +283,10 @@ export class RedialingChannel implements ServerChannel {
   /** When the next check begins, unless something arrives. */
   get #dueMs(): number {
     if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
-    const patienceMs = this.#wasHeard ? this.#patienceMs : QUIET_MS;
-    return Math.min(this.#askedAtMs + patienceMs, this.#quietSinceMs + QUIET_MS);
+    const crowdMs = this.#with.crowd.ms;
+    const ownMs = this.#wasHeard ? this.#patienceMs : QUIET_MS;
+    const patienceMs = Math.max(ownMs, Math.min(crowdMs, this.#timeoutMs / 3));
+    return Math.min(this.#askedAtMs + patienceMs, this.#quietSinceMs + QUIET_MS + crowdMs);
   }
 
   get #patienceMs(): number {

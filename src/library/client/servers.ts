@@ -12,6 +12,7 @@ import type { GroupId, MonotonicMs, ServerId } from "../../common/base/brands.ts
 import type { Prng } from "../../common/base/prng.ts";
 import type { Header, Refusal, ServerStatus, ShardServers } from "../../common/wire/api.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
+import { Patience } from "./patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
 
@@ -26,6 +27,7 @@ export function isRemoved(refusal: Refusal): boolean {
 }
 
 export class Servers {
+  readonly patience: Patience;
   readonly #endpoints: readonly string[];
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
@@ -65,6 +67,7 @@ export class Servers {
     this.#makeChannel = options.channels;
     this.#clock = options.clock;
     this.#timers = options.timers;
+    this.patience = new Patience(options.clock);
     this.#onLost = options.onLost;
     this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
   }
@@ -86,6 +89,7 @@ export class Servers {
         channels: this.#makeChannel,
         clock: this.#clock,
         timers: this.#timers,
+        crowd: this.patience,
         onReplaced: () => this.#noteReplaced(address),
       });
       this.#channels.set(address, channel);
@@ -153,6 +157,7 @@ export class Servers {
 
   noteAnswer(address: string, header: Header): void {
     this.noteHeard(address);
+    this.patience.note(header.patienceMs);
     this.#failedAt.delete(address);
     this.#lastGood = address;
     this.#lastGoodFor.set(header.group, address);

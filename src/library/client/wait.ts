@@ -86,7 +86,8 @@ export function limited<T>(
 /** A controller of its own that others' signals abort, too, until it is released. */
 export interface LinkedAbort {
   readonly signal: AbortSignal;
-  abort(): void;
+  /** Without a reason, an error with a stack trace is made for one. */
+  abort(reason?: string): void;
   /** Must be called in the end: the others' signals may live far longer. */
   release(): void;
 }
@@ -97,7 +98,7 @@ export interface LinkedAbort {
  */
 export function linkAborts(...signals: readonly (AbortSignal | undefined)[]): LinkedAbort {
   const controller = new AbortController();
-  const abort = (): void => controller.abort();
+  const abort = (reason?: string): void => controller.abort(reason);
   const forgets = signals.map((signal) => {
     if (signal?.aborted === true) abort();
     return signal && onAbort(signal, abort);

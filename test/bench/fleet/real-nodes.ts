@@ -8,7 +8,7 @@ import type { OurCluster } from "../clusters/our-cluster.ts";
 import type { Counts, NodesSteps } from "./nodes-program.ts";
 
 const PROGRAM = new URL("nodes-program.ts", import.meta.url);
-const NODES_PER_PROCESS = 250;
+const NODES_PER_PROCESS = 500;
 const SERVED_TIMEOUT_MS = 300_000;
 const POLL_MS = 250;
 

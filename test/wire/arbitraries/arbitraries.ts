@@ -83,6 +83,7 @@ const header: fc.Arbitrary<api.Header> = fc.record({
   revision,
   serverId: uint32<ServerId>(),
   leaderServerId: orNone(uint32<ServerId>(1)),
+  patienceMs: orNone(uint32(1)),
   term: whole<Term>(),
 });
 

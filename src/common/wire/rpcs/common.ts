@@ -38,6 +38,8 @@ export interface Header {
   readonly serverId: ServerId;
   readonly leaderServerId: ServerId | undefined;
   readonly term: Term;
+  /** Set by a crowded server: how long to wait before adding a call because an answer is late. */
+  readonly patienceMs?: number | undefined;
 }
 
 /** The answer of a call that returns nothing else. */
@@ -92,6 +94,7 @@ export const header: Codec<Header> = message({
   serverId: uint32(),
   leaderServerId: optional(uint32()),
   term: uint64(),
+  patienceMs: optional(uint32()),
 });
 
 export const headerAnswer: Codec<HeaderAnswer> = message({ header });

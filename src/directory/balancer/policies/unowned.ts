@@ -9,8 +9,10 @@ import { Shares } from "../shares.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
 
-/** Neighbouring ranges still go to different nodes. */
-const GRANTS_PER_NODE = 10;
+/** So many nodes may be taking over the ranges of a new map at once. */
+const TAKING_MAX = 16;
+/** So many neighbouring ranges still go to different nodes. */
+const NEIGHBOURS = 4;
 
 export function placeUnowned(draft: Draft): void {
   for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0))) {
@@ -36,7 +38,9 @@ function place(draft: Draft, keyspace: KeyspaceView): void {
   }
   if (free.length === 0) return;
   const isBulk = free.length >= draft.budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
-  const targetsOf = bestTargets(keyspace, isBulk ? fewOf(draft, keyspace, eligible) : eligible);
+  if (isBulk && eligible.length > TAKING_MAX && assignToFew(draft, keyspace, eligible, free))
+    return;
+  const targetsOf = bestTargets(keyspace, eligible);
   for (const range of free) {
     const { epoch } = range;
     const to = draft.owners.lightest(keyspace, targetsOf(range));
@@ -45,22 +49,35 @@ function place(draft: Draft, keyspace: KeyspaceView): void {
 }
 
 /**
- * A node that is granted anything costs a watch frame, an entry and a renewal. So while many more
- * plans will follow, this one serves only some of the nodes. They have twice the part of the
- * capacity that it has of the ranges, so none gets more than it would have had in the end.
+ * A node that is granted anything costs a watch frame, a sync and several calls. So a large map
+ * goes to a large fleet a few nodes at a time, as fast as they take it, and to none beyond its
+ * share. Returns false when only the remainder is left, which goes to the lightest nodes.
  */
-function fewOf(
+function assignToFew(
   draft: Draft,
   keyspace: KeyspaceView,
   eligible: readonly NodeView[],
-): readonly NodeView[] {
-  const { grantsLeft } = draft.budget;
-  const few = {
-    count: grantsLeft / GRANTS_PER_NODE,
-    part: (2 * grantsLeft) / keyspace.unownedCount,
-  };
-  if (few.count >= eligible.length || few.part >= 1) return eligible;
-  return draft.owners.lightestFew(keyspace, fittest(keyspace, eligible), few);
+  free: readonly RangeView[],
+): boolean {
+  const room = TAKING_MAX - draft.budget.takingCount();
+  const few: { readonly node: NodeView; left: number }[] = [];
+  let unplaced = free.length;
+  for (const [node, lack] of draft.owners.lacking(keyspace, fittest(keyspace, eligible))) {
+    if (room < NEIGHBOURS) return (draft.isPaced = true);
+    const left = Math.min(lack, unplaced, Math.ceil(free.length / NEIGHBOURS));
+    few.push({ node, left });
+    unplaced -= left;
+    if (unplaced === 0 || few.length === room) break;
+  }
+  if (few.length === 0) return false;
+  draft.isPaced ||= unplaced > 0;
+  for (const range of free) {
+    const next = few.shift();
+    if (next === undefined) break;
+    draft.grant(keyspace, "assign", range, next.node);
+    if (--next.left > 0) few.push(next);
+  }
+  return true;
 }
 
 /** In a manual keyspace, only a range with replicas or one in mid-cutover is granted again. */

@@ -81,6 +81,8 @@ export interface ClusterGroups {
   /** By server: its `maxClusterVersion`. Those of the others are as they last answered. */
   readonly versionHolds: Map<ServerId, number>;
   readonly isReachable: (server: ServerId) => boolean;
+  /** What this server asks of its clients now. undefined: it is not crowded. */
+  readonly patienceMs: () => number | undefined;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -175,6 +177,7 @@ export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revis
     serverId: groups.self,
     leaderServerId: access?.leaderServerId,
     term: access?.replica.core.term ?? (0 as Header["term"]),
+    patienceMs: groups.patienceMs(),
   };
 }
 

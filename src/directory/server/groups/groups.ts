@@ -109,6 +109,8 @@ export interface GroupsOptions {
   readonly isReachable: (server: ServerId) => boolean;
   /** Simulations run servers as if they were of an older release. */
   readonly supportedVersion?: number | undefined;
+  /** By default the server is never crowded. */
+  readonly patienceMs?: ClusterGroups["patienceMs"];
 }
 
 export interface ServerGroups {
@@ -173,6 +175,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     versionHolds: ownHold(config),
     isReachable: options.isReachable,
+    patienceMs: options.patienceMs ?? (() => undefined),
     forwarder: options.forwarder,
     clock,
     timers,

@@ -261,6 +261,7 @@ class ServerProcess implements RunningServer {
       onHalt: (reason) => this.#fail(new Error(reason)),
       drain: this.#drain.signal,
       wallNowMs: Date.now,
+      patienceMs: () => this.#grpc?.crowding.patienceMs,
       revocations: this.#security?.revocations,
       backupPorts: backupPorts(this.#config, participation, this.#restart, opened.fence),
     });

@@ -211,6 +211,7 @@ function leaderSpreader(
     ...options,
     self: groups.self,
     groups: () => accessesOf(groups),
+    sessionCount: (group) => groups.shards.get(group)?.state.sessions.size ?? 0,
     mayMove: options.spreadsLeaders ?? (() => true),
     host,
     others: () => servers.others,

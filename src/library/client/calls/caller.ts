@@ -3,7 +3,6 @@
  */
 
 import type { CallDependencies, CallOptions, CallSpec } from "./call.ts";
-import { linkAborts } from "../wait.ts";
 import { AnswerTimes } from "./answer-times.ts";
 import type { Headed } from "./attempt.ts";
 import { RunningCall } from "./running-call.ts";
@@ -18,12 +17,6 @@ export class Caller {
   }
 
   async call<Answer extends Headed>(spec: CallSpec<Answer>, options: CallOptions): Promise<Answer> {
-    const linked = options.signal && linkAborts(this.#with.closed, options.signal);
-    try {
-      const call = new RunningCall(this.#with, this.#times, spec, options);
-      return await call.run(linked?.signal ?? this.#with.closed);
-    } finally {
-      linked?.release();
-    }
+    return new RunningCall(this.#with, this.#times, spec, options).run();
   }
 }

@@ -99,24 +99,29 @@ export class RunningCall<Answer extends Headed> {
     const patientMs = Math.max(leastMs, (lease ? 1.5 : 2) * times.usualMs(kind));
     const measuredMs = compareMs === undefined ? patientMs : Math.min(leastMs, compareMs);
     const givenMs = spec.mayHedge && hedgeMs !== undefined && hedgeMs > 0 ? hedgeMs : Infinity;
-    this.#hedgeMs = isMeasured ? measuredMs : givenMs;
+    const crowdMs = Math.min(dependencies.servers.patience.ms, (2 * deadlineMs) / 3);
+    this.#hedgeMs = isMeasured ? Math.max(measuredMs, crowdMs) : givenMs;
     this.#hedgesIfBusy = compareMs !== undefined || lease !== undefined;
   }
 
   /** Takes the first good answer of any attempt, or throws a CoordinationError. */
-  async run(signal: AbortSignal): Promise<Answer> {
-    const forget = onAbort(signal, () => this.#rouse?.());
+  async run(): Promise<Answer> {
+    // Joining the two signals into one would cost more than the rest of a call.
+    const [{ closed }, { signal }] = [this.#with, this.#options];
+    const isAborted = (): boolean => closed.aborted || signal?.aborted === true;
+    const rouse = (): void => this.#rouse?.();
+    const forgets = [onAbort(closed, rouse), signal && onAbort(signal, rouse)];
     try {
       for (;;) {
         if (this.#bug !== undefined) throw this.#bug.error;
         const answer = this.#takeAnswers();
         if (answer !== undefined) return answer;
-        const waitMs = signal.aborted ? undefined : this.#act();
-        if (waitMs === undefined) throw this.#fail(signal.aborted);
-        if (!signal.aborted) await this.#pause(waitMs);
+        const waitMs = isAborted() ? undefined : this.#act();
+        if (waitMs === undefined) throw this.#fail(isAborted());
+        if (!isAborted()) await this.#pause(waitMs);
       }
     } finally {
-      forget();
+      for (const forget of forgets) forget?.();
       for (const { context } of this.#open) context.cancel();
     }
   }
@@ -219,7 +224,9 @@ export class RunningCall<Answer extends Headed> {
   #limitMs(nowMs: number): number {
     const restMs = this.#endMs - nowMs;
     if (this.#lease === undefined) {
-      return Math.min(restMs, this.#options.attemptMs ?? this.#times.attemptMs(this.#kind));
+      const crowdMs = 3 * this.#with.servers.patience.ms;
+      const measuredMs = Math.max(this.#times.attemptMs(this.#kind), crowdMs);
+      return Math.min(restMs, this.#options.attemptMs ?? measuredMs);
     }
     return Math.max(restMs, this.#startMs + (this.#lease.late?.withinMs ?? 0) - nowMs);
   }

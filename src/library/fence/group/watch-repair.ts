@@ -39,7 +39,8 @@ export class WatchRepair {
     this.#wanted = Math.max(this.#wanted, revision);
     if (this.#cancel !== undefined || (this.#keeper.asOf ?? 0) >= this.#wanted) return;
     const leases = [...this.#keeper.durations.values()].map(({ durationMs }) => durationMs);
-    this.#arm(Math.min(WATCH_LAG_MS_MAX, Math.min(...leases) * WATCH_LAG_OF_LEASE));
+    const lagMs = WATCH_LAG_MS_MAX + this.#with.client.patienceMs;
+    this.#arm(Math.min(lagMs, Math.min(...leases) * WATCH_LAG_OF_LEASE));
   }
 
   /** Restarts the watch now, unless it is busy. */
@@ -63,7 +64,7 @@ export class WatchRepair {
     this.#cancel = afterListening(this.#with, withinMs, () => {
       if (this.#with.stopped.aborted) return;
       this.restart();
-      this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX));
+      this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX + this.#with.client.patienceMs));
     });
   }
 }

@@ -25,6 +25,8 @@ interface Line {
   sinceMs: number;
   /** How many in a row the leader has taken that were empty. */
   emptyCount: number;
+  /** A report has had load in it, so the leader's window may hold some. */
+  hadLoad: boolean;
   /** The summons that was known at the last one. A new leader makes another. */
   summoned: number | undefined;
 }
@@ -41,7 +43,7 @@ export async function reportLoads(
   const { groups, meter, owner, stopped: signal } = parts;
   const lines = new WeakMap<object, Line>();
   const send = async (line: Line, report: ReportLoadRequest, emptyCount: number): Promise<void> => {
-    const options = { deadlineMs: DEADLINE_MS, signal };
+    const options = { deadlineMs: DEADLINE_MS + 2 * client.patienceMs, signal };
     line.emptyCount = 0;
     let answer = await client.ownership.reportLoad(report, options);
     // A follower's answer has told the client who leads.
@@ -54,7 +56,12 @@ export async function reportLoads(
   for (let sequence = 1; ; sequence++) {
     await sleep(timers, REPORT_EVERY_MS, signal);
     if (signal.aborted) return;
-    const first = { rangesWanted: REPORT_RANGES_MAX, sinceMs: nowMs, emptyCount: 0 };
+    const first = {
+      rangesWanted: REPORT_RANGES_MAX,
+      sinceMs: nowMs,
+      emptyCount: 0,
+      hadLoad: false,
+    };
     nowMs = clock.nowMs();
     const taking = meter.take(groups);
     let slice = taking.next();
@@ -68,9 +75,12 @@ export async function reportLoads(
       lines.set(summons, line);
       const listing = measured.listing(group, line.rangesWanted);
       const isEmpty = nodeRequests + listing.ranges.length + (listing.rests?.length ?? 0) === 0;
+      line.hadLoad ||= !isEmpty;
       const elapsedMs = Math.round(nowMs - line.sinceMs);
       const isSameLeader = summons.revision !== undefined && summons.revision === line.summoned;
-      const isKnown = isSameLeader && line.emptyCount >= EMPTY_REPORTS;
+      // A crowded leader can do without the news that a node is idle.
+      const mayWait = isSameLeader || client.patienceMs > 0;
+      const isKnown = mayWait && line.emptyCount >= (line.hadLoad ? EMPTY_REPORTS : 1);
       if (isEmpty && isKnown && elapsedMs < RESTING_EVERY_MS) return [];
       [line.sinceMs, line.summoned] = [nowMs, summons.revision];
       // A shard that has no time for renewals must not spend any on load.

@@ -169,7 +169,7 @@ export class DirectSender<Sent extends Sendable = SentRenewal> {
     const over = this.#awaited.filter(isOver);
     this.#awaited = this.#awaited.filter((one) => !isOver(one));
     for (const { listening } of over) {
-      listening.abort();
+      listening.abort("no longer awaited");
       listening.release();
     }
   }

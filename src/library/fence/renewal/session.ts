@@ -180,7 +180,7 @@ export class GroupSession {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
       if (nextMs !== undefined && waitMs > 0) {
         // After one pause of this process more may follow, and delay the next renewal.
-        const stopLooking = onPause(this.#with, this.#intervalMs() / 3, () => this.#waker.wake());
+        const stopLooking = onPause(this.#with, this.#shortIntervalMs(), () => this.#waker.wake());
         await this.#waker.pause(timers, waitMs, stopped);
         stopLooking();
       }
@@ -264,8 +264,13 @@ export class GroupSession {
 
   /** The interval while the cluster or this process is slow; undefined: neither is. */
   #hurriedMs(): number | undefined {
-    const thirdMs = this.#intervalMs() / 3;
-    return this.#answerMs > thirdMs ? thirdMs : undefined;
+    return this.#answerMs > this.#intervalMs() / 3 ? this.#shortIntervalMs() : undefined;
+  }
+
+  /** More renewals would only make a crowded server slower. */
+  #shortIntervalMs(): number {
+    const intervalMs = this.#intervalMs();
+    return Math.max(intervalMs / 3, Math.min(intervalMs, this.#with.client.patienceMs));
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {

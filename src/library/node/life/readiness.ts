@@ -98,7 +98,7 @@ export class ReadinessReports {
 
   /** Runs until the seat stops. */
   async run(): Promise<void> {
-    const { clock, stopped, timers } = this.#with;
+    const { client, clock, stopped, timers } = this.#with;
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
@@ -107,7 +107,8 @@ export class ReadinessReports {
       if (answer?.isLeader === false) answer = await this.#send();
       if (answer?.isLeader !== true) {
         if (clock.nowMs() - heardMs > ASK_LIFE_MS) this.#follow([]);
-        await retry.wait(undefined, this.isHeard ? HEARD_RETRY_MS_MAX : undefined);
+        const { patienceMs } = client;
+        await retry.wait(patienceMs, this.isHeard ? HEARD_RETRY_MS_MAX + patienceMs : undefined);
         continue;
       }
       [this.isHeard, heardMs] = [true, clock.nowMs()];
@@ -121,15 +122,23 @@ export class ReadinessReports {
   }
 
   async #untilDue({ header, nextReportMs, restMs = 0 }: ReportReadinessAnswer): Promise<void> {
-    const { clock, stopped, timers } = this.#with;
+    const { clock, prng, stopped, timers } = this.#with;
     const [startMs, summons] = [clock.nowMs(), this.#summons];
     const routineMs = startMs + (this.isLeaving ? LEAVING_MS : nextReportMs);
+    // A new leader summons all nodes at once. Those of a large fleet renew first, and then spread.
+    const crowdMs = this.isLeaving || restMs === 0 ? 0 : Math.max(0, nextReportMs - CHANGE_MS);
+    let turnMs: number | undefined;
     while (!stopped.aborted && !this.#isWoken) {
       const isSummoned = (summons.revision ?? 0) > header.revision;
       // A deposed leader may go on answering from before the summons, and must not be flooded.
-      if (isSummoned && summons.revision !== this.#obeyed) return;
-      const ends = [startMs + restMs, summons.knownUntilMs, this.#changedAtMs + CHANGE_MS];
-      const leftMs = Math.max(routineMs, isSummoned ? 0 : Math.min(...ends)) - clock.nowMs();
+      if (isSummoned && summons.revision !== this.#obeyed) {
+        if (crowdMs === 0 || summons.term <= header.term) return;
+        turnMs ??= clock.nowMs() + crowdMs * (1 + prng.nextFraction());
+      }
+      const knownMs = summons.knownUntilMs + crowdMs;
+      const ends = [startMs + restMs, knownMs, this.#changedAtMs + CHANGE_MS];
+      const dueMs = turnMs ?? Math.max(routineMs, isSummoned ? 0 : Math.min(...ends));
+      const leftMs = dueMs - clock.nowMs();
       if (leftMs < 1) return;
       await this.#waker.pause(timers, leftMs, stopped);
     }
@@ -149,7 +158,7 @@ export class ReadinessReports {
     const mayRest = this.#mayRest(state) || undefined;
     const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
-    const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS };
+    const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS + 2 * client.patienceMs };
     try {
       const answer = await client.ownership.reportReadiness(report, { ...limits, signal });
       if (answer.isLeader) this.#faults.onHeard(this.keeper, fault);

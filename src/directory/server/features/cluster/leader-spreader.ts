@@ -26,6 +26,8 @@ const LAG_ENTRIES_MAX = 256;
 const PLAN_EVERY_MS = 1_000;
 /** After a transfer that came to nothing; each may cost an election timeout without proposals. */
 const RETRY_MS = 60_000;
+/** With more sessions, a change of a shard's leader costs more than one of the root's. */
+const FEW_SESSIONS = 100;
 
 /** What is needed of a group's GroupAccess, whatever its machine. */
 export interface SpreadGroup {
@@ -40,6 +42,7 @@ export interface SpreadGroup {
 export interface LeaderSpreaderOptions {
   readonly self: ServerId;
   readonly groups: () => readonly SpreadGroup[];
+  readonly sessionCount: (group: GroupId) => number;
   readonly host: Pick<ReplicaHost, "takeHandedOver">;
   /** All other servers of the cluster now. */
   readonly others: () => readonly ServerId[];
@@ -130,9 +133,13 @@ export class LeaderSpreader {
 
   #movable(nowMs: MonotonicMs): Map<GroupId, readonly ServerId[]> {
     const movable = new Map<GroupId, readonly ServerId[]>();
-    for (const { group, leaderServerId, replica } of this.#options.groups()) {
+    const { groups, self, sessionCount } = this.#options;
+    const led = groups().filter(({ leaderServerId }) => leaderServerId === self);
+    const hasOneShard = led.filter(({ group }) => group !== ROOT_GROUP).length === 1;
+    for (const { group, replica } of led) {
       const handedOverMs = this.#handedOverMs.get(group) ?? Number.NEGATIVE_INFINITY;
-      if (leaderServerId !== this.#options.self) continue;
+      // The root can go instead. Otherwise every node would follow a second new leader in seconds.
+      if (hasOneShard && sessionCount(group) > FEW_SESSIONS) continue;
       if (nowMs - handedOverMs < HANDED_OVER_HOLD_MS) continue;
       const status = replica.core.status();
       if (!status.isLeaderReady || status.transferTarget !== undefined) continue;

@@ -30,6 +30,8 @@ import { RootContact } from "./root-contact.ts";
 
 /** The least time between two looks at the movers, and at their moves. */
 const UPKEEP_EVERY_MS = 200;
+/** A plan's time grows with the nodes, so the pause before one that is repeated does too. */
+const NODES_PER_MS = 10;
 
 export class PlacementController {
   readonly shard: ShardGroup;
@@ -178,7 +180,8 @@ export class PlacementController {
     const { isPaced, steps } = plan(cluster, round, this.#policiesDueAtMs);
     // A large keyspace is searched for unowned ranges over several ticks.
     const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
-    if (isPaced || isSearching) this.#schedule?.dueIn(0);
+    if (isPaced || isSearching)
+      this.#schedule?.dueIn(Math.floor(cluster.nodes.size / NODES_PER_MS));
     // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
     if (!isPaced) this.#cursors = cursors;
     return this.executor.start(source, steps);

@@ -9,6 +9,7 @@
 
 import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import type { ConnectionInjector } from "@grpc/grpc-js";
 import { LinkedList } from "../../../../common/base/collections/linked-list.ts";
 import { LogLimit } from "../../../net/log-limit.ts";
@@ -19,6 +20,7 @@ import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
 import { Budget } from "./budget.ts";
+import { Crowding } from "./crowding.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./streams/waiting-frames.ts";
@@ -57,6 +59,7 @@ interface Connection extends MeteredConnection {
 }
 
 export class ClientConnections {
+  readonly crowding: Crowding = new Crowding(performance.eventLoopUtilization());
   readonly #http2: Http2Server;
   readonly #limit: ConnectionLimit;
   readonly #refuseEarly: EarlyRefusal;
@@ -155,6 +158,7 @@ export class ClientConnections {
   #review(): void {
     this.#refusedCount = 0;
     review(this.#flows(), systemClock.nowMs());
+    this.crowding.review(this.#all.size, performance.eventLoopUtilization());
   }
 
   #onRefused(): void {

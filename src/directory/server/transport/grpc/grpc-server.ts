@@ -33,6 +33,7 @@ import {
   type ConnectionLimits,
   DEFAULT_CONNECTION_LIMITS,
 } from "./client-connections.ts";
+import type { Crowding } from "./crowding.ts";
 import { earlyRefusal } from "./early-refusal.ts";
 import { serveDirectly } from "./direct-unary.ts";
 import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
@@ -68,6 +69,7 @@ export interface GrpcServer {
   readonly address: string;
   /** Unary calls and watches under way, and the calls that admission has refused so far. */
   readonly load: () => Pick<Admission, "calls" | "watches" | "refusedCalls">;
+  readonly crowding: Pick<Crowding, "patienceMs">;
   /**
    * Takes no new calls, ends watches, lets unary calls finish for up to graceMs and then cuts them.
    * A second call answers the same promise. Never rejects.
@@ -142,6 +144,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
   let closing: Promise<void> | undefined;
   return {
     address: listener.address,
+    crowding: connections.crowding,
     load: () => ({
       calls: admission.calls,
       watches: admission.watches,

@@ -1,0 +1,33 @@
+/**
+ * The patience that crowded servers have asked for (decision 0092). Whatever adds a call because an
+ * answer is late waits at least this long. It is 0 while no server has asked.
+ */
+
+import { PATIENCE_MS_MAX } from "../../common/wire/limits.ts";
+import type { Clock } from "./ports.ts";
+
+/** Long enough to bridge the lulls of an overload, and the election after it. */
+const MEMORY_MS = 30_000;
+
+export class Patience {
+  readonly #clock: Clock;
+  #askedMs = 0;
+  #untilMs = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get ms(): number {
+    if (this.#askedMs > 0 && this.#clock.nowMs() >= this.#untilMs) this.#askedMs = 0;
+    return this.#askedMs;
+  }
+
+  /** Calls may go to any server, so the most crowded one counts. */
+  note(askedMs: number | undefined): void {
+    const boundedMs = Math.min(askedMs ?? 0, PATIENCE_MS_MAX);
+    if (boundedMs === 0 || boundedMs < this.ms) return;
+    this.#askedMs = boundedMs;
+    this.#untilMs = this.#clock.nowMs() + MEMORY_MS;
+  }
+}
