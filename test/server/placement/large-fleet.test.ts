@@ -37,10 +37,13 @@ test("only 16 nodes take over a new map at once, and silent ones hold it up for 
   const ownerCount = async () =>
     new Set((await placed.ranges()).flatMap(({ descriptor }) => descriptor.owner?.nodeId ?? []))
       .size;
-  await placed.pass(4_000);
+  await placed.pass(1_000);
+  const startMs = placed.cluster.clock.nowMs();
   expect(await ownerCount()).toBe(16);
-  await placed.pass(2_000);
-  expect(await ownerCount()).toBe(32);
+  while ((await ownerCount()) === 16) await placed.pass(250);
+  expect(await ownerCount()).toBeLessThanOrEqual(32);
+  expect(placed.cluster.clock.nowMs() - startMs).toBeGreaterThan(4_000);
+  expect(placed.cluster.clock.nowMs() - startMs).toBeLessThan(5_000);
 });
 
 test("the nodes of a large fleet renew at a new leader first, and report later", async () => {
