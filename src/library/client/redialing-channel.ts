@@ -18,7 +18,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { byMethod, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
-import type { Patience } from "./patience.ts";
+import type { AskedPatience } from "./asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 
@@ -50,7 +50,7 @@ export interface RedialingOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   /** A crowded server is probed only after this time, or after a third of a call's timeout. */
-  readonly crowd: Pick<Patience, "ms">;
+  readonly crowd: Pick<AskedPatience, "ms">;
   readonly onReplaced: () => void;
 }
 

@@ -12,7 +12,7 @@ import type { GroupId, MonotonicMs, ServerId } from "../../common/base/brands.ts
 import type { Prng } from "../../common/base/prng.ts";
 import type { Header, Refusal, ServerStatus, ShardServers } from "../../common/wire/api.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
-import { Patience } from "./patience.ts";
+import { AskedPatience } from "./asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
 
@@ -27,7 +27,7 @@ export function isRemoved(refusal: Refusal): boolean {
 }
 
 export class Servers {
-  readonly patience: Patience;
+  readonly patience: AskedPatience;
   readonly #endpoints: readonly string[];
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
@@ -67,7 +67,7 @@ export class Servers {
     this.#makeChannel = options.channels;
     this.#clock = options.clock;
     this.#timers = options.timers;
-    this.patience = new Patience(options.clock);
+    this.patience = new AskedPatience(options.clock);
     this.#onLost = options.onLost;
     this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
   }

@@ -9,7 +9,7 @@ import type { Clock } from "./ports.ts";
 /** Long enough to bridge the lulls of an overload, and the election after it. */
 const MEMORY_MS = 30_000;
 
-export class Patience {
+export class AskedPatience {
   readonly #clock: Clock;
   #askedMs = 0;
   #untilMs = -Infinity;
