@@ -240,6 +240,18 @@ test("a large fleet is given its first ranges several at a time, and ends even",
   expect(new Set(Object.values(model.counts()))).toEqual(new Set([40]));
 });
 
+test("a new map that waits for its nodes holds back balancing, but no other search", () => {
+  const model = new Model(...named(500));
+  model.keyspace("kv", 1_000);
+  const draft = plan(model.view());
+  expect(draft.steps).toHaveLength(16 * 2);
+  expect([[...draft.waiting], draft.isPaced, draft.isCalm("other")]).toEqual([
+    ["kv"],
+    false,
+    false,
+  ]);
+});
+
 test("balancing takes short turns, and evens out the totals only after a whole sweep", () => {
   const model = new Model("first");
   for (const name of named(100)) model.keyspace(name, 1);

@@ -89,6 +89,19 @@ test.each([
   ]);
 });
 
+test("with patience, a call still gets past two frozen servers", async () => {
+  const { client, finish, first, network, others } = await world();
+  network.serve([first], () => answer({ patienceMs: 3_000 }));
+  await read(client);
+  let asked = 0;
+  network.serve([first, ...others], (method) =>
+    method !== "getStatus" && ++asked === 3 ? answer() : new Promise(() => {}),
+  );
+  const reading = read(client, { deadlineMs: 10_000 });
+  expect(await finish(reading)).toBeLessThan(7_000);
+  await reading;
+});
+
 test("a slow server's answer still counts when the others are down", async () => {
   const { after, client, finish, first, network, others, sent } = await world();
   network.serve([first], after(1_500, answer()));

@@ -8,7 +8,8 @@ import { Client } from "../../src/library/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { CallContext } from "../../src/common/wire/api-services.ts";
-import { pass } from "../kit/virtual/time.ts";
+import { hasSettled, pass } from "../kit/virtual/time.ts";
+import { SENT_AGAIN } from "../sent-again.ts";
 import { type Answer, answer, progressFrame, refuse, snapshotFrame, status } from "./support.ts";
 
 interface Line {
@@ -173,22 +174,32 @@ test.each([400, 900, 3_000, 20_000])("calls that take %i ms cause no dial", asyn
   expect(world.probes).toBeLessThanOrEqual(5 * Math.ceil(workMs / 2_500));
 });
 
-test("a crowded server gets no probe for a slow call, and is still redialled in a lease", async () => {
+test("a crowded server gets no probe for a slow call", async () => {
   const world = await connected();
   world.patienceMs = 3_000;
   await world.lookUp();
   world.workMs = 2_900;
   await world.lookUp();
   expect(world.probes).toBe(0);
-  world.workMs = 0;
-  for (const leaseMs of [10_000, 5_000]) {
+});
+
+test.each([2_500, 3_000, 5_000, 10_000])(
+  "a crowded server is redialled within a lease of %i ms",
+  async (leaseMs) => {
+    const world = await connected();
+    world.patienceMs = 3_000;
     await world.lookUp();
     world.forget();
-    const tookMs = await world.lookUp({ deadlineMs: leaseMs, attemptMs: leaseMs });
-    expect(tookMs).toBeLessThan(0.6 * leaseMs);
-    await world.clock.advance(10_000);
-  }
-});
+    const renewal = { owner: { nodeId: "a", incarnation: 1 }, group: 1, ...SENT_AGAIN };
+    const limits = { deadlineMs: leaseMs, attemptMs: leaseMs };
+    const renewed = world.client.ownership.renew({ ...renewal, asOf: 1, except: [] }, limits);
+    const isDone = hasSettled(renewed);
+    // It is sent after a third of the lease, and the owner stops 250 ms early.
+    await world.clock.advance((2 * leaseMs) / 3 - 250);
+    expect(isDone()).toBe(true);
+    await renewed;
+  },
+);
 
 test.each([500, 1_200, 2_500])("round trips of %i ms cause at most one dial", async (ms) => {
   const world = await connected(ONE, ms);

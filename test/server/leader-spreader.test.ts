@@ -134,6 +134,12 @@ test.each([
   expect(server.asked).toEqual(moved);
 });
 
+test("a shard with many sessions moves if the root has to stay", async () => {
+  const server = Object.assign(new Fixture(2), { sessionCount: 101, handedOver: [0 as GroupId] });
+  await server.run(3 * SETTLE_MS);
+  expect(server.asked).toEqual(["1>2"]);
+});
+
 test("while one transfer runs, no other is begun; one that failed waits a minute", async () => {
   const server = new Fixture(4);
   for (const group of server.groups) group.outcome = "never";

@@ -88,7 +88,8 @@ export class Budget {
     const source = this.#source;
     if (source === undefined || source.ignoresHolds === true) return 0;
     const { nowMs, observations, shard } = source;
-    const earlier = shard.sessions.toValues().filter(({ changes: [first], nodeId }) => {
+    const earlier = shard.sessions.toValues().filter(({ changes, nodeId }) => {
+      const first = changes.find(({ kind }) => kind === "granted");
       if (first === undefined || this.#grantsByNode.has(nodeId)) return false;
       return observations.ageMs(first.revision, nowMs) < TAKING_MS_MAX;
     });

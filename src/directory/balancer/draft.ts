@@ -70,6 +70,8 @@ export class Draft {
   readonly busy: Set<Data> = new Set();
   /** Some steps were left out, because their nodes have yet to see many earlier grants. */
   isPaced = false;
+  /** The keyspaces whose unowned ranges were read, and wait until more nodes can take them. */
+  readonly waiting: Set<string> = new Set();
   deferredCount = 0;
   readonly #urgent = new Set<Data>();
 
@@ -97,6 +99,12 @@ export class Draft {
     const shares = step.kind === "move" ? this.copyShares : this.owners;
     shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
     return true;
+  }
+
+  /** Balancing waits too, or its hand-overs would keep the nodes busy. */
+  awaitNodes({ hasLocalData, name }: KeyspaceView): void {
+    this.waiting.add(name);
+    this.#urgent.add(hasLocalData ? "local" : "other");
   }
 
   #cancelReturn(rangeId: string): void {

@@ -9,6 +9,14 @@ import type { Clock } from "./ports.ts";
 /** Long enough to bridge the lulls of an overload, and the election after it. */
 const MEMORY_MS = 30_000;
 
+/** A lease up to this long needs all its time for a hedge or a redial. */
+const SHORT_LEASE_MS = 4_000;
+
+/** As much of the patience as a lease can spare. */
+export function patienceWithin(leaseMs: number, patienceMs: number): number {
+  return Math.max(0, Math.min(patienceMs, (leaseMs - SHORT_LEASE_MS) / 2));
+}
+
 export class AskedPatience {
   readonly #clock: Clock;
   #askedMs = 0;

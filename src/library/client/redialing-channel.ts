@@ -15,10 +15,10 @@ import { type Link, LinkedList } from "../../common/base/collections/linked-list
 import { failed, type Result } from "../../common/base/result.ts";
 import { type ApiServices, type CallContext, methodOf } from "../../common/wire/api-services.ts";
 import type { Refusal } from "../../common/wire/api.ts";
-import { byMethod, type NamedRow } from "../../common/wire/methods.ts";
+import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
-import type { AskedPatience } from "./asked-patience.ts";
+import { type AskedPatience, patienceWithin } from "./asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 
@@ -49,7 +49,7 @@ export interface RedialingOptions {
   readonly channels: ChannelFactory;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** A crowded server is probed only after this time, or after a third of a call's timeout. */
+  /** A crowded server is probed only after this time, unless a short lease is waiting. */
   readonly crowd: Pick<AskedPatience, "ms">;
   readonly onReplaced: () => void;
 }
@@ -69,8 +69,8 @@ export class RedialingChannel implements ServerChannel {
   #wasHeard = false;
   /** When the first request was sent since anything arrived. */
   #askedAtMs = Infinity;
-  /** The shortest timeout of the calls since then. */
-  #timeoutMs = Infinity;
+  /** The shortest lease that has been renewed since then. It is the timeout of its renewal. */
+  #leaseMs = Infinity;
   #quietSinceMs = 0;
   #replacedAtMs = -Infinity;
   #roundTripMs = 0;
@@ -106,7 +106,8 @@ export class RedialingChannel implements ServerChannel {
     const [channel, sentMs] = [this.#current, this.#nowMs];
     const answer = methodOf(channel.services, named)(request, context);
     this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
-    this.#timeoutMs = Math.min(this.#timeoutMs, context.timeoutMs);
+    if (named.row.path === METHODS.ownership.renew.path)
+      this.#leaseMs = Math.min(this.#leaseMs, context.timeoutMs);
     return this.#wait(
       new Waiter(),
       answer,
@@ -174,7 +175,7 @@ export class RedialingChannel implements ServerChannel {
     const silentMs = this.#nowMs - this.#askedAtMs;
     if (this.#check !== undefined) this.#roundTripMs = Math.max(this.#roundTripMs, silentMs);
     this.#wasHeard = true;
-    this.#askedAtMs = this.#timeoutMs = Infinity;
+    this.#askedAtMs = this.#leaseMs = Infinity;
     this.#quietSinceMs = this.#nowMs;
     this.#endCheck();
   }
@@ -285,7 +286,7 @@ export class RedialingChannel implements ServerChannel {
     if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
     const crowdMs = this.#with.crowd.ms;
     const ownMs = this.#wasHeard ? this.#patienceMs : QUIET_MS;
-    const patienceMs = Math.max(ownMs, Math.min(crowdMs, this.#timeoutMs / 3));
+    const patienceMs = Math.max(ownMs, patienceWithin(this.#leaseMs, crowdMs));
     return Math.min(this.#askedAtMs + patienceMs, this.#quietSinceMs + QUIET_MS + crowdMs);
   }
 

@@ -66,13 +66,14 @@ test("the nodes of a large fleet renew at a new leader first, and report later",
 });
 
 test.each([
-  { patienceMs: undefined, least: 25, most: 35 },
-  { patienceMs: 3_000, least: 9, most: 12 },
-])("slow answers add renewals unless the server is crowded: %j", async (given) => {
+  { patienceMs: undefined, leaseMs: 10_000, least: 25, most: 35 },
+  { patienceMs: 3_000, leaseMs: 10_000, least: 9, most: 12 },
+  { patienceMs: 3_000, leaseMs: 4_000, least: 65, most: 80 },
+])("slow answers add renewals, unless a crowded server can wait: %j", async (given) => {
   const patienceMs = () => given.patienceMs;
   const placed = await VirtualNodes.with(
     ["a"],
-    { leaseMs: 10_000 },
+    { leaseMs: given.leaseMs },
     { coreOf: () => (options) => createServerCore({ ...options, patienceMs }) },
   );
   const { ownership } = placed.client;

@@ -63,14 +63,17 @@ function assignToFew(
   const few: { readonly node: NodeView; left: number }[] = [];
   let unplaced = free.length;
   for (const [node, lack] of draft.owners.lacking(keyspace, fittest(keyspace, eligible))) {
-    if (room < NEIGHBOURS) return (draft.isPaced = true);
+    if (room < NEIGHBOURS) {
+      draft.awaitNodes(keyspace);
+      return true;
+    }
     const left = Math.min(lack, unplaced, Math.ceil(free.length / NEIGHBOURS));
     few.push({ node, left });
     unplaced -= left;
     if (unplaced === 0 || few.length === room) break;
   }
   if (few.length === 0) return false;
-  draft.isPaced ||= unplaced > 0;
+  if (unplaced > 0) draft.awaitNodes(keyspace);
   for (const range of free) {
     const next = few.shift();
     if (next === undefined) break;

@@ -27,6 +27,7 @@ import type { CallDependencies, CallOptions, CallSpec } from "./call.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { onAbort } from "../wait.ts";
 import { type AnswerTimes, ATTEMPT_MS, type CallKind, HEDGE_MS } from "./answer-times.ts";
+import { patienceWithin } from "../asked-patience.ts";
 import { type Headed, isFinal, judged, noAnswer, Sent } from "./attempt.ts";
 import { LEASE_CALL, type LeaseCall, type LeaseCallOptions } from "./lease-call.ts";
 import { afterListening, LOOK_MS, OwnTime } from "./own-time.ts";
@@ -99,7 +100,8 @@ export class RunningCall<Answer extends Headed> {
     const patientMs = Math.max(leastMs, (lease ? 1.5 : 2) * times.usualMs(kind));
     const measuredMs = compareMs === undefined ? patientMs : Math.min(leastMs, compareMs);
     const givenMs = spec.mayHedge && hedgeMs !== undefined && hedgeMs > 0 ? hedgeMs : Infinity;
-    const crowdMs = Math.min(dependencies.servers.patience.ms, (2 * deadlineMs) / 3);
+    const askedMs = Math.min(dependencies.servers.patience.ms, (2 * deadlineMs) / 3);
+    const crowdMs = patienceWithin(lease?.late?.withinMs ?? Infinity, askedMs);
     this.#hedgeMs = isMeasured ? Math.max(measuredMs, crowdMs) : givenMs;
     this.#hedgesIfBusy = compareMs !== undefined || lease !== undefined;
   }
@@ -224,7 +226,7 @@ export class RunningCall<Answer extends Headed> {
   #limitMs(nowMs: number): number {
     const restMs = this.#endMs - nowMs;
     if (this.#lease === undefined) {
-      const crowdMs = 3 * this.#with.servers.patience.ms;
+      const crowdMs = Math.min(3 * this.#with.servers.patience.ms, restMs / 2);
       const measuredMs = Math.max(this.#times.attemptMs(this.#kind), crowdMs);
       return Math.min(restMs, this.#options.attemptMs ?? measuredMs);
     }

@@ -58,7 +58,7 @@ export class GroupSeat {
     this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
     this.keeper.family.newEntry = context.users?.ranges.newEntry;
     this.repair = new WatchRepair(context, this.keeper);
-    this.summons = new Summons(context);
+    this.summons = new Summons(context.clock);
     this.session = new GroupSession(context, this.keeper, this.#steps, this.repair);
     this.#takeOver = new TakeOver(context, this.keeper, this.#steps);
     this.#handOvers = new HandOvers(context, this.keeper, this.#steps);

@@ -5,7 +5,7 @@
 
 import type { Revision } from "../../../common/base/brands.ts";
 import type { WatchFrame } from "../../../common/wire/api.ts";
-import type { GroupContext } from "./group-context.ts";
+import type { Clock } from "../../client/ports.ts";
 
 /** A quiet watch has a frame every 2 s. */
 const HEARD_FOR_MS = 3_000;
@@ -15,21 +15,24 @@ export class Summons {
   revision: Revision | undefined;
   /** Of the server that has told of it. */
   term = 0;
+  /** When it was told, or before that, when the watch fell silent. */
+  sinceMs: number = -Infinity;
   /** After this time a summons may have been missed. */
   knownUntilMs: number = -Infinity;
   onChange: () => void = () => {};
-  readonly #with: Pick<GroupContext, "client" | "clock">;
+  readonly #clock: Clock;
 
-  constructor(context: Pick<GroupContext, "client" | "clock">) {
-    this.#with = context;
+  constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
   onFrame({ header, summonedRevision }: WatchFrame): void {
     if (summonedRevision === undefined) return;
-    const { client, clock } = this.#with;
-    this.knownUntilMs = clock.nowMs() + HEARD_FOR_MS + client.patienceMs;
+    const nowMs = this.#clock.nowMs();
+    const sinceMs = Math.min(nowMs, this.knownUntilMs);
+    this.knownUntilMs = nowMs + HEARD_FOR_MS;
     if (summonedRevision === this.revision) return;
-    [this.revision, this.term] = [summonedRevision, header.term];
+    [this.revision, this.term, this.sinceMs] = [summonedRevision, header.term, sinceMs];
     this.onChange();
   }
 }

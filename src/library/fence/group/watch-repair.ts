@@ -5,6 +5,7 @@
  * A watch that is delivering a large change is left alone, because a restart would begin it anew.
  */
 
+import { patienceWithin } from "../../client/asked-patience.ts";
 import { afterListening } from "../../client/calls/own-time.ts";
 import type { WatchFrame } from "../../../common/wire/api.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
@@ -38,9 +39,8 @@ export class WatchRepair {
   expect(revision: number): void {
     this.#wanted = Math.max(this.#wanted, revision);
     if (this.#cancel !== undefined || (this.#keeper.asOf ?? 0) >= this.#wanted) return;
-    const leases = [...this.#keeper.durations.values()].map(({ durationMs }) => durationMs);
-    const lagMs = WATCH_LAG_MS_MAX + this.#with.client.patienceMs;
-    this.#arm(Math.min(lagMs, Math.min(...leases) * WATCH_LAG_OF_LEASE));
+    const lagMs = WATCH_LAG_MS_MAX + this.#patienceMs();
+    this.#arm(Math.min(lagMs, this.#shortestLeaseMs() * WATCH_LAG_OF_LEASE));
   }
 
   /** Restarts the watch now, unless it is busy. */
@@ -64,8 +64,16 @@ export class WatchRepair {
     this.#cancel = afterListening(this.#with, withinMs, () => {
       if (this.#with.stopped.aborted) return;
       this.restart();
-      this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX + this.#with.client.patienceMs));
+      this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX + this.#patienceMs()));
     });
+  }
+
+  #patienceMs(): number {
+    return patienceWithin(this.#shortestLeaseMs(), this.#with.client.patienceMs);
+  }
+
+  #shortestLeaseMs(): number {
+    return Math.min(...[...this.#keeper.durations.values()].map(({ durationMs }) => durationMs));
   }
 }
 

@@ -9,6 +9,7 @@
 
 import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
+import { patienceWithin } from "../../client/asked-patience.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { onPause } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
@@ -270,7 +271,8 @@ export class GroupSession {
   /** More renewals would only make a crowded server slower. */
   #shortIntervalMs(): number {
     const intervalMs = this.#intervalMs();
-    return Math.max(intervalMs / 3, Math.min(intervalMs, this.#with.client.patienceMs));
+    const patienceMs = patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
+    return Math.max(intervalMs / 3, Math.min(intervalMs, patienceMs));
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {

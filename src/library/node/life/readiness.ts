@@ -68,6 +68,8 @@ export class ReadinessReports {
   #changedAtMs = Infinity;
   /** The summons that was known then. */
   #obeyed: number | undefined;
+  /** By how much the size of the fleet has lengthened the interval. undefined: not known yet. */
+  #fleetMs: number | undefined;
 
   constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
     const { faults, lapses, ranges, summons } = sources;
@@ -98,7 +100,7 @@ export class ReadinessReports {
 
   /** Runs until the seat stops. */
   async run(): Promise<void> {
-    const { client, clock, stopped, timers } = this.#with;
+    const { clock, stopped, timers } = this.#with;
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
@@ -107,11 +109,12 @@ export class ReadinessReports {
       if (answer?.isLeader === false) answer = await this.#send();
       if (answer?.isLeader !== true) {
         if (clock.nowMs() - heardMs > ASK_LIFE_MS) this.#follow([]);
-        const { patienceMs } = client;
+        const patienceMs = this.#patienceMs();
         await retry.wait(patienceMs, this.isHeard ? HEARD_RETRY_MS_MAX + patienceMs : undefined);
         continue;
       }
       [this.isHeard, heardMs] = [true, clock.nowMs()];
+      this.#fleetMs = Math.max(0, answer.nextReportMs - CHANGE_MS);
       retry.reset();
       this.#follow(answer.asks);
       // Counting must not take a noticeable share of the time of a node with very many ranges.
@@ -126,14 +129,14 @@ export class ReadinessReports {
     const [startMs, summons] = [clock.nowMs(), this.#summons];
     const routineMs = startMs + (this.isLeaving ? LEAVING_MS : nextReportMs);
     // A new leader summons all nodes at once. Those of a large fleet renew first, and then spread.
-    const crowdMs = this.isLeaving || restMs === 0 ? 0 : Math.max(0, nextReportMs - CHANGE_MS);
+    const crowdMs = this.isLeaving || restMs === 0 ? 0 : (this.#fleetMs ?? 0);
     let turnMs: number | undefined;
     while (!stopped.aborted && !this.#isWoken) {
       const isSummoned = (summons.revision ?? 0) > header.revision;
       // A deposed leader may go on answering from before the summons, and must not be flooded.
       if (isSummoned && summons.revision !== this.#obeyed) {
         if (crowdMs === 0 || summons.term <= header.term) return;
-        turnMs ??= clock.nowMs() + crowdMs * (1 + prng.nextFraction());
+        turnMs ??= summons.sinceMs + crowdMs * (1 + prng.nextFraction());
       }
       const knownMs = summons.knownUntilMs + crowdMs;
       const ends = [startMs + restMs, knownMs, this.#changedAtMs + CHANGE_MS];
@@ -158,7 +161,9 @@ export class ReadinessReports {
     const mayRest = this.#mayRest(state) || undefined;
     const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
-    const limits = isLapsing ? LAPSING_LIMITS : { deadlineMs: DEADLINE_MS + 2 * client.patienceMs };
+    const limits = isLapsing
+      ? LAPSING_LIMITS
+      : { deadlineMs: DEADLINE_MS + 2 * this.#patienceMs() };
     try {
       const answer = await client.ownership.reportReadiness(report, { ...limits, signal });
       if (answer.isLeader) this.#faults.onHeard(this.keeper, fault);
@@ -170,10 +175,17 @@ export class ReadinessReports {
   }
 
   #mayRest(state: Report & Pick<ReportReadinessRequest, "handOvers" | "serviceFault">): boolean {
-    if (this.isLeaving || this.#with.clock.nowMs() >= this.#summons.knownUntilMs) return false;
+    const knownMs = this.#summons.knownUntilMs + (this.#fleetMs ?? 0);
+    if (this.isLeaving || this.#with.clock.nowMs() >= knownMs) return false;
     if (state.handOvers.length > 0 || state.serviceFault !== undefined) return false;
     if (this.#faults.isReleasing(this.keeper)) return false;
     return state.keyspaces.every(({ preparing, unready }) => preparing + unready === 0);
+  }
+
+  /** A hand-over never waits, and the leader waits for reports only as its fleet is large. */
+  #patienceMs(): number {
+    if (this.isLeaving || this.#asks.size > 0) return 0;
+    return Math.min(this.#with.client.patienceMs, this.#fleetMs ?? Infinity);
   }
 
   #isLapsing(keyspace: string): boolean {

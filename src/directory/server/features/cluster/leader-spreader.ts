@@ -133,19 +133,20 @@ export class LeaderSpreader {
 
   #movable(nowMs: MonotonicMs): Map<GroupId, readonly ServerId[]> {
     const movable = new Map<GroupId, readonly ServerId[]>();
-    const { groups, self, sessionCount } = this.#options;
-    const led = groups().filter(({ leaderServerId }) => leaderServerId === self);
-    const hasOneShard = led.filter(({ group }) => group !== ROOT_GROUP).length === 1;
-    for (const { group, replica } of led) {
+    for (const { group, leaderServerId, replica } of this.#options.groups()) {
       const handedOverMs = this.#handedOverMs.get(group) ?? Number.NEGATIVE_INFINITY;
-      // The root can go instead. Otherwise every node would follow a second new leader in seconds.
-      if (hasOneShard && sessionCount(group) > FEW_SESSIONS) continue;
+      if (leaderServerId !== this.#options.self) continue;
       if (nowMs - handedOverMs < HANDED_OVER_HOLD_MS) continue;
       const status = replica.core.status();
       if (!status.isLeaderReady || status.transferTarget !== undefined) continue;
       // Whoever changes the members wants the leader that it asked to finish that.
       if (isJoint(status.configuration)) continue;
       movable.set(group, successors(status));
+    }
+    // Otherwise every node would follow a second new leader within seconds of an election.
+    if (movable.size === 2 && movable.has(ROOT_GROUP)) {
+      for (const group of movable.keys())
+        if (this.#options.sessionCount(group) > FEW_SESSIONS) movable.delete(group);
     }
     return movable;
   }

@@ -8,7 +8,7 @@ import { Agenda, type Picture } from "../../../balancer/agenda/agenda.ts";
 import { SurplusCopies } from "../../../balancer/copies/surplus.ts";
 import type { CopiesView } from "../../../balancer/copies/types.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
-import type { Bytes } from "../../../../common/base/bytes.ts";
+import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
 import { isAway } from "../../../balancer/node-view.ts";
@@ -30,7 +30,7 @@ import { RootContact } from "./root-contact.ts";
 
 /** The least time between two looks at the movers, and at their moves. */
 const UPKEEP_EVERY_MS = 200;
-/** A plan's time grows with the nodes, so the pause before one that is repeated does too. */
+/** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
 const NODES_PER_MS = 10;
 
 export class PlacementController {
@@ -177,11 +177,15 @@ export class PlacementController {
     const { cursors } = source;
     const { sweep } = this.#agenda;
     const round = { number: this.#round++, source, copies, advisor: this.#advisor, sweep };
-    const { isPaced, steps } = plan(cluster, round, this.#policiesDueAtMs);
+    const { isPaced, steps, waiting } = plan(cluster, round, this.#policiesDueAtMs);
+    for (const name of waiting) {
+      const id = source.root.keyspaceIds.get(name);
+      if (id !== undefined) cursors.set(id, this.#cursors.get(id) ?? EMPTY_BYTES);
+    }
+    if (waiting.size > 0) this.#schedule?.dueIn(Math.floor(cluster.nodes.size / NODES_PER_MS));
     // A large keyspace is searched for unowned ranges over several ticks.
     const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
-    if (isPaced || isSearching)
-      this.#schedule?.dueIn(Math.floor(cluster.nodes.size / NODES_PER_MS));
+    if (isPaced || isSearching) this.#schedule?.dueIn(0);
     // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
     if (!isPaced) this.#cursors = cursors;
     return this.executor.start(source, steps);
