@@ -36,6 +36,7 @@ import { RouteCache } from "./routing/route-cache.ts";
 import type { RouteCacheOptions } from "./routing/types.ts";
 import { type ScanInput, scanRanges } from "./scan.ts";
 import { SeenRevisions } from "./calls/seen-revisions.ts";
+import { ServerSearch } from "./server-search.ts";
 import { Servers } from "./servers.ts";
 import { type ReadStatus, shareStatusReads } from "./calls/status-reads.ts";
 import { warnOfSpan } from "./options/unknown-fields.ts";
@@ -47,11 +48,6 @@ import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 import { type Destination, Redirects } from "./shards/redirects.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
-const BACKGROUND_STATUS_MS = 2_000;
-/** How often an unknown leader's address is asked for. */
-const STATUS_INTERVAL_MS = 10_000;
-/** How often it is asked who is there while the known servers are of no use. */
-const SEARCH_INTERVAL_MS = 1_000;
 
 /**
  * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
@@ -77,19 +73,20 @@ export class Client {
   readonly #shardMap: ShardMapCache;
   readonly #window: CallWindow;
   readonly #closing = new AbortController();
-  #lastStatusMs = Number.NEGATIVE_INFINITY;
+  readonly #search: ServerSearch;
 
   constructor(options: ClientOptions) {
     this.warningLog = options.warningLog;
     warnOfClientOptions(options, this.warningLog);
     this.#options = options;
-    this.#servers = new Servers({ ...options, onLost: () => this.#searchServers() });
+    this.#servers = new Servers({ ...options, onLost: () => this.#search.askAll() });
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#redirects = new Redirects(this.clientId);
     const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = options;
     const { signal: closed } = this.#closing;
     this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
+    this.#search = new ServerSearch(this.#context, (limits) => this.cluster.getStatus({}, limits));
     this.#shardMap = new ShardMapCache(this.#context);
     this.#window = new CallWindow({ clock, timers, defaultDeadlineMs });
     this.#methods = this.#core();
@@ -253,7 +250,7 @@ export class Client {
       requireVersion: (need, options) => gate.require(need, options),
       call: async (spec, options) => {
         const answer = await caller.call(spec, options);
-        this.#learnLeaderAddresses();
+        this.#search.learnLeaderAddresses();
         return answer;
       },
       withRequestId: (given, group, options, run) =>
@@ -362,42 +359,5 @@ export class Client {
     for (const { group, revision } of status.groups) {
       this.#seen.observe(group, revision, group === caughtUpGroup);
     }
-  }
-
-  /** In the background, and rarely: a leader's address saves a hop, nothing depends on it. */
-  #learnLeaderAddresses(): void {
-    if (!this.#servers.missesLeaderAddress || !this.#takeStatusTurn(STATUS_INTERVAL_MS)) return;
-    this.cluster.getStatus({}, { deadlineMs: BACKGROUND_STATUS_MS }).catch((error: unknown) => {
-      if (!(error instanceof CoordinationError)) throw error;
-    });
-  }
-
-  /**
-   * Every known server is asked, not the first that answers: each that has left the cluster knows
-   * only those of its own time, and the way to today's leads through the one that left last.
-   * Servers that were crowded a moment ago are more likely slow than gone, and are asked rarely.
-   */
-  #searchServers(): void {
-    if (!this.#takeStatusTurn(SEARCH_INTERVAL_MS + 5 * this.patienceMs)) return;
-    for (const address of this.#servers.addresses) void this.#askForServers(address);
-  }
-
-  async #askForServers(address: string): Promise<void> {
-    const { cluster } = this.#servers.channel(address).services;
-    const answer = await cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS });
-    if (!answer.ok || this.#closing.signal.aborted) return;
-    const { abstention, header, servers } = answer.value;
-    const claim = { presentState: false, isCurrent: false };
-    if (this.#seen.judge(header, this.#seen.floors(), claim) !== "accepted") return;
-    // One that hears no leader may have been removed without knowing it.
-    const isCurrent = abstention === undefined && header.leaderServerId !== undefined;
-    this.#servers.noteServers(servers, { isCurrent });
-  }
-
-  #takeStatusTurn(intervalMs: number): boolean {
-    const nowMs = this.#options.clock.nowMs();
-    if (this.#closing.signal.aborted || nowMs - this.#lastStatusMs < intervalMs) return false;
-    this.#lastStatusMs = nowMs;
-    return true;
   }
 }

@@ -14,7 +14,7 @@ import { SUPPORTED_VERSION } from "../../../common/base/cluster-version.ts";
 import { EventHistory, HISTORY, type HistoryBounds } from "../../fanout/history.ts";
 import type { GroupMachine } from "../../machine/group.ts";
 import { RootMachine } from "../../machine/root/machine.ts";
-import type { ShardRequest } from "../../machine/shard/commands.ts";
+import { keepsLease } from "./urgent-commands.ts";
 import { shardPacker } from "../../machine/shard/grants/packs.ts";
 import type { Transition } from "../../raft/output.ts";
 import type { RaftConfig } from "../../raft/types.ts";
@@ -394,9 +394,4 @@ export function isReplayed(access: {
   readonly replica: { readonly replayedIndex: LogIndex; readonly appliedIndex: LogIndex };
 }): boolean {
   return access.replica.appliedIndex >= access.replica.replayedIndex;
-}
-
-/** Commands without which an owner stops serving. They never wait behind other work (law 36). */
-export function keepsLease({ command }: ShardRequest): boolean {
-  return command.kind === "renew" || command.kind === "accept" || command.kind === "reportCopies";
 }

@@ -10,7 +10,7 @@ import type { GroupAccess, SubmitFailure } from "../../../replica/requests/group
 import type { Encoded } from "../../../replica/requests/proposals.ts";
 import type { Renewal } from "../../../machine/shard/sessions/renewals.ts";
 import type { ClusterGroups, ShardAccess } from "../../groups/cluster-groups.ts";
-import { keepsLease } from "../../groups/groups.ts";
+import { keepsLease } from "../../groups/urgent-commands.ts";
 import { NOT_LEADER } from "../../peers/dispatcher.ts";
 import type { RenewalBatcher } from "./renewal-batcher.ts";
 
