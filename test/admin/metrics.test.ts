@@ -47,7 +47,8 @@ test("names follow the conventions: _total for counters only, no other units tha
   for (const [, name = "", type = ""] of types) {
     expect(name).toMatch(/^cadastre_[a-z_]+$/);
     expect([name, name.endsWith("_total")]).toEqual([name, type === "counter"]);
-    const isTime = type === "histogram" || /_(timestamp|interval|pending|round_trip)_/.test(name);
+    const isTime =
+      type === "histogram" || /_(timestamp|interval|patience|pending|round_trip)_/.test(name);
     expect([name, name.endsWith("_seconds")]).toEqual([name, isTime]);
   }
 });

@@ -139,6 +139,12 @@ const SERIES: readonly Series[] = [
     samples: ({ refusedCalls = 0 }) => [{ labels: {}, value: refusedCalls }],
   },
   {
+    name: "cadastre_patience_seconds",
+    type: "gauge",
+    help: "How long this server asks its clients to delay hedges and probes. Above 0, it is busy and has many clients.",
+    samples: ({ patienceMs = 0 }) => [{ labels: {}, value: patienceMs / 1_000 }],
+  },
+  {
     name: "cadastre_renewals_total",
     type: "counter",
     help: "Session renewals, by outcome.",

@@ -58,6 +58,8 @@ export interface MetricsSnapshot {
   readonly watches: number;
   /** Calls that admission control has answered with OVERLOADED. */
   readonly refusedCalls?: number | undefined;
+  /** What this server asks of its clients. undefined: it is not crowded. */
+  readonly patienceMs?: number | undefined;
   /** Renewals of sessions, by how they ended. */
   readonly renewals: Readonly<Record<string, number>>;
   /** Of synced writes to the log store. */

@@ -68,6 +68,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       groups: heldAccesses(groups).map((access) => groupMetrics(access, core.leaderChanges)),
       watches: core.watches(),
       refusedCalls: options.refusedCalls?.(),
+      patienceMs: groups.patienceMs(),
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       vitals: core.vitals.own(),
