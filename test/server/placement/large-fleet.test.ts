@@ -23,7 +23,7 @@ test("a new map reaches a large fleet in few batches, and needs no hand-over aft
   await placed.cluster.until(() => servedBy(placed) >= 4_000, 10_000);
   await placed.pass(5_000);
   expect(placed.events).toHaveLength(4_000);
-  expect(accept.mock.calls.length).toBeLessThanOrEqual(2 * 40);
+  expect(accept.mock.calls.length).toBeLessThanOrEqual(60);
   for (const [id, count] of Object.entries(placed.counts()))
     expect(Math.abs(count - (4_000 / 60) * (1 + (Number(id.slice(1)) % 2)))).toBeLessThan(1);
   const owners = (await placed.ranges()).map(({ descriptor }) => descriptor.owner?.nodeId);
