@@ -141,7 +141,7 @@ const SERIES: readonly Series[] = [
   {
     name: "cadastre_patience_seconds",
     type: "gauge",
-    help: "How long this server asks its clients to delay hedges and probes. Above 0, it is busy and has many clients.",
+    help: "How long this server asks clients to delay hedges and probes. 0 unless it is crowded.",
     samples: ({ patienceMs = 0 }) => [{ labels: {}, value: patienceMs / 1_000 }],
   },
   {
