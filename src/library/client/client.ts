@@ -126,7 +126,7 @@ export class Client {
 
   /**
    * How long crowded servers have asked this client to wait before it adds a call because an answer
-   * is late. It is 0 while none has. The client's own hedges and retries obey it.
+   * is late. It is 0 while none has. The client's own hedges and probes obey it.
    */
   get patienceMs(): number {
     return this.#servers.patience.ms;

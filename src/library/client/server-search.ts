@@ -16,14 +16,14 @@ const PATIENCES_PER_SEARCH = 5;
 
 type Context = Pick<CallDependencies, "clock" | "closed" | "seen" | "servers">;
 /** It notes the servers that the status lists. */
-type ReadStatus = (limits: CallOptions) => Promise<unknown>;
+type GetStatus = (limits: CallOptions) => Promise<unknown>;
 
 export class ServerSearch {
   readonly #with: Context;
-  readonly #readStatus: ReadStatus;
+  readonly #readStatus: GetStatus;
   #lastStatusMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, readStatus: ReadStatus) {
+  constructor(context: Context, readStatus: GetStatus) {
     this.#with = context;
     this.#readStatus = readStatus;
   }

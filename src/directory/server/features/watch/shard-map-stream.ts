@@ -24,6 +24,7 @@ export function shardMapService(
   let last: ShardMapFrame | undefined;
   /** Streams that are sent the same object share its encoding (law 22). */
   const mapFrame = (): ShardMapFrame => {
+    // The frame may be kept for long, and patience lasts only seconds.
     const header = { ...headerOf(groups, ROOT_GROUP), patienceMs: undefined };
     if (last?.header.revision !== header.revision) last = { header, map: groups.shardMap.current };
     return last;
