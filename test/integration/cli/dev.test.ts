@@ -62,8 +62,19 @@ test("it says what it does, and when ready where everything is", async () => {
   }
   const endpoints = servers.map(({ grpc }) => grpc).join(",");
   expect(launcher.output()).toContain(` status --endpoints ${endpoints}\n`);
-  expect(launcher.output()).toContain(` s3 serving format=pretty id=${cluster.id}\n`);
   expect(launcher.output()).toContain(`data  ${folder}\n`);
+  // A slow machine may also say that it is waiting.
+  const output = launcher.output().replaceAll(/^cadastre: waiting for server.*\n/gm, "");
+  expect(output).toMatch(/^cadastre: cluster "dev" is ready/);
+  expect(output).not.toMatch(/started server|serving/);
+  await dev(folder, "restart", "3");
+  await launcher.says(` s3 serving format=pretty id=${cluster.id}\n`);
+});
+
+test("a server's warning during the start follows the banner", async () => {
+  const launcher = await startCluster(freshFolder(), [], { env: { STUB_WARNS: "1" } });
+  await launcher.says(" s2 WARN ");
+  expect(launcher.output()).toMatch(/Ctrl-C stops the cluster.*\n\S+ s\d WARN /);
 });
 
 test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
@@ -95,7 +106,14 @@ test("Ctrl-C of a terminal, which all processes get, is one orderly stop", async
 test("a signal while it starts ends it, too", async () => {
   const folder = freshFolder();
   const port = String(await freeClusterPort());
-  const launcher = start(LAUNCHER, ["dev", "--data-dir", folder, "--base-port", port]);
+  const launcher = start(LAUNCHER, [
+    "dev",
+    "--data-dir",
+    folder,
+    "--base-port",
+    port,
+    "--log=json",
+  ]);
   await launcher.says("started server 3");
   launcher.child.kill("SIGINT");
   const { value, ms } = await timed(launcher.ended);
@@ -318,7 +336,7 @@ test("the environment's settings do not reach all servers alike", async () => {
     CADASTRE_ENDPOINTS: "",
     STUB_PRINT_ENV: "1",
   };
-  const launcher = await startCluster(folder, ["--servers", "1"], { env });
+  const launcher = await startCluster(folder, ["--servers", "1", "--log", "json"], { env });
   await launcher.says("env: CADASTRE_ENDPOINTS,CADASTRE_PARENT_IPC\n");
 });
 

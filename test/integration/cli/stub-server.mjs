@@ -34,6 +34,8 @@ if (process.env.STUB_PRINT_ENV !== undefined) {
   process.stdout.write(`s${id} env: ${names.join(",")}\n`);
 }
 
+if (process.env.STUB_WARNS !== undefined) process.stdout.write(`00:00:00.000 s${id} WARN odd\n`);
+
 const portOf = (address) => Number(address.split(":").at(-1));
 for (const address of [config.listen.grpc, config.listen.peer]) {
   createServer().listen(portOf(address), "127.0.0.1");

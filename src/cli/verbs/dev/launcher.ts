@@ -135,7 +135,7 @@ export class Launcher {
       },
     });
     this.#children.set(id, child);
-    voice.say("serverStarted", `started server ${id} (pid ${child.process.pid})`, {
+    voice.note("serverStarted", `started server ${id} (pid ${child.process.pid})`, {
       id,
       pid: child.process.pid,
     });

@@ -123,7 +123,7 @@ async function runCluster(prepared: Prepared): Promise<void> {
   const { options, context, command, signals, folder, voice, marker } = prepared;
   const startedAtMs = performance.now();
   const count = serverCount(marker.servers);
-  voice.say("starting", `starting ${count}, data in ${folder}`, { folder });
+  voice.note("starting", `starting ${count}, data in ${folder}`, { folder });
   const tls = options.tls === undefined ? undefined : await devTls(options.tls, marker.servers);
   const files = writeServerConfigs(folder, marker, options.log, tls, options.allowedHosts);
   const servers = serverAddresses(marker).map((server, index) => {
@@ -158,9 +158,11 @@ async function runCluster(prepared: Prepared): Promise<void> {
       publish();
       sayReady(prepared, launcher, startedAtMs);
     }
+    voice.endStart(early === undefined ? "ready" : "stopped");
     const { signal } = await stopped;
     voice.say("stopping", `stopping (${signal})`, { signal });
   } finally {
+    voice.endStart("failed");
     publish = () => undefined;
     control?.close();
     await launcher.stop();

@@ -2,21 +2,45 @@
 // as the servers' log lines, so that a reader of the output can parse every line.
 import type { TextSink } from "../../context.ts";
 
+type Say = (event: string, words: string, fields?: Readonly<Record<string, unknown>>) => void;
+
 export interface Voice {
   /** One line, or several for people that belong together. */
-  say(event: string, words: string, fields?: Readonly<Record<string, unknown>>): void;
+  readonly say: Say;
+  /** As `say`, for a step that every start takes. */
+  readonly note: Say;
   /** A line of a server, as it is. */
   pass(line: string): void;
+  /**
+   * For people, notes and the servers' lines are held back until this is called, so that the banner
+   * comes first. A start that failed then shows them all, and any other only the warnings.
+   */
+  endStart(outcome: "failed" | "ready" | "stopped"): void;
 }
 
+/** The level follows a line's time and server. */
+const WARNING = /^\S+ \S+ (WARN|ERROR|FATAL) /;
+
 export function createVoice(sink: TextSink, format: "json" | "pretty"): Voice {
-  const pass = (line: string): void => sink.write(`${line}\n`);
-  if (format === "pretty") return { say: (_event, words) => pass(`cadastre: ${words}`), pass };
+  const write = (line: string): void => sink.write(`${line}\n`);
+  if (format === "pretty") return prettyVoice(write);
+  const say: Say = (event, words, fields) => {
+    const time = new Date().toISOString();
+    write(JSON.stringify({ level: "info", time, server: "dev", event, msg: words, ...fields }));
+  };
+  return { say, note: say, pass: write, endStart: () => {} };
+}
+
+function prettyVoice(write: (line: string) => void): Voice {
+  let held: string[] | undefined = [];
+  const pass = (line: string): void => void (held?.push(line) ?? write(line));
   return {
-    say: (event, words, fields) => {
-      const time = new Date().toISOString();
-      pass(JSON.stringify({ level: "info", time, server: "dev", event, msg: words, ...fields }));
-    },
+    say: (_event, words) => write(`cadastre: ${words}`),
+    note: (_event, words) => pass(`cadastre: ${words}`),
     pass,
+    endStart(outcome) {
+      for (const line of held ?? []) if (outcome === "failed" || WARNING.test(line)) write(line);
+      held = undefined;
+    },
   };
 }
