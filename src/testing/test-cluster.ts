@@ -29,7 +29,7 @@ const warnOfUnknown: OptionCheck = optionCheck<TestClusterOptions>("createTestCl
 });
 
 export interface TestClusterOptions {
-  /** A VirtualClock lets a test skip over leases. Default: real time. */
+  /** A VirtualClock lets a test skip over leases, within its `run`. Default: real time. */
   readonly clock?: (Clock & Timers) | undefined;
 }
 

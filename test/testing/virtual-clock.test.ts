@@ -73,3 +73,21 @@ test("a frozen process finds its timers overdue", async () => {
   await clock.advance(0);
   expect(ran).toEqual([500]);
 });
+
+test("run moves time to the end of its work and no further, and passes the outcome on", async () => {
+  const clock = new VirtualClock();
+  const pass = (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve));
+  void pass(50);
+  expect(await clock.run(() => pass(30).then(() => "done"))).toBe("done");
+  expect(clock.nowMs()).toBe(30);
+  const failing = clock.run(() => pass(5).then(() => Promise.reject(new Error("it failed"))));
+  await expect(failing).rejects.toThrow("it failed");
+  expect(clock.nowMs()).toBe(35);
+});
+
+test("run gives up on work that outlasts its limit", async () => {
+  const clock = new VirtualClock();
+  const pass = (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve));
+  await clock.run(() => pass(100), 100);
+  await expect(clock.run(() => pass(101), 100)).rejects.toThrow("after 100 virtual ms");
+});

@@ -12,6 +12,8 @@ import type { Clock, Timers } from "../../directory/replica/ports.ts";
 import { EventHeap } from "./event-heap.ts";
 
 const MACROTASKS_AT_A_TIME_MAX = 64;
+/** Six of the longest leases. */
+const RUN_MS_MAX = 3_600_000;
 
 interface PendingTimer {
   readonly run: () => void;
@@ -90,6 +92,25 @@ export class VirtualClock implements Clock, Timers {
       this.#nowMs = Math.max(this.#nowMs, endMs);
       return false;
     });
+  }
+
+  /**
+   * Advances time until the work has settled, and no further, and returns its result. Nothing else
+   * moves this clock, so wrap every call that waits for a test cluster. Time does not wait for real
+   * sockets or files. It throws if the work is not done after `limitMs` of virtual time.
+   *
+   * @example
+   * const response = await clock.run(() => routes.fetch("apple"));
+   */
+  async run<Value>(work: () => Promise<Value>, limitMs: number = RUN_MS_MAX): Promise<Value> {
+    const result = work();
+    let isOver = false;
+    const end = (): void => void (isOver = true);
+    result.then(end, end);
+    await this.settle();
+    if (!isOver) await this.runUntil(this.#nowMs + limitMs, () => isOver);
+    if (!isOver) throw new Error(`not finished after ${limitMs} virtual ms`);
+    return result;
   }
 
   /** Advances time without running anything, as in a paused process. */

@@ -11,12 +11,8 @@ export function pass(timers: Pick<Timers, "after">, ms: number): Promise<void> {
 }
 
 /** Moves the clock to the event that ends the work, and no further. */
-export async function finish<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
-  const isOver = hasSettled(work);
-  await clock.settle();
-  if (!isOver()) await clock.runUntil(clock.nowMs() + FINISH_WITHIN_MS, isOver);
-  if (!isOver()) throw new Error(`not finished after ${FINISH_WITHIN_MS} virtual ms`);
-  return work;
+export function finish<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
+  return clock.run(() => work, FINISH_WITHIN_MS);
 }
 
 export function hasSettled(work: Promise<unknown>): () => boolean {
