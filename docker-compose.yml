@@ -23,7 +23,7 @@ x-settings: &settings
   CADASTRE_LISTEN_GRPC: 0.0.0.0:7400
   CADASTRE_LISTEN_PEER: 0.0.0.0:7401
   CADASTRE_LISTEN_HTTP: 0.0.0.0:7402
-  # Holds the cluster version during an upgrade (docs/operations.md). Empty: no hold.
+  # Holds the cluster version during an upgrade (docs/operate/back-up-and-upgrade.md). Empty: no hold.
   CADASTRE_MAX_CLUSTER_VERSION: ${CADASTRE_MAX_CLUSTER_VERSION:-}
   CADASTRE_CLUSTER_NAME: demo
   CADASTRE_CLUSTER_SERVERS: |

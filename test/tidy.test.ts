@@ -77,8 +77,8 @@ function read(file: string): string {
   return readFileSync(path.join(root, file), "utf8");
 }
 
-test("imports between folders follow the table in docs/architecture.md", () => {
-  const table = read("docs/architecture.md").split("\n## Layers\n")[1] ?? "";
+test("imports between folders follow the table in docs/internals/architecture.md", () => {
+  const table = read("docs/internals/architecture.md").split("\n## Layers\n")[1] ?? "";
   expect(checkLayers(typed, parseLayerTable(table))).toEqual([]);
 });
 

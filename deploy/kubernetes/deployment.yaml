@@ -1,5 +1,5 @@
 # An HTTP service that is sharded by tenant and scales by itself. `cadastre sidecar` runs it in each
-# pod (docs/deployment.md). It needs the Helm chart with cluster-values.yaml in the namespace prod.
+# pod (docs/operate/deploy.md). It needs the Helm chart with cluster-values.yaml in the namespace prod.
 # Replace the two images and the service's command. Create the keyspace and one certificate first:
 #
 #   cadastre keyspace create tenants --kind hash --data shared --placement auto

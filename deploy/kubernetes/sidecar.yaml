@@ -1,6 +1,6 @@
 # An HTTP service that is sharded by tenant, with `cadastre sidecar` in a container of its own and a
 # certificate for each pod. The sidecar cannot restart the service here, so a service with a cache
-# needs hooks. deployment.yaml has neither limit (docs/deployment.md).
+# needs hooks. deployment.yaml has neither limit (docs/operate/deploy.md).
 # It needs Kubernetes 1.29 or later, and the cluster of the Helm chart in the namespace prod.
 # Replace the two images, and create the keyspace and a certificate for each pod first:
 #

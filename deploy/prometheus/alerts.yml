@@ -1,5 +1,5 @@
 # Alert rules for one Cadastre cluster, scraped as the jobs `cadastre` and `cadastre-router`.
-# docs/runbook.md has an entry for each. The thresholds are starting points.
+# docs/operate/runbook.md has an entry for each. The thresholds are starting points.
 groups:
   - name: cadastre-servers
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          runbook: docs/runbook.md#cadastreprocessdown
+          runbook: docs/operate/runbook.md#cadastreprocessdown
       - alert: CadastreNoTargets
         # A target that service discovery drops has no `up` series, so it is never "down".
         expr: absent(up{job="cadastre"})
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus has no server to scrape, so the other alerts cannot fire."
-          runbook: docs/runbook.md#cadastrenotargets
+          runbook: docs/operate/runbook.md#cadastrenotargets
       - alert: CadastreServersNotScraped
         # A removed or cut-off server has an old list of members, so the newest replica counts.
         expr: >-
@@ -28,14 +28,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} servers of the cluster are not among Prometheus's targets."
-          runbook: docs/runbook.md#cadastreserversnotscraped
+          runbook: docs/operate/runbook.md#cadastreserversnotscraped
       - alert: CadastreRoutersVanished
         expr: group by (job) (max_over_time(up{job="cadastre-router"}[1d])) unless on (job) up
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "All routers have vanished from Prometheus's targets."
-          runbook: docs/runbook.md#cadastreroutersvanished
+          runbook: docs/operate/runbook.md#cadastreroutersvanished
       - alert: CadastreQuorumLost
         # A placed shard loses its quorum with fewer servers. Then every server that is left says so.
         expr: >-
@@ -46,35 +46,35 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Half or more of the servers{{ with $labels.subject }} of group {{ . }}{{ end }} do not answer."
-          runbook: docs/runbook.md#cadastrequorumlost
+          runbook: docs/operate/runbook.md#cadastrequorumlost
       - alert: CadastreNoLeader
         expr: cadastre_has_leader == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader of group {{ $labels.group }}."
-          runbook: docs/runbook.md#cadastrenoleader
+          runbook: docs/operate/runbook.md#cadastrenoleader
       - alert: CadastreServerInactive
         expr: up{job="cadastre"} == 1 unless on (job, instance) cadastre_has_leader
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} runs, but holds no replica."
-          runbook: docs/runbook.md#cadastreserverinactive
+          runbook: docs/operate/runbook.md#cadastreserverinactive
       - alert: CadastreFrequentElections
         expr: max by (job, group) (increase(cadastre_leader_changes_total[15m])) > 5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} keeps changing its leader."
-          runbook: docs/runbook.md#cadastrefrequentelections
+          runbook: docs/operate/runbook.md#cadastrefrequentelections
       - alert: CadastreSlowDisk
         expr: histogram_quantile(0.99, rate(cadastre_log_sync_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Synced writes on {{ $labels.instance }} take over 100 ms."
-          runbook: docs/runbook.md#cadastreslowdisk
+          runbook: docs/operate/runbook.md#cadastreslowdisk
       - alert: CadastreCallsFailing
         expr: >-
           sum by (job, instance) (rate(cadastre_rpcs_total{result=~"OVERLOADED|UNCERTAIN|INTERNAL"}[5m]))
@@ -83,14 +83,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails over 5% of its calls."
-          runbook: docs/runbook.md#cadastrecallsfailing
+          runbook: docs/operate/runbook.md#cadastrecallsfailing
       - alert: CadastreRouterStale
         expr: cadastre_router_staleness_seconds > 10
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Router {{ $labels.instance }} answers from an old map."
-          runbook: docs/runbook.md#cadastrerouterstale
+          runbook: docs/operate/runbook.md#cadastrerouterstale
   - name: cadastre-ownership
     rules:
       - alert: CadastreRangesUnowned
@@ -101,14 +101,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} ranges of {{ $labels.keyspace }} have no owner."
-          runbook: docs/runbook.md#cadastrerangesunowned
+          runbook: docs/operate/runbook.md#cadastrerangesunowned
       - alert: CadastreLeasesExpiring
         expr: max by (job, group) (increase(cadastre_lease_expiries_total[10m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Storage nodes keep losing their leases."
-          runbook: docs/runbook.md#cadastreleasesexpiring
+          runbook: docs/operate/runbook.md#cadastreleasesexpiring
   - name: cadastre-security
     rules:
       - alert: CadastreCertificateExpiring
@@ -117,21 +117,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days."
-          runbook: docs/runbook.md#cadastrecertificateexpiring
+          runbook: docs/operate/runbook.md#cadastrecertificateexpiring
       - alert: CadastreCredentialFilesBroken
         expr: cadastre_credential_files_ok == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot reload a credential file, and would not start again."
-          runbook: docs/runbook.md#cadastrecredentialfilesbroken
+          runbook: docs/operate/runbook.md#cadastrecredentialfilesbroken
       - alert: CadastreCallsDenied
         expr: sum by (job, cause) (rate(cadastre_denials_total[5m])) > 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Calls keep being denied ({{ $labels.cause }})."
-          runbook: docs/runbook.md#cadastrecallsdenied
+          runbook: docs/operate/runbook.md#cadastrecallsdenied
   - name: cadastre-data
     rules:
       - alert: CadastreBackupStale
@@ -142,20 +142,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No scheduled backup has succeeded for two intervals."
-          runbook: docs/runbook.md#cadastrebackupstale
+          runbook: docs/operate/runbook.md#cadastrebackupstale
       - alert: CadastreStateMismatch
         expr: cadastre_digest_checks_total{result="mismatch"} > 0
         labels: {severity: critical}
         annotations:
           summary: "The state of group {{ $labels.group }} on {{ $labels.instance }} differs from the other replicas."
-          runbook: docs/runbook.md#cadastrestatemismatch
+          runbook: docs/operate/runbook.md#cadastrestatemismatch
       - alert: CadastreRestoreBlocked
         expr: max by (job) (cadastre_restore_blocked{reason="generation"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "A storage node remembers epochs above the restored generation, so nothing is granted."
-          runbook: docs/runbook.md#cadastrerestoreblocked
+          runbook: docs/operate/runbook.md#cadastrerestoreblocked
   # Every server lists the problems of the whole cluster, so these rules take the maximum.
   - name: cadastre-problems
     rules:
@@ -168,116 +168,116 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.subject }} is out of service or far behind."
-          runbook: docs/runbook.md#cadastreserverimpaired
+          runbook: docs/operate/runbook.md#cadastreserverimpaired
       - alert: CadastreDiskHung
         expr: max by (job, subject) (cadastre_problems{kind="diskHung"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The disk of server {{ $labels.subject }} hangs."
-          runbook: docs/runbook.md#cadastrediskhung
+          runbook: docs/operate/runbook.md#cadastrediskhung
       - alert: CadastreServerSlow
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"diskSlow|serverStalls"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.subject }} is much slower than its peers ({{ $labels.kind }})."
-          runbook: docs/runbook.md#cadastreserverslow
+          runbook: docs/operate/runbook.md#cadastreserverslow
       - alert: CadastreLinkImpaired
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"linkCut|linkSlow"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.subject }} has a bad link to a peer ({{ $labels.kind }})."
-          runbook: docs/runbook.md#cadastrelinkimpaired
+          runbook: docs/operate/runbook.md#cadastrelinkimpaired
       - alert: CadastreClusterSlow
         expr: max by (job, subject) (cadastre_problems{kind="clusterSlow"})
         for: 15m
         labels: {severity: info}
         annotations:
           summary: "The {{ $labels.subject }} of all servers are slow."
-          runbook: docs/runbook.md#cadastreclusterslow
+          runbook: docs/operate/runbook.md#cadastreclusterslow
       - alert: CadastreShardSilent
         expr: max by (job, subject) (cadastre_problems{kind="shardSilent"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.subject }} does not answer."
-          runbook: docs/runbook.md#cadastreshardsilent
+          runbook: docs/operate/runbook.md#cadastreshardsilent
       - alert: CadastreNodeSilent
         expr: max by (job, subject) (cadastre_problems{kind="nodeSilent"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Storage node {{ $labels.subject }} has stopped renewing its leases."
-          runbook: docs/runbook.md#cadastrenodesilent
+          runbook: docs/operate/runbook.md#cadastrenodesilent
       - alert: CadastreNodeDown
         expr: max by (job, subject) (cadastre_problems{kind="nodeDown"})
         for: 10m
         labels: {severity: info}
         annotations:
           summary: "Storage node {{ $labels.subject }} is down."
-          runbook: docs/runbook.md#cadastrenodedown
+          runbook: docs/operate/runbook.md#cadastrenodedown
       - alert: CadastreNodeUnready
         expr: max by (job, subject) (cadastre_problems{kind="nodeUnready"})
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Storage node {{ $labels.subject }} cannot serve its ranges."
-          runbook: docs/runbook.md#cadastrenodeunready
+          runbook: docs/operate/runbook.md#cadastrenodeunready
       - alert: CadastreNodesCrashing
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"releaseSuspect|rangeSuspect|nodeCrashing"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Storage nodes keep crashing, and the suspect is {{ $labels.subject }}."
-          runbook: docs/runbook.md#cadastrenodescrashing
+          runbook: docs/operate/runbook.md#cadastrenodescrashing
       - alert: CadastreKeyRulesDiffer
         expr: max by (job, subject) (cadastre_problems{kind="keyRulesDiffer"})
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The processes of keyspace {{ $labels.subject }} read keys by different rules."
-          runbook: docs/runbook.md#cadastrekeyrulesdiffer
+          runbook: docs/operate/runbook.md#cadastrekeyrulesdiffer
       - alert: CadastreNodeUnreachable
         expr: max by (job, subject) (cadastre_problems{kind="nodeUnreachable"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Clients cannot reach storage node {{ $labels.subject }}."
-          runbook: docs/runbook.md#cadastrenodeunreachable
+          runbook: docs/operate/runbook.md#cadastrenodeunreachable
       - alert: CadastreStoreFails
         expr: max by (job, subject) (cadastre_problems{kind="storeFails"})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The store of {{ $labels.subject }} fails, or the node is slow."
-          runbook: docs/runbook.md#cadastrestorefails
+          runbook: docs/operate/runbook.md#cadastrestorefails
       - alert: CadastreCopiesMissing
         expr: max by (job, subject) (cadastre_problems{kind="copiesMissing"})
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} copies of {{ $labels.subject }} are missing."
-          runbook: docs/runbook.md#cadastrecopiesmissing
+          runbook: docs/operate/runbook.md#cadastrecopiesmissing
       - alert: CadastreWritesRefused
         expr: max by (job, subject) (cadastre_problems{kind="writesRefused"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} ranges of {{ $labels.subject }} refuse writes."
-          runbook: docs/runbook.md#cadastrewritesrefused
+          runbook: docs/operate/runbook.md#cadastrewritesrefused
       - alert: CadastreMoveStuck
         expr: max by (job, subject) (cadastre_problems{kind="moveStuck"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Moves in {{ $labels.subject }} are stuck."
-          runbook: docs/runbook.md#cadastremovestuck
+          runbook: docs/operate/runbook.md#cadastremovestuck
       - alert: CadastreRestoreWaits
         expr: max by (job, subject) (cadastre_problems{kind="restoreWaits"})
         for: 15m
         labels: {severity: critical}
         annotations:
           summary: "Grants still wait after a restore ({{ $labels.subject }})."
-          runbook: docs/runbook.md#cadastrerestorewaits
+          runbook: docs/operate/runbook.md#cadastrerestorewaits

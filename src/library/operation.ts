@@ -1,5 +1,5 @@
 /**
- * What an operation id belongs to besides its key: a route and a caller (docs/operation-ids.md).
+ * What an operation id belongs to besides its key: a route and a caller (docs/reference/nodes.md).
  */
 
 import { hash } from "node:crypto";

@@ -159,7 +159,7 @@ export const USAGE: string = [
   `--timeout N     seconds after which a scenario counts as failed (${TIMEOUT_S})`,
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
   "--profile DIR   CPU profiles of servers and nodes in the last round, which they slow down",
-  "--page FILE     runs nothing: writes a run's JSON to docs/performance.md and the README",
+  "--page FILE     runs nothing: writes a run's JSON to the performance page and the README",
   "--short         everything for a moment, to see that it works",
 ].join("\n");
 

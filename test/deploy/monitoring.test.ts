@@ -4,7 +4,7 @@ import { PROBLEM_KINDS } from "../../src/directory/verdict/problems.ts";
 import { alertRules, dashboardQueries, readRepositoryFile } from "./monitoring.ts";
 
 test("every metric of an alert or a panel is in the generated list of metrics", () => {
-  const listed = readRepositoryFile("docs/metrics.md");
+  const listed = readRepositoryFile("docs/reference/metrics.md");
   const queries = [...alertRules().map(({ expr }) => expr), ...dashboardQueries()];
   const names = new Set(
     queries
@@ -17,13 +17,22 @@ test("every metric of an alert or a panel is in the generated list of metrics", 
 });
 
 test("the runbook has one entry for each alert, and each alert links to its own", () => {
-  const entries = readRepositoryFile("docs/runbook.md").match(/(?<=^### ).*/gm);
+  const entries = readRepositoryFile("docs/operate/runbook.md").match(/(?<=^### ).*/gm);
   expect(entries).toEqual(alertRules().map(({ alert }) => alert));
   for (const { alert, annotations } of alertRules()) {
-    expect(annotations.runbook).toBe(`docs/runbook.md#${alert.toLowerCase()}`);
+    expect(annotations.runbook).toBe(`docs/operate/runbook.md#${alert.toLowerCase()}`);
+  }
+});
+
+test("the links of released alerts lead to their entries", () => {
+  const former = readRepositoryFile("docs/runbook.md");
+  for (const { alert } of alertRules()) {
+    expect(former).toContain(
+      `### ${alert}\n\n[Open the entry.](operate/runbook.md#${alert.toLowerCase()})`,
+    );
   }
 });
 
 test.each(PROBLEM_KINDS)("the runbook lists the problem %s", (kind) => {
-  expect(readRepositoryFile("docs/runbook.md")).toContain(`\`${kind}\``);
+  expect(readRepositoryFile("docs/operate/runbook.md")).toContain(`\`${kind}\``);
 });

@@ -24,7 +24,7 @@ const files = everyFile
   .filter((file) => /\.(md|proto|tsx?|mjs|cjs|txt)$/.test(file))
   .filter((file) => !/^test\/(fixtures|docs)\/|\/generated\//.test(file));
 const pages = files.filter((file) => file.endsWith(".md"));
-const decisions = pages.filter((page) => /^docs\/decisions\/\d/.test(page));
+const decisions = pages.filter((page) => /^docs\/internals\/decisions\/\d/.test(page));
 
 function resolved(page: string, target: string): string {
   const [file = ""] = target.split("#");
@@ -48,10 +48,12 @@ test("every link leads to a file, and to a heading of it if it names one", () =>
 });
 
 test("the README lists every page, and the index every decision record", () => {
-  const listed = ["README.md", "docs/decisions/README.md"].flatMap((page) =>
+  const listed = ["README.md", "docs/internals/decisions/README.md"].flatMap((page) =>
     linkTargets(read(page)).map((target) => resolved(page, target)),
   );
-  expect(pages.filter((page) => page.startsWith("docs/") && !listed.includes(page))).toEqual([]);
+  const unlisted = pages.filter((page) => page.startsWith("docs/") && !listed.includes(page));
+  // It only leads the links of released alerts to the runbook.
+  expect(unlisted).toEqual(["docs/runbook.md"]);
 });
 
 /** Other projects' specifications, package imports, and files that a reader or a test makes. */
@@ -79,8 +81,12 @@ const specs = read("src/directory/raft/SPEC.md") + read("src/directory/machine/S
 const invariants = (prefix: string) => specs.match(new RegExp(`(?<=^- \\*\\*${prefix})\\d+`, "gm"));
 
 test.each([
-  ["law", "[Ll]aws? ", read("docs/guarantees.md").match(/(?<=^### Law )\d+$/gm)],
-  ["property", "[Pp]ropert(?:y|ies) ", read("docs/testing.md").match(/(?<=^\| )\d+(?= \|)/gm)],
+  ["law", "[Ll]aws? ", read("docs/internals/laws.md").match(/(?<=^### Law )\d+$/gm)],
+  [
+    "property",
+    "[Pp]ropert(?:y|ies) ",
+    read("docs/internals/testing.md").match(/(?<=^\| )\d+(?= \|)/gm),
+  ],
   ["decision", "[Dd]ecisions?[ /]", decisions.map((page) => path.basename(page).slice(0, 4))],
   ["invariant R", "R", invariants("R")],
   ["invariant MR", "MR", invariants("MR")],
@@ -104,7 +110,9 @@ test.each(GENERATED_PAGES)("%s is as the code has it (if not: npm run fix)", (pa
 test("the pages use only commands, options, scripts and metrics that exist", () => {
   const program = commandTree();
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
-  const metrics = new Set(read("docs/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm));
+  const metrics = new Set(
+    read("docs/reference/metrics.md").match(/(?<=^\| `)cadastre_\w+(?=` \| [cgh])/gm),
+  );
   // The claims of a bearer token have the same prefix as metrics.
   const tokens = read("src/directory/server/transport/auth/claims.ts");
   const unknown = findings(pages, (text) => [
@@ -117,16 +125,17 @@ test("the pages use only commands, options, scripts and metrics that exist", () 
   expect(unknown).toEqual([]);
 });
 
-test("the configuration of a joining server loads", () => {
-  const block = codeBlocks(read("docs/operations.md")).find(({ body }) => body.includes("join:"));
-  const file = { name: "example", text: block?.body ?? "" };
-  expect(loadConfig({ file, env: {}, flags: {} })).toMatchObject({
-    value: { config: { server: { id: 4 }, cluster: { join: true } } },
-  });
+test("the configurations of a first and of a joining server load", () => {
+  const blocks = codeBlocks(read("docs/operate/deploy.md")).filter(({ info }) => info === "yaml");
+  const configs = blocks.map(({ body }) => ({ name: "example", text: body }));
+  expect(configs.map((file) => loadConfig({ file, env: {}, flags: {} }))).toMatchObject([
+    { value: { config: { server: { id: 1 }, cluster: { join: false } } } },
+    { value: { config: { server: { id: 4 }, cluster: { join: true } } } },
+  ]);
 });
 
 test("the example of buckets prints what its comments say", () => {
-  const body = codeBlocks(read("docs/choosing-keys.md"))[0]?.body ?? "";
+  const body = codeBlocks(read("docs/reference/keys.md"))[0]?.body ?? "";
   const program = body.replace("cadastre/keys", "./src/common/keys/index.ts");
   const args = ["--import", "./test/typescript.mjs", "--input-type=module", "--eval", program];
   const env = { ...process.env, FORCE_COLOR: "0" };

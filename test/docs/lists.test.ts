@@ -26,7 +26,9 @@ function firstColumn(page: string, head: string): Set<string> {
 
 test("the upgrade table has every cluster version", () => {
   const versions = Array.from({ length: SUPPORTED_VERSION }, (_, at) => String(at + 1));
-  expect(firstColumn("docs/operations.md", "Cluster version")).toEqual(new Set(versions));
+  expect(firstColumn("docs/operate/back-up-and-upgrade.md", "Cluster version")).toEqual(
+    new Set(versions),
+  );
 });
 
 test("every reason for which a server is inactive has a remedy", () => {
@@ -35,14 +37,16 @@ test("every reason for which a server is inactive has a remedy", () => {
     .map(read)
     .filter((text) => /\bAbstention\b/.test(text))
     .flatMap((text) => text.match(/(?<=reason: ")\w+(?=",\s+details)/g) ?? []);
-  expect(firstColumn("docs/operations.md", "Reason")).toEqual(new Set([...quarantines, ...others]));
+  expect(firstColumn("docs/operate/runbook.md", "Reason")).toEqual(
+    new Set([...quarantines, ...others]),
+  );
 });
 
 test("the library reference says whom each entry point is for", () => {
   const { exports } = JSON.parse(read("package.json")) as { exports: object };
   const entries = Object.keys(exports).filter((entry) => entry !== "./package.json");
   const names = entries.map((entry) => entry.replace(".", "cadastre"));
-  expect(firstColumn("docs/api.md", "Entry point")).toEqual(new Set(names));
+  expect(firstColumn("docs/reference/api.md", "Entry point")).toEqual(new Set(names));
 });
 
 test("every export of cadastre, and each of its methods, has TSDoc for the reference", () => {
@@ -55,11 +59,11 @@ test("every export of cadastre, and each of its methods, has TSDoc for the refer
 
 test("the testing page names every Debian package that CI installs", () => {
   const packages = /python3-grpcio( [a-z][\w-]+)+/.exec(read(".ci/run"))?.[0];
-  expect(read("docs/testing.md")).toContain(`\`${packages}\``);
+  expect(read("docs/internals/testing.md")).toContain(`\`${packages}\``);
 });
 
 test("the guarantees call a law partly built exactly if it says what is not built", () => {
-  const [opening = "", ...laws] = read("docs/guarantees.md").split(/^### Law /m);
+  const [opening = "", ...laws] = read("docs/internals/laws.md").split(/^### Law /m);
   const partial = laws
     .filter((law) => law.includes("*Not built:*"))
     .map((law) => /\d+/.exec(law)?.[0]);
@@ -69,11 +73,13 @@ test("the guarantees call a law partly built exactly if it says what is not buil
 test("the index of decisions agrees with the records on what has been replaced", () => {
   const statusOf = (text = ""): string | undefined =>
     /(Partly replaced|Replaced|Superseded) by \D{0,10}(\d{4})/.exec(text)?.slice(1).join(" by ");
-  const rows = read("docs/decisions/README.md").split("\n");
-  const records = readdirSync(new URL("docs/decisions/", ROOT)).filter((file) => /^\d/.test(file));
+  const rows = read("docs/internals/decisions/README.md").split("\n");
+  const records = readdirSync(new URL("docs/internals/decisions/", ROOT)).filter((file) =>
+    /^\d/.test(file),
+  );
   const differing = records.filter(
     (file) =>
-      statusOf(read(`docs/decisions/${file}`)) !==
+      statusOf(read(`docs/internals/decisions/${file}`)) !==
       statusOf(rows.find((row) => row.includes(`(${file}) |`))),
   );
   expect(differing).toEqual([]);

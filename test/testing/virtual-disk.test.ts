@@ -63,7 +63,7 @@ describeLogStore("the log store on a simulated disk", async (replicas) => {
   };
 });
 
-// ---- What docs/testing.md says of LevelDB, on the bare disk
+// ---- What docs/internals/testing.md says of LevelDB, on the bare disk
 
 interface Bench {
   readonly clock: VirtualClock;

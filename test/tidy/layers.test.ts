@@ -57,7 +57,7 @@ describe("what the table does not allow is found", () => {
     ["src/server/a.ts", 'import { x } from "../client/b.ts";', "server may not import"],
     ["src/raft/a.ts", 'import { x } from "../../test/raft/b.ts";', "outside src"],
     ["src/raft/a.ts", 'import { x } from "../base/b.js";', "must end in .ts"],
-    ["src/extra/a.ts", "", "no row in docs/architecture.md"],
+    ["src/extra/a.ts", "", "no row in docs/internals/architecture.md"],
   ])("%s: %s", (filePath, text, expected) => {
     expect(findings(filePath, text)).toEqual([expect.stringContaining(expected)]);
   });

@@ -1,5 +1,5 @@
-// The dependency direction between the folders of src, read from the table in docs/architecture.md
-// and held against every import line.
+// The dependency direction between the folders of src, read from the table in
+// docs/internals/architecture.md and held against every import line.
 import type { ImportLine, Source } from "./source.ts";
 
 type Allowed = { readonly name: string; readonly typesOnly: boolean };
@@ -39,7 +39,8 @@ function namesIn(cell: string): Allowed[] {
 export function checkLayers(sources: readonly Source[], rows: readonly LayerRow[]): string[] {
   return sources.flatMap((source) => {
     const row = rowOf(rows, source.path);
-    if (row === undefined) return [`${source.path}: its folder has no row in docs/architecture.md`];
+    if (row === undefined)
+      return [`${source.path}: its folder has no row in docs/internals/architecture.md`];
     return source.imports.flatMap((line) => {
       const objection =
         line.target === undefined

@@ -4,8 +4,8 @@ import { there } from "../there.ts";
 import type { Size, Sizes } from "./heap.ts";
 
 /**
- * What grows for longer than a short run lasts, up to a limit that docs/limits.md states and that
- * no option lowers. Everything below these holders is exempt.
+ * What grows for longer than a short run lasts, up to a limit that docs/reference/limits.md states
+ * and that no option lowers. Everything below these holders is exempt.
  */
 export const LIMITED: Readonly<Record<string, string>> = {
   "ShardState.ledger": "8 MiB of history",

@@ -1,5 +1,5 @@
-// Runs the churn and fails if anything keeps growing (docs/testing.md). It is a process of its own,
-// because it measures the whole heap.
+// Runs the churn and fails if anything keeps growing (docs/internals/testing.md). It is a process
+// of its own, because it measures the whole heap.
 //
 //   node --import ./test/typescript.mjs test/week/main.ts [--hours H] [--round-seconds S]
 import { parseArgs } from "node:util";

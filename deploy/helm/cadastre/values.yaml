@@ -16,7 +16,7 @@ serverIds: {}
 # 32 hex digits. Default: derived from the namespace and the release name.
 clusterId: ""
 clusterDomain: cluster.local
-# Holds the cluster version, so that an upgrade can be rolled back (docs/operations.md).
+# Holds the cluster version, so that an upgrade can be rolled back (docs/operate/back-up-and-upgrade.md).
 maxClusterVersion: null
 
 tls:
@@ -25,9 +25,9 @@ tls:
   # Servers pick up changes to it without a restart.
   secretName: ""
 
-# Further settings, as in docs/configuration.md. The Secret is mounted at /etc/cadastre/tls:
+# Further settings, as in docs/reference/configuration.md. The Secret is mounted at /etc/cadastre/tls:
 #   auth: {keySet: /etc/cadastre/tls/jwks.json, revoked: /etc/cadastre/tls/revoked}
-# Add auth.subjects to give roles to service accounts, and http.allowedHosts (docs/security.md).
+# Add auth.subjects to give roles to service accounts, and http.allowedHosts (docs/operate/secure.md).
 config: {}
 
 storage:

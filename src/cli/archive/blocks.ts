@@ -1,6 +1,6 @@
 /**
- * The files of an export (docs/backup.md): blocks of entries in key order. Each block has a
- * checksum of its own, so no entry is used unchecked, even if the file changes after its
+ * The files of an export (docs/reference/recovery.md): blocks of entries in key order. Each block
+ * has a checksum of its own, so no entry is used unchecked, even if the file changes after its
  * verification.
  */
 

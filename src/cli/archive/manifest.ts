@@ -1,6 +1,6 @@
 /**
- * The manifest of an export (docs/backup.md). It is written last, so a folder that has one is
- * complete. Its first line is a SHA-256 of the rest, which is JSON.
+ * The manifest of an export (docs/reference/recovery.md). It is written last, so a folder that has
+ * one is complete. Its first line is a SHA-256 of the rest, which is JSON.
  */
 
 import { createHash } from "node:crypto";

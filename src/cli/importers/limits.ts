@@ -1,6 +1,7 @@
 /**
- * The limits of an import (docs/importing.md). Readers check them while the text streams in and
- * stop at the first one that is exceeded, so a map's size in memory is bounded whatever the input.
+ * The limits of an import (docs/reference/importing.md). Readers check them while the text streams
+ * in and stop at the first one that is exceeded, so a map's size in memory is bounded whatever the
+ * input.
  */
 
 import {

@@ -1,6 +1,6 @@
 /**
  * The one table of a storage node's operations, running and recent (law 42, and
- * docs/operation-ids.md). It decides what becomes of a repeat:
+ * docs/reference/nodes.md). It decides what becomes of a repeat:
  *
  *   - for a handler, the repeat shares the result of the first attempt;
  *   - behind a proxy, which keeps no responses, it passes or is turned away;

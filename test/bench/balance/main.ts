@@ -1,5 +1,5 @@
-// Prints the results of all workloads and traces, and writes the plot of docs/balancing.md to the
-// path given as the argument.
+// Prints the results of all workloads and traces, and writes the plot of
+// docs/reference/performance.md to the path given as the argument.
 import { writeFileSync } from "node:fs";
 import { plot } from "./plot.ts";
 import { compare, settledLevel, traces, workloads } from "./workloads.ts";

@@ -1,6 +1,6 @@
 /**
- * The chart of docs/performance.md: a bar for each comparison, on a logarithmic scale. It paints
- * its own background, so that it is legible even if the page's theme is not the system's.
+ * The chart of docs/reference/performance.md: a bar for each comparison, on a logarithmic scale. It
+ * paints its own background, so that it is legible even if the page's theme is not the system's.
  */
 
 import { type Comparison, comparisonText, labelOf } from "./comparison.ts";

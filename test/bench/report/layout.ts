@@ -1,4 +1,6 @@
-/** The layout of docs/performance.md: its headline rows, and the topics of all other rows. */
+/**
+ * The layout of docs/reference/performance.md: its headline rows, and the topics of all other rows.
+ */
 
 /** A row's name, a label for the chart and the README, and what a reader must know beside it. */
 type Headline = readonly [name: string, label: string, detail: string];

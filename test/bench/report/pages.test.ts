@@ -7,6 +7,7 @@ import { SCENARIOS } from "../options.ts";
 import { ALIASES, HEADLINES, README_ROWS } from "./layout.ts";
 import { CHART, PAGE, pagesOf, README } from "./pages.ts";
 import { type JsonRow, type Outcome, overRounds, rowsToJson } from "./results.ts";
+import { toReport } from "./tables.ts";
 
 const HEADS = SCENARIOS.flatMap(({ rows }) => rows);
 const read = (file: string) => readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
@@ -50,13 +51,20 @@ test.each([
   expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROWS.length);
 });
 
-test("losses and failures are listed, and a later run replaces a row", () => {
+test("failures are listed, and a later run replaces a row", () => {
   const first = runWith({ "grants-batch": 50, "grant-1": null, "grants-256": null });
   const second = runWith().filter(({ name }) => name === "grants-256");
   const page = write([...first.filter(({ value }) => value !== 100), ...second])[PAGE];
-  expect(page).toContain("1 of 3 floors hold.\nThese do not: `grants-batch`.");
   expect(page).toContain("These could not be measured: `grant-1`.");
   expect(page).not.toContain("it broke");
+});
+
+test("floors and aims are in a run's report, and not on the page", () => {
+  const rows = runWith({ "grants-batch": 50, "grant-1": null, "grants-256": 101 });
+  const report = toReport(rows.filter(({ value }) => value !== 100));
+  expect(report).toContain("1 of 3 floors hold.\nThese do not: `grants-batch`.");
+  expect(report).toContain("| Floor | Aim | Verdict |");
+  expect(write(rows)[PAGE]).not.toMatch(/(?<!-)\b(floor|aim)s?\b/i);
 });
 
 test("the headings and the text around the results outlast a run without rows", () => {

@@ -1,6 +1,6 @@
 /**
- * What `--page` writes from the rows of a run: the results in docs/performance.md, its chart, and
- * the README's table. Notes stay out, because that of a failure can hold any text.
+ * What `--page` writes from the rows of a run: the results in docs/reference/performance.md, its
+ * chart, and the README's table. Notes stay out, because that of a failure can hold any text.
  */
 
 import type { Scenario } from "../bench.ts";
@@ -8,10 +8,10 @@ import { chartOf } from "./chart.ts";
 import { comparisonOf, comparisonsOf, comparisonText, labelOf } from "./comparison.ts";
 import { ALIASES, HEADLINES, README_ROWS, TOPICS } from "./layout.ts";
 import type { JsonRow } from "./results.ts";
-import { cellsOf, COLUMNS, resultTable, runLines, short, table } from "./tables.ts";
+import { cellsOf, COLUMNS, listed, runLines, short, table } from "./tables.ts";
 
-export const PAGE = "docs/performance.md";
-export const CHART = "docs/performance.svg";
+export const PAGE = "docs/reference/performance.md";
+export const CHART = "docs/reference/performance.svg";
 export const README = "README.md";
 
 const RESULTS = /(?<=<!-- begin results.* -->\n)[^]*(?=<!-- end results -->)/;
@@ -20,7 +20,6 @@ const OTHER_TOPIC = "Other";
 const HOW_TO_READ = [
   "Figures are medians over the rounds, with the lowest and the highest in brackets. The ratio is",
   "Cadastre's figure divided by the peer's, so for times and sizes a small ratio is good.",
-  '"No worse than peer" holds if our median is no worse than the worst round of the peer.',
 ];
 
 type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;
@@ -65,15 +64,9 @@ function headlineTable(rows: ReadonlyMap<string, JsonRow>): string[] {
 }
 
 function summary(rows: readonly JsonRow[]): string[] {
-  const listed = (words: string, some: readonly JsonRow[]): string[] =>
-    some.length === 0 ? [] : [`${words}: ${some.map(({ name }) => `\`${name}\``).join(", ")}.`];
   const failed = rows.filter(({ value }) => value === null);
-  const [held, lost] = [rows.filter(({ ok }) => ok), rows.filter(({ ok }) => ok === false)];
-  const count = held.length + lost.length + failed.filter(({ budget }) => budget !== null).length;
   const worst = comparisonsOf(rows).slice(-1);
   return [
-    `On this page, ${held.length} of ${count} floors hold.`,
-    ...listed("These do not", lost),
     ...listed("These could not be measured", failed),
     ...worst.map((one) => `The worst comparison is \`${one.row.name}\`: ${comparisonText(one)}.`),
   ];
@@ -90,7 +83,7 @@ function topicBlocks(rows: readonly JsonRow[], scenarios: readonly Scenario[]): 
     const some = rows.filter((row) => topicOf(row) === topic);
     return [
       [`### ${topic}`],
-      some.length === 0 ? ["This run has no rows here."] : resultTable(some),
+      some.length === 0 ? ["This run has no rows here."] : table(COLUMNS, some.map(cellsOf)),
     ];
   });
 }

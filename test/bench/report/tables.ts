@@ -1,26 +1,26 @@
 /**
  * Benchmark results as Markdown: the report that a run prints, and the tables of
- * docs/performance.md. Both are made from the JSON rows alone.
+ * docs/reference/performance.md. Both are made from the JSON rows alone.
  */
 
 import type { JsonRow } from "./results.ts";
 
-export const COLUMNS: readonly string[] = [
-  "Row",
-  "What",
-  "Cadastre",
-  "Peer",
-  "Ratio",
-  "Floor",
-  "Aim",
-  "Verdict",
-];
+/** The page has only these. A run's own report adds the floors and the aims. */
+export const COLUMNS: readonly string[] = ["Row", "What", "Cadastre", "Peer", "Ratio"];
 
 /** Everything that a run has found. */
 export function toReport(rows: readonly JsonRow[]): string {
   const notes = rows.filter(({ note }) => note !== "");
+  const lines = rows.map((row) => [
+    ...cellsOf(row),
+    row.budget ?? "",
+    row.aim ?? "",
+    verdictOf(row),
+  ]);
   return [
-    ...resultTable(rows),
+    ...table([...COLUMNS, "Floor", "Aim", "Verdict"], lines),
+    "",
+    ...floorLines(rows),
     "",
     ...notes.map(({ name, note }) => `- \`${name}\`: ${note}`),
     "",
@@ -29,16 +29,24 @@ export function toReport(rows: readonly JsonRow[]): string {
   ].join("\n");
 }
 
+function floorLines(rows: readonly JsonRow[]): string[] {
+  const judged = rows.filter(({ budget }) => budget !== null);
+  const held = judged.filter(({ ok }) => ok);
+  const lost = judged.filter(({ ok }) => ok === false);
+  return [`${held.length} of ${judged.length} floors hold.`, ...listed("These do not", lost)];
+}
+
+export function listed(words: string, rows: readonly JsonRow[]): string[] {
+  const names = rows.map(({ name }) => `\`${name}\``);
+  return rows.length === 0 ? [] : [`${words}: ${names.join(", ")}.`];
+}
+
 /** Rows that are not from the first run are named. */
 export function runLines(rows: readonly JsonRow[]): string[] {
   return [...new Set(rows.map(({ run }) => run))].map((run, at) => {
     const names = rows.filter((row) => row.run === run).map(({ name }) => `\`${name}\``);
     return at === 0 ? `Measured on ${run}.` : `- ${names.join(", ")}: measured on ${run}.`;
   });
-}
-
-export function resultTable(rows: readonly JsonRow[]): string[] {
-  return table(COLUMNS, rows.map(cellsOf));
 }
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
@@ -54,9 +62,6 @@ export function cellsOf(row: JsonRow): readonly string[] {
     value === null ? "" : `${short(value)} ${unit}${spreadText(row.spread)}`,
     peer === null ? "" : `${row.against}: ${short(peer)}${spreadText(row.peerSpread)}`,
     ratio === null ? "" : short(ratio),
-    row.budget ?? "",
-    row.aim ?? "",
-    verdictOf(row),
   ];
 }
 

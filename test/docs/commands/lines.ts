@@ -1,10 +1,9 @@
-// The command lines of the manual, sorted by the test that runs them. The README's and the
-// tutorial's and the middleware page's code blocks are left to test/integration/tour, which types
-// them into a shell.
+// The command lines of the manual, sorted by the test that runs them. The sessions of the README,
+// the tutorial and some guides are left to test/integration/tour, which types them into a shell.
 
-import { readdirSync, readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { codeBlocks } from "../markdown.ts";
+import { PAGES, readPage, TOURED_GUIDES } from "../pages.ts";
 import { commandTree } from "../reference/cli.ts";
 
 export interface Line {
@@ -20,7 +19,6 @@ export interface Line {
   readonly env: Readonly<Record<string, string>>;
 }
 
-const DOCS = new URL("../../../docs/", import.meta.url);
 const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 /** These open ports, write files, or restart a server. */
 const NEEDS_PROCESS =
@@ -30,20 +28,17 @@ const NEEDS_SOCKET = /--tls|--listen|:77\d\d\b/;
 
 /** Every distinct command line of the pages in docs/. */
 export function documentedLines(runner: Line["runner"]): Line[] {
-  const pages = readdirSync(DOCS).filter((page) => page.endsWith(".md"));
   const program = commandTree();
-  const all = pages.flatMap((page) =>
-    linesOf(page, readFileSync(new URL(page, DOCS), "utf8"), program),
-  );
+  const all = PAGES.flatMap((page) => linesOf(page, readPage(page), program));
   const distinct = new Map(all.map((line) => [JSON.stringify({ ...line, page: "" }), line]));
   return [...distinct.values()].filter((line) => line.runner === runner);
 }
 
 export function linesOf(page: string, text: string, program: Command): Line[] {
-  const isToured = page === "tutorial.md" || page === "middleware.md";
-  const blocks = (isToured ? [] : codeBlocks(text)).flatMap(({ body, info }) => {
+  const isToured = page === "start/tutorial.md" || TOURED_GUIDES.includes(page);
+  const blocks = codeBlocks(text).flatMap(({ body, info }) => {
     const joined = body.replaceAll(/\s*\\\n\s*/g, " ");
-    if (info === "console") return [joined.split(/^ *\$ /m).slice(1)];
+    if (info === "console") return isToured ? [] : [joined.split(/^ *\$ /m).slice(1)];
     return /^(sh|bash|shell)$/.test(info) ? [joined.split("\n")] : [];
   });
   const inline = (text.match(/(?<=`|`npx )cadastre [^`]*(?=`)/g) ?? [])

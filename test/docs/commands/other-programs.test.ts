@@ -19,6 +19,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^grpcurl /, "integration/foreign/reflection"],
   [/\| psql /, "integration/postgres/documented"],
   [/^node .* test\/week\/main\.ts/, "week/week"],
+  [/^protoc |^python3 node\.py |^node client\.mjs /, "integration/foreign/python-node"],
   [/^redis-cli /, "importers/redis-cluster"],
   [/^cockroach /, "importers/cockroach-ranges"],
 ];

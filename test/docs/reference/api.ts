@@ -77,7 +77,7 @@ function entryOf(declaration: Declaration, names: readonly string[]): string[] {
     `### ${name}`,
     /^(class \w+$|interface \w+(\s|$))/.test(head) ? "" : block(head),
     prose(doc),
-    `[Source](../${pathOf(declaration)}).${used.length > 0 ? ` See also ${links(used)}.` : ""}`,
+    `[Source](../../${pathOf(declaration)}).${used.length > 0 ? ` See also ${links(used)}.` : ""}`,
     properties.length > 0 ? table(["Property", "Type", "Meaning"], properties) : "",
     ...members
       .filter(({ isMethod }) => isMethod)

@@ -34,7 +34,10 @@ export function apiLimits(): string {
     ],
     ["keyspaces that a storage node names as those it serves", count(api.SERVED_KEYSPACES_MAX)],
     ["`--reason`, and reason for `grant --now`", characters(api.WHY_CHARS_MAX)],
-    ["[history](history.md) kept by a shard", `${LEDGER_BYTES_MAX / 2 ** 20} MiB`],
+    [
+      "[history](console.md#ownership-history) kept by a shard",
+      `${LEDGER_BYTES_MAX / 2 ** 20} MiB`,
+    ],
     ["events in a page of history", count(api.HISTORY_PAGE_MAX)],
     ["reason for rejecting a split or merge", characters(api.REFUSAL_CHARS_MAX)],
     [

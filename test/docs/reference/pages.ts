@@ -8,12 +8,12 @@ import { routerMetrics, securityMetrics, serverMetrics, sidecarMetrics } from ".
 import { settingReference } from "./settings.ts";
 
 const PARTS: Readonly<Record<string, Readonly<Record<string, () => string>>>> = {
-  "docs/api.md": { exports: apiReference },
-  "docs/cli.md": { commands: cliReference },
-  "docs/configuration.md": { settings: settingReference },
-  "docs/errors.md": { reasons: errorReference },
-  "docs/limits.md": { limits: apiLimits },
-  "docs/metrics.md": {
+  "docs/reference/api.md": { exports: apiReference },
+  "docs/reference/cli.md": { commands: cliReference },
+  "docs/reference/configuration.md": { settings: settingReference },
+  "docs/reference/errors.md": { reasons: errorReference },
+  "docs/reference/limits.md": { limits: apiLimits },
+  "docs/reference/metrics.md": {
     "server metrics": serverMetrics,
     "router metrics": routerMetrics,
     "sidecar metrics": sidecarMetrics,

@@ -31,7 +31,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "listen.http": "from `cluster.servers`",
   "cluster.id": "derived from name and servers",
   "cluster.servers": "this server alone",
-  maxClusterVersion: "[no hold](operations.md#upgrade)",
+  maxClusterVersion: "[no hold](../operate/back-up-and-upgrade.md#upgrade)",
   "nodes.expireAfterMs": "an hour after a clean stop, or when the registry is full",
   "limits.connectionsMax": "[by `ulimit -n`](limits.md#file-descriptors)",
 };

@@ -78,7 +78,12 @@ test.each(Object.entries(SPECS))(
     });
     await Promise.race([dev, until(() => clusterFile() !== undefined, "it is ready", 60_000)]);
 
-    const manual = ["storage-nodes", "range-life", "workers"]
+    const manual = [
+      "build/library",
+      "build/replicated-data",
+      "build/timeouts",
+      "reference/replication",
+    ]
       .map((page) => readFileSync(path.join(ROOT, `docs/${page}.md`), "utf8"))
       .join("");
     const printed: string[] = [];
@@ -91,13 +96,13 @@ test.each(Object.entries(SPECS))(
     }
     expect(printed).toEqual([
       "200 hello apple\n",
-      "red\n",
+      "2\n",
+      "failed over\n",
+      "counted\n",
+      "10 s\n2 s\n",
       "apple,lime,plum\n",
       "green\n",
       "",
-      "failed over\n",
-      "2\n",
-      "0,1\n",
     ]);
   },
   INSTALL_TIMEOUT_MS,

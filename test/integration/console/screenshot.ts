@@ -1,4 +1,4 @@
-// Makes docs/console.png from a real cluster. Run `npm run build` first, and then:
+// Makes docs/reference/console.png from a real cluster. Run `npm run build` first, and then:
 // node --import ./test/typescript.mjs test/integration/console/screenshot.ts [FOLDER]
 // With a folder, it writes there, and adds a range in dark colours, a phone and a dead node.
 import path from "node:path";
@@ -28,7 +28,10 @@ try {
   nodes.push(verbs.spawn("demo load --duration 2m --rate 200"));
   const page = await browser.newPage({ viewport: { width: 1_100, height: 720 } });
   const save = (name: string): Promise<unknown> =>
-    page.screenshot({ path: path.join(folder ?? path.join(ROOT, "docs"), name), fullPage: true });
+    page.screenshot({
+      path: path.join(folder ?? path.join(ROOT, "docs/reference"), name),
+      fullPage: true,
+    });
   const leader = there(cluster.servers[((await cluster.leaderOf(1)) ?? 1) - 1]);
   await page.goto(`http://${leader.http}/`);
   await page.getByRole("searchbox").fill("maria");

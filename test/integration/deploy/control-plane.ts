@@ -24,7 +24,9 @@ export class ControlPlane {
   static async start(): Promise<ControlPlane> {
     const missing = PROGRAMS.filter((one) => spawnSync("sh", ["-c", `command -v ${one}`]).status);
     if (missing.length > 0) {
-      throw new Error(`this test needs ${missing.join(", ")} on PATH; see docs/deployment.md`);
+      throw new Error(
+        `this test needs ${missing.join(", ")} on PATH; see docs/internals/testing.md`,
+      );
     }
     const plane = new ControlPlane();
     onTestFinished(() => plane.#cleanups.run());

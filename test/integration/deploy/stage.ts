@@ -28,7 +28,8 @@ export function tool(program: string, ...args: string[]): string {
     cwd: ROOT,
     encoding: "utf8",
   });
-  if (error !== undefined) throw new Error(`this test needs ${program}; see docs/testing.md`);
+  if (error !== undefined)
+    throw new Error(`this test needs ${program}; see docs/internals/testing.md`);
   if (status !== 0) throw new Error(`${program} exited with ${status}:\n${stdout}${stderr}`);
   return stdout;
 }

@@ -1,29 +1,25 @@
 // Every HTTP route and curl command in the manual, found by reading its pages, and every route of
 // the OpenAPI document, against a real server.
-import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { ROUTE_ROLES } from "../../../src/directory/admin/server.ts";
 import { apiRoutes } from "../../../src/directory/server/transport/http/routes.ts";
+import { PAGES, readPage } from "../../docs/pages.ts";
 import { there } from "../../there.ts";
-import { ROOT } from "../../kit/processes/builds.ts";
 import { startProgram } from "../../kit/processes/child.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
-const PAGES = ["../README.md", ...readdirSync(path.join(ROOT, "docs"))]
-  .filter((name) => name.endsWith(".md"))
-  .map((name) => [name, readFileSync(path.join(ROOT, "docs", name), "utf8")] as const);
-
 function mentions(pattern: RegExp): (readonly [text: string, page: string])[] {
-  return PAGES.flatMap(([name, text]) =>
-    [...new Set(text.match(pattern))].map((found) => [found, name] as const),
+  return ["../README.md", ...PAGES].flatMap((name) =>
+    [...new Set(readPage(name).match(pattern))].map((found) => [found, name] as const),
   );
 }
 
 const ROUTES = mentions(/(?<=`(?:GET )?|:\d+)\/(?:v1\/[a-z]|livez|readyz|metrics)[^`\s")]*/g);
-const COMMANDS = mentions(/(?<=^ *|`|\$ )curl (?:\\\n|[^`\n])+/gm);
+// A line that follows a prompt is part of a session, which test/integration/tour types.
+const COMMANDS = mentions(/(?<=^ *|`)curl (?:\\\n|[^`\n])+/gm);
 
 let cluster: RealCluster;
 let server: string;
@@ -55,7 +51,7 @@ test("the manual's routes are found, and include those outside the JSON API", ()
 });
 
 test.each(ROUTES)("%s in %s answers GET and HEAD", async (route, page) => {
-  const isRouters = page === "routing.md" && !/^\/v1\/\w+\//.test(route);
+  const isRouters = page === "reference/routing.md" && !/^\/v1\/\w+\//.test(route);
   const url = new URL(route, `http://${isRouters ? router : server}`);
   for (const [name, id] of Object.entries(ids)) {
     if (url.searchParams.has(name)) url.searchParams.set(name, id);

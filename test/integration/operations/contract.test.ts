@@ -1,4 +1,4 @@
-// The contract of docs/operation-ids.md, as one table of cases for every path.
+// The contract of docs/reference/nodes.md, as one table of cases for every path.
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { until } from "../../kit/processes/waiting.ts";

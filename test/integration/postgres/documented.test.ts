@@ -1,4 +1,4 @@
-// The code blocks of docs/postgres.md, run as they are written.
+// The code blocks of the pages on PostgreSQL, run as they are written.
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import path from "node:path";
@@ -9,7 +9,9 @@ import { postgresProgram } from "../../postgres/server.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { admin, increment, newPool, range, request, server } from "./database.ts";
 
-const page = readFileSync(path.join(ROOT, "docs/postgres.md"), "utf8");
+const page = ["docs/build/fencing.md", "docs/reference/postgres.md"]
+  .map((file) => readFileSync(path.join(ROOT, file), "utf8"))
+  .join("");
 const blocks = codeBlocks(page).map(({ body }) => body);
 const blockWith = (text: string): string => blocks.find((body) => body.includes(text)) ?? "";
 const [install, grants, protocol] = [blockWith("| psql"), blockWith("GRANT"), blockWith(".enter(")];

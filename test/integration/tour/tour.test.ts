@@ -1,5 +1,5 @@
 /**
- * The README and the tutorial, followed as they stand in a copy of the checkout with other ports.
+ * The README and the guides, followed as they stand in a copy of the checkout with other ports.
  * And what they promise about a killed leader: grants go on, no acknowledged grant is lost, no
  * epoch goes back, and a watch goes on without gap or repeat.
  */
@@ -7,6 +7,8 @@
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { codeBlocks } from "../../docs/markdown.ts";
+import { readPage, TOURED_GUIDES } from "../../docs/pages.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeClusterPort, freePorts } from "../../kit/processes/ports.ts";
@@ -46,7 +48,7 @@ afterEach(async () => {
   await cleanUp();
 });
 
-test.each(["README.md", "docs/tutorial.md"])(
+test.each(["README.md", "docs/start/tutorial.md"])(
   "every command and program of %s does what the page shows",
   async (name) => {
     const steps = stepsOf(await withFreePorts(readFileSync(path.join(ROOT, name), "utf8")));
@@ -56,12 +58,16 @@ test.each(["README.md", "docs/tutorial.md"])(
   PAGE_TIMEOUT_MS,
 );
 
-test(
-  "the program of docs/middleware.md does what the page shows",
-  async () => {
-    const page = readFileSync(path.join(ROOT, "docs/middleware.md"), "utf8");
-    const steps = stepsOf(await withFreePorts(`\`\`\`sh\nnpm start\n\`\`\`\n${page}`));
-    expect(steps).toHaveLength(3);
+test.each(TOURED_GUIDES)(
+  "the sessions of %s do what the page shows",
+  async (name) => {
+    const blocks = codeBlocks(readPage(name)).filter(({ info }) =>
+      /^(console|js title)/.test(info),
+    );
+    const page = blocks.map(({ body, info }) => `\`\`\`${info}\n${body}\`\`\`\n`).join("");
+    const steps = stepsOf(await withFreePorts(page));
+    expect(steps.filter(({ kind }) => kind === "type").length).toBeGreaterThan(1);
+    await startCluster();
     await followAll(steps);
   },
   PAGE_TIMEOUT_MS,

@@ -1,4 +1,4 @@
-// Tokens in the shapes of real issuers, against the rules that docs/security.md shows.
+// Tokens in the shapes of real issuers, against the rules that docs/operate/secure.md shows.
 import { readFileSync } from "node:fs";
 import * as jose from "jose";
 import { expect, test } from "vitest";
@@ -17,7 +17,7 @@ function load(subjects: unknown, keySet = "keys"): ReturnType<typeof loadSecurit
   return loadSecurity({ env, flags: { "tls-ca": "a", "tls-cert": "c", "tls-key": "k" } });
 }
 
-const page = readFileSync(new URL("../../../docs/security.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/operate/secure.md", import.meta.url), "utf8");
 const example = parse(there(/```yaml\nauth:\n([^`]*)/.exec(page)?.[1])) as { subjects: unknown };
 const loaded = load(example.subjects);
 const { auth } = there(loaded.ok ? loaded.value : undefined);

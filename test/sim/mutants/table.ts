@@ -25,7 +25,7 @@ export function tableWith(
     "# Mutants",
     "",
     "Written by `npm run mutants`; each row is as the last run that tried it has left it.",
-    "[How to read it](../../docs/testing.md#mutants).",
+    "[How to read it](../../docs/internals/testing.md#mutants).",
     "",
     "| row | modelled on | bug | result |",
     "| --- | --- | --- | --- |",

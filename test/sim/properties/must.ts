@@ -1,5 +1,6 @@
 /**
- * How checkers complain: with the number of the property (docs/testing.md) that was broken.
+ * How checkers complain: with the number of the property (docs/internals/testing.md) that was
+ * broken.
  */
 
 /** A property that does not hold. */

@@ -30,7 +30,7 @@ const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: str
   dataDiffers: [
     "its data differs from the owner's",
     "Find out which copy is right. `cadastre move start --from NODE` replaces a replica; without " +
-      "a spare node, restart its node with an empty store (see docs/moves.md).",
+      "a spare node, restart its node with an empty store (see docs/reference/replication.md).",
   ],
   dataUnchecked: [
     "its data was not compared",
@@ -39,7 +39,8 @@ const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: str
   ],
   keptCopy: [
     "a copy was set aside",
-    "A copy set aside may hold acknowledged writes which the owner lacks; see docs/moves.md.",
+    "A copy set aside may hold acknowledged writes which the owner lacks; see " +
+      "docs/reference/replication.md.",
   ],
 };
 

@@ -87,7 +87,7 @@ export interface GetBalancerAnswer {
   readonly splitBytes: number;
   /** The approximate rest of a pause. 0: there is none. */
   readonly pausedMs: number;
-  /** One word; docs/balancing.md lists them. */
+  /** One word; docs/internals/planner.md lists them. */
   readonly state: string;
   readonly message: string;
   /** Loads in percent of each node's fair share. */

@@ -176,7 +176,7 @@ export interface ExplainRangeRequest extends ShardChoice {
 
 export interface ExplainRangeAnswer {
   readonly header: Header;
-  /** One word; docs/placement.md lists them. */
+  /** One word; docs/internals/planner.md lists them. */
   readonly reason: string;
   readonly message: string;
   /** The node that last accepted the range; undefined: none is recorded. */

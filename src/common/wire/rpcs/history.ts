@@ -27,7 +27,7 @@ export interface HistoryEvent extends PastRange {
   readonly revision: Revision;
   /** Unix time, by the clock of the server that proposed the change. */
   readonly timeMs: number | undefined;
-  /** One word; docs/history.md lists them. */
+  /** One word; docs/reference/console.md lists them. */
   readonly cause: string;
   /** An authenticated identity as "role/name", or "planner". */
   readonly actor: string | undefined;

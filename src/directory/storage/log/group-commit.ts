@@ -7,7 +7,8 @@
  *   4. when all that is on disk the next starts, and only then are its steps' callbacks run.
  *
  * A rejected write ends it all: LevelDB does not remember a failed append, so a later write could
- * be dropped at the next open (docs/testing.md). onFatal is called once, and nothing is taken on.
+ * be dropped at the next open (docs/internals/testing.md). onFatal is called once, and nothing is
+ * taken on.
  */
 
 import { assert, defined } from "../../../common/base/assert.ts";

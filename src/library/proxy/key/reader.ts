@@ -1,6 +1,6 @@
 /**
  * Reads the key of a plain HTTP request. The service gets the request unchanged and parses it
- * again, so a request from which it could read another key is rejected (docs/request-keys.md).
+ * again, so a request from which it could read another key is rejected (docs/reference/keys.md).
  */
 
 import type { IncomingMessage } from "node:http";

@@ -1,4 +1,4 @@
-// The rules of docs/request-keys.md, as tables.
+// The rules of docs/reference/keys.md, as tables.
 import type { IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
 import { mayBeUnder } from "../../../../src/library/proxy/key/path.ts";

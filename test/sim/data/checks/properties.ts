@@ -1,4 +1,6 @@
-/** The numbers of the properties that the data simulation checks, as in docs/testing.md. */
+/**
+ * The numbers of the properties that the data simulation checks, as in docs/internals/testing.md.
+ */
 
 export const ONE_OWNER = 16;
 export const EPOCHS_RISE = 17;

@@ -100,7 +100,7 @@ export interface GroupStatus {
 
 /** Why a server neither votes, acknowledges, leads nor answers reads. */
 export interface Abstention {
-  /** One of the reasons in docs/operations.md. A quarantine or a removal is final. */
+  /** One of the reasons in docs/operate/runbook.md. A quarantine or a removal is final. */
   readonly reason: string;
   /** One line: cause and remedy. */
   readonly details: string;

@@ -116,7 +116,7 @@ function refuseTaken(groups: Serving, nodeId: string, cause: keyof typeof CAUSES
   // A removal ends the wait, so a stale copy could be granted before this directory has reported.
   const caution =
     cause === "report"
-      ? "; if this one is newer than the backup, first read docs/backup.md#local-data"
+      ? "; if this one is newer than the backup, first read docs/reference/recovery.md#local-data"
       : "";
   const message = `${bound}, ${CAUSES[cause]}; ${remedy}${caution}`;
   return refusal("NODE_ID_TAKEN", message, {

@@ -15,7 +15,7 @@ import type { NodeHealth } from "../../../../common/wire/api.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
 import { standingReports } from "./unreachable.ts";
 
-const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/moves.md';
+const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/reference/replication.md';
 
 /** A node that has a session in one shard, and has not left. */
 export interface Presence {

@@ -1,0 +1,31 @@
+// The manual's form: short guides that open with an example, and pages about today's product.
+
+import { expect, test } from "vitest";
+import { GUIDES, PAGES, readPage } from "./pages.ts";
+
+test("the guides can be read in about an hour", () => {
+  const words = GUIDES.flatMap((page) => readPage(page).match(/\S+/g) ?? []);
+  expect(GUIDES.length).toBeLessThanOrEqual(15);
+  expect(words.length).toBeLessThanOrEqual(21_000);
+});
+
+test.each(GUIDES)("%s opens with an example", (page) => {
+  const [before = ""] = readPage(page).split("```");
+  expect(before.split(/\s+/).length).toBeLessThan(100);
+});
+
+test("only the upgrade guide has notes on releases and cluster versions", () => {
+  // Those of the first two come from the code. The others name the releases that they compare.
+  const exempt = /\/(api|cli|performance|testing|back-up-and-upgrade)\.md$/;
+  const note = /(?<![\d.:])0\.[1-9]\.0\b|release\s+0\.\d|cluster\s+version\s+\d/gi;
+  const found = PAGES.filter((page) => !exempt.test(page)).flatMap((page) =>
+    (readPage(page).match(note) ?? []).map((words) => `${page}: ${words}`),
+  );
+  expect(found).toEqual([]);
+});
+
+test("every example of a JSON request with a key has it hashed", () => {
+  const requests = PAGES.flatMap((page) => readPage(page).match(/\/v1\/\S*[?&]key=\S*/g) ?? []);
+  expect(requests.length).toBeGreaterThan(3);
+  expect(requests.filter((request) => !request.includes("hashKey=true"))).toEqual([]);
+});
