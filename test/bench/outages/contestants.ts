@@ -74,9 +74,9 @@ export function pauseFinding([ours = [], peer]: readonly number[][], method: str
   return { ours: p99(ours), peer: peer && p99(peer), note };
 }
 
-async function libraryOf(root: string): Promise<Library> {
+export async function libraryOf(root: string): Promise<Library> {
   const library = {};
-  for (const file of ["index.js", "demo/tour/fleet.js", "demo/tour/local-fleet.js"]) {
+  for (const file of ["index.js", "cli/demo/tour/fleet.js", "cli/demo/tour/local-fleet.js"]) {
     const found = modulePath(path.join(root, "dist"), file);
     Object.assign(library, await import(pathToFileURL(found).href));
   }

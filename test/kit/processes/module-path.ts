@@ -5,7 +5,10 @@ import path from "node:path";
 
 /** Finds a compiled module, by a path of release 0.3.0 such as "client/index.js", in any build. */
 export function modulePath(dist: string, file: string): string {
-  const entry = file.replace(/\/index\.js$/, ".js").replaceAll("/", "-");
+  const entry = file
+    .replace(/^cli\/demo\//, "demo/")
+    .replace(/\/index\.js$/, ".js")
+    .replaceAll("/", "-");
   const found = [path.join(dist, "bundle", entry), path.join(dist, file)].find(existsSync);
   if (found === undefined) throw new Error(`${dist} has no ${file}`);
   return found;
