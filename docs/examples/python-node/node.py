@@ -6,6 +6,7 @@ It needs Linux, grpcio and protobuf, and the file cadastre.binpb in the working 
 docs/build/other-languages.md has the commands, and explains the protocol.
 """
 
+import contextlib
 import json
 import os
 import signal
@@ -84,8 +85,9 @@ class Handler(BaseHTTPRequestHandler):
             self.send_header("cadastre-answered", "1")
             self.send_header("served-by", node.owner["node_id"])
         self.send_header("content-length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+        with contextlib.suppress(ConnectionError):  # The client may have given this attempt up.
+            self.end_headers()
+            self.wfile.write(body)
 
     def log_message(self, *_):
         pass

@@ -9,7 +9,7 @@ type Scene = (stage: Stage, text: string) => unknown;
 
 const HOUR_MS = 3_600_000;
 const NAMED_KEYSPACE = /(?:--keyspace|keyspace update|keyspace delete|range list) (\w+)/;
-const NAMED_NODES = /\b(?:n|node-)\d\b|(?<=^node \S+ (?:a )?)[ab]\b/g;
+const NAMED_NODES = /\b(?:n|s|node-)\d\b|(?<=^node \S+ (?:a )?)[ab]\b/g;
 
 /** The first match gives the options of the keyspace. Default: ordered keys with local data. */
 const KEYSPACES: readonly (readonly [RegExp, string])[] = [

@@ -179,7 +179,10 @@ export class Launcher {
       }
       if (nowMs - saidAtMs > STILL_WAITING_INTERVAL_MS) {
         saidAtMs = nowMs;
-        this.#options.voice.say("waiting", `waiting for server ${id}: ${problem}`, { id, problem });
+        this.#options.voice.note("waiting", `waiting for server ${id}: ${problem}`, {
+          id,
+          problem,
+        });
       }
       await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }

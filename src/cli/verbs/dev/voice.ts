@@ -7,7 +7,7 @@ type Say = (event: string, words: string, fields?: Readonly<Record<string, unkno
 export interface Voice {
   /** One line, or several for people that belong together. */
   readonly say: Say;
-  /** As `say`, for a step that every start takes. */
+  /** As `say`, for a normal step of a start. */
   readonly note: Say;
   /** A line of a server, as it is. */
   pass(line: string): void;
@@ -33,10 +33,18 @@ export function createVoice(sink: TextSink, format: "json" | "pretty"): Voice {
 
 function prettyVoice(write: (line: string) => void): Voice {
   let held: string[] | undefined = [];
+  let hasSaidWaiting = false;
   const pass = (line: string): void => void (held?.push(line) ?? write(line));
   return {
     say: (_event, words) => write(`cadastre: ${words}`),
-    note: (_event, words) => pass(`cadastre: ${words}`),
+    note(event, words) {
+      // A slow start must not look like a hang. The reasons are normal, and would read as failures.
+      if (event === "waiting" && held !== undefined && !hasSaidWaiting) {
+        hasSaidWaiting = true;
+        write("cadastre: waiting for servers to start");
+      }
+      pass(`cadastre: ${words}`);
+    },
     pass,
     endStart(outcome) {
       for (const line of held ?? []) if (outcome === "failed" || WARNING.test(line)) write(line);
