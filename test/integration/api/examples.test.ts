@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
+import pg from "pg";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { codeBlocks } from "../../docs/markdown.ts";
@@ -166,4 +167,27 @@ test("postgres-workers.mjs counts without a gap or a repeat across hand-overs", 
     const counts = (a.output() + b.output()).match(new RegExp(`(?<=${words})\\d+`, "g")) ?? [];
     expect(counts.map(Number)).toEqual(counts.map((_, at) => at + 1));
   }
+});
+
+test("the job of the workers' guide expires the open orders that are due", async () => {
+  const postgres = await startPostgres();
+  onTestFinished(() => postgres.stop());
+  const database = new pg.Client(postgres.url);
+  await database.connect();
+  onTestFinished(() => database.end());
+  const page = read("docs/build/workers.md");
+  await database.query(`CREATE TABLE ${/`(orders \(.*\))`/.exec(page)?.[1]};
+    INSERT INTO orders SELECT id, 'open', now() + (id / 9) * interval '1 day'
+    FROM generate_series(1, 12) id`);
+  const { body } = there(codeBlocks(page).find(({ info }) => info.includes("expire-orders")));
+  const file = path.join(folder, "../expire-orders.mjs");
+  writeFileSync(file, body.replace("127.0.0.1:7400", cluster.endpoints.join()));
+  const job = type("node ../expire-orders.mjs e1", postgres.env);
+  const select = "SELECT id FROM orders WHERE state = 'open' ORDER BY id";
+  const open = async () => (await database.query<{ id: number }>(select)).rows;
+  const isOver = async () => !job.isRunning() || job.stderr() !== "" || (await open()).length <= 4;
+  await until(isOver, "the due orders expire", WAIT_MS);
+  expect(job.stderr()).toBe("");
+  expect(await stop(job, "SIGTERM")).toBe("SIGTERM");
+  expect(await open()).toEqual([9, 10, 11, 12].map((id) => ({ id })));
 });
