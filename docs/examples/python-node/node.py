@@ -50,7 +50,7 @@ def serve(headers, value):
     with node.lock:
         lease = admit(headers, key, int(epoch))
         try:
-            found = node.store.access(lease.record, key, value)
+            found = node.store.access(lease.record, key, value, headers["cadastre-operation"])
         except StaleEpoch as error:
             raise Rejected("STALE_EPOCH", str(error)) from None
         except Unavailable as error:

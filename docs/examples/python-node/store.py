@@ -15,6 +15,10 @@ CREATE TABLE IF NOT EXISTS marks (
 CREATE TABLE IF NOT EXISTS entries (
   keyspace TEXT, epoch_floor INTEGER, key BLOB, value BLOB,
   PRIMARY KEY (keyspace, epoch_floor, key));
+CREATE TABLE IF NOT EXISTS operations (
+  keyspace TEXT, epoch_floor INTEGER, key BLOB, id TEXT, at TEXT DEFAULT CURRENT_TIMESTAMP,
+  PRIMARY KEY (keyspace, epoch_floor, key, id));
+CREATE INDEX IF NOT EXISTS operations_by_time ON operations (at);
 """
 READ_UUID = "SELECT data_uuid FROM nodes WHERE id = ?"
 RAISE_MARK = """INSERT INTO marks VALUES (:keyspace, :start, :end, :epoch)
@@ -25,6 +29,9 @@ HAS_HIGHER_MARK = """SELECT count(*) FROM marks WHERE keyspace = :keyspace AND e
   AND (:end = x'' OR start_key < :end) AND (end_key = x'' OR :start < end_key)"""
 GET = """SELECT value FROM entries
   WHERE keyspace = :keyspace AND epoch_floor = :floor AND key = :key"""
+RECORD = """INSERT OR IGNORE INTO operations (keyspace, epoch_floor, key, id)
+  VALUES (:keyspace, :floor, :key, :operation)"""
+FORGET = "DELETE FROM operations WHERE at < datetime('now', '-1 day')"
 PUT = "REPLACE INTO entries VALUES (:keyspace, :floor, :key, :value)"
 
 
@@ -56,7 +63,7 @@ class Store:
             self._db.executemany(RAISE_MARK, marks)
             return [self._db.execute(HAS_HIGHER_MARK, mark).fetchone()[0] > 0 for mark in marks]
 
-    def access(self, record, key, value=None):
+    def access(self, record, key, value, operation):
         """Writes the value if there is one, and returns what the key holds, or None."""
         keyspace, epoch = record.descriptor.keyspace, record.descriptor.epoch
         row = {"keyspace": keyspace, "floor": record.epoch_floor, "key": key, "value": value}
@@ -65,7 +72,11 @@ class Store:
             if mark > epoch:
                 raise StaleEpoch(f"stale epoch {epoch}, current is {mark}")
             if value is not None:
-                self._db.execute(PUT, row)
+                self._db.execute(FORGET)
+                # A late repeat would otherwise undo the writes that have followed it.
+                row["operation"] = operation
+                if not operation or self._db.execute(RECORD, row).rowcount:
+                    self._db.execute(PUT, row)
             return next((found for (found,) in self._db.execute(GET, row).fetchall()), None)
 
     @contextmanager

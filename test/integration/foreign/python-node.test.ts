@@ -156,6 +156,10 @@ test(
     );
     await ownersAre("p1");
     expect((await routes.fetch("apple", { method: "PUT", body: "red" })).status).toBe(200);
+    // A late repeat must not undo the write that followed it.
+    for (const body of ["green", "red", "green"]) {
+      await routes.fetch("apple", { method: "PUT", body, operationId: body });
+    }
     const { epoch } = await rangeOf("apple");
     const ask = async (key: string, sent: number = epoch): Promise<string> => {
       const headers = {
