@@ -14,7 +14,7 @@ import {
 /** The drawn timeout is always 11 ticks. */
 const EXACT = { electionTimeoutTicksMax: 11 };
 /** An exchange takes 20 ticks. */
-const SLOW: Pace = { roundTripTicks: 10, syncTicks: 5, standsLast: false };
+const SLOW: Pace = { ...FAST_PACE, roundTripTicks: 10, syncTicks: 5 };
 
 function ticksUntil(core: CheckedCore, kind: string, pace: Pace): number {
   for (let ticks = 1; ticks < 200; ticks++) {
@@ -97,4 +97,19 @@ test("a slow leader whose transfer does not succeed steps down", () => {
   const core = readyLeader();
   core.step({ kind: "transfer", target: replica(2), orResigns: true });
   expect(ticksUntil(core, "steppedDown", SLOW)).toBe(10);
+});
+
+test("a crowded leader is waited for, unless its connection breaks", () => {
+  const crowded = { ...FAST_PACE, crowdTicks: 30 };
+  const [silent = 0, gone = 0] = [false, true].map((isGone) => {
+    const core = new CheckedCore({}, EXACT);
+    core.receive(2, heartbeat({ term: 1 }));
+    core.persistAll();
+    if (isGone) core.step({ kind: "peerUnreachable", peer: replica(2) });
+    return ticksUntil(core, "becamePreCandidate", crowded);
+  });
+  expect(silent).toBe(41);
+  expect(gone).toBeLessThanOrEqual(4);
+  const leader = readyLeader({}, { voters: [replica(1), replica(2)] });
+  expect(ticksUntil(leader, "steppedDown", crowded)).toBe(40);
 });

@@ -29,6 +29,7 @@ export class Budget {
   readonly #source: ViewSource | undefined;
   readonly #rangeIds = new Set<string>();
   readonly #grantsByNode = new Map<string, number>();
+  #takingIds: Set<string> | undefined;
   #handOverCount: number;
   readonly #balanceMovesMax: number;
   #comparisons = 0;
@@ -87,13 +88,12 @@ export class Budget {
   takingCount(): number {
     const source = this.#source;
     if (source === undefined || source.ignoresHolds === true) return 0;
-    const { nowMs, observations, shard } = source;
-    const earlier = shard.sessions.toValues().filter(({ changes, nodeId }) => {
-      const first = changes.find(({ kind }) => kind === "granted");
-      if (first === undefined || this.#grantsByNode.has(nodeId)) return false;
-      return observations.ageMs(first.revision, nowMs) < TAKING_MS_MAX;
-    });
-    return earlier.length + this.#grantsByNode.size;
+    this.#takingIds ??= new Set([...stillTaking(source), ...this.#grantsByNode.keys()]);
+    return this.#takingIds.size;
+  }
+
+  hasGrantFor(nodeId: string): boolean {
+    return this.#grantsByNode.has(nodeId);
   }
 
   /** Whether the search may still compare so many nodes and read so many ranges. */
@@ -127,8 +127,16 @@ export class Budget {
     if (!source || !session || source.ignoresHolds === true) return true;
     const count = this.#grantsByNode.get(nodeId) ?? 0;
     this.#grantsByNode.set(nodeId, count + 1);
+    this.#takingIds?.add(nodeId);
     return count < roomOf(source.shard, session);
   }
+}
+
+function stillTaking({ nowMs, observations, shard }: ViewSource): string[] {
+  return shard.sessions.toValues().flatMap(({ changes, nodeId }) => {
+    const first = changes.find(({ kind }) => kind === "granted");
+    return first && observations.ageMs(first.revision, nowMs) < TAKING_MS_MAX ? [nodeId] : [];
+  });
 }
 
 function changesOwner(step: Grant | Move): boolean {

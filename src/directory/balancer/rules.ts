@@ -86,10 +86,14 @@ export function bestTargets(
 ): (range: RangeView) => readonly NodeView[] {
   const usual = fittest(keyspace, eligible);
   return (range) => {
-    if (range.failedOn === undefined && range.untrustedNodeId === undefined) return usual;
+    if (suitsAnyNode(range)) return usual;
     const trusted = eligible.filter(({ nodeId }) => nodeId !== range.untrustedNodeId);
     return fittest(keyspace, trusted, range);
   };
+}
+
+export function suitsAnyNode({ failedOn, untrustedNodeId }: RangeView): boolean {
+  return failedOn === undefined && untrustedNodeId === undefined;
 }
 
 export function allowsBalance(keyspace: KeyspaceView): boolean {

@@ -1,9 +1,9 @@
 /**
  * How long a replica waits for others when disks or links are slow (SPEC.md; decision 0071).
  *
- * The host measures, and tells the core with each tick. Only waits for an answer grow. The wait for
- * a heartbeat does not, because heartbeats need no disk and do not wait for each other, and neither
- * do promises (R30). No safety rests on anything here.
+ * The host measures, and tells the core with each tick. Waits for an answer grow. Heartbeats need
+ * no disk and do not wait for each other, so the wait for one grows only while servers are crowded
+ * (decision 0092). Promises never do (R30). No safety rests on anything here.
  */
 
 import type { RaftState } from "./state.ts";
@@ -20,12 +20,14 @@ export function exchangeTicks({ pace }: RaftState): number {
 
 /** What is added to the drawn election timeout. */
 export function addedElectionTicks(state: RaftState): number {
-  const { config, deferrals, electionRounds, pace } = state;
+  const { config, deferrals, electionRounds, pace, role } = state;
   const { electionTimeoutTicksMin: min, electionTimeoutTicksMax: max } = config;
   const failures = electionRounds - ROUNDS_WITHOUT_BACKOFF;
   const backoff = failures > 0 ? min * 2 ** (failures - 1) : 0;
   const underWay = electionRounds > 0 || deferrals > 0 ? exchangeTicks(state) : 0;
-  return backoff + underWay + (pace.standsLast ? max - min : 0);
+  // A leader whose connection has broken is forgotten, and is not waited for.
+  const crowd = role.kind === "follower" && role.leaderId !== undefined ? pace.crowdTicks : 0;
+  return backoff + underWay + crowd + (pace.standsLast ? max - min : 0);
 }
 
 /** This replica has voted, for itself or for another. */

@@ -104,9 +104,16 @@ export interface Pace {
   readonly syncTicks: number;
   /** This server is, or lately was, much slower than its peers: it lets them stand first. */
   readonly standsLast: boolean;
+  /** Whole ticks for which a server that is crowded with clients may be silent and yet sound. */
+  readonly crowdTicks: number;
 }
 
-export const FAST_PACE: Pace = { roundTripTicks: 0, syncTicks: 0, standsLast: false };
+export const FAST_PACE: Pace = {
+  roundTripTicks: 0,
+  syncTicks: 0,
+  standsLast: false,
+  crowdTicks: 0,
+};
 
 /** What a core starts from after a restart; empty for a new replica. */
 export interface RestoredState {

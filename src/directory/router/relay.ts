@@ -109,7 +109,7 @@ export class Relay {
       timers,
       readSlices: new ReadSlices(timers),
       startTimeoutMs: START_TIMEOUT_MS,
-      cutOffMs: CUT_OFF_MS,
+      cutOffMs: () => CUT_OFF_MS,
       drain: new Drain(signal),
     });
   }

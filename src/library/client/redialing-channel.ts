@@ -18,7 +18,7 @@ import type { Refusal } from "../../common/wire/api.ts";
 import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
-import { type AskedPatience, patienceWithin } from "./asked-patience.ts";
+import { type AskedPatience, patienceWithin } from "../../common/wire/asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 

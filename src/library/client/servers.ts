@@ -12,7 +12,7 @@ import type { GroupId, MonotonicMs, ServerId } from "../../common/base/brands.ts
 import type { Prng } from "../../common/base/prng.ts";
 import type { Header, Refusal, ServerStatus, ShardServers } from "../../common/wire/api.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
-import { AskedPatience } from "./asked-patience.ts";
+import { AskedPatience } from "../../common/wire/asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
 

@@ -74,6 +74,7 @@ export async function openNode<Node>(
     participants,
     keyspaces,
     stopped,
+    patienceMs: () => host.client.patienceMs,
     onHealth: ({ range, status }) => observer.onHealth(range, status.sickness),
   });
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;

@@ -1,11 +1,14 @@
 // A node whose answers come too late keeps its leases in the cluster, and can hardly use them.
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../src/common/base/prng.ts";
+import type { SeatEvent } from "../../../src/library/fence/seat-events.ts";
+import { Lapses } from "../../../src/library/node/life/lapses.ts";
 import { FaultyChannels, PERFECT_CHANNELS } from "../../../src/testing/faulty-channels.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "../../../src/testing/memory/memory-server.ts";
 import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { clientOf, cadastreOf } from "../../kit/virtual/clients.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
 
 const RANGES = 6;
 const LONG = { timeout: 120_000 };
@@ -82,4 +85,20 @@ test("the only node keeps its ranges, and serves them when it has recovered", LO
   trouble.stepMs = 0;
   await world.advance(10_000);
   expect(counts()).toEqual([RANGES]);
+});
+
+test.each([
+  { tookMs: 5_000, patienceMs: 0, isLapsing: true },
+  { tookMs: 5_000, patienceMs: 3_000, isLapsing: false },
+  { tookMs: 7_000, patienceMs: 3_000, isLapsing: true },
+])("a crowded server's delay is not held against the node: %j", (given) => {
+  const lapses = new Lapses(
+    () => 10_000,
+    () => given.patienceMs,
+  );
+  const group = SHARD;
+  lapses.onEvent({ kind: "expired", atMs: 0, group, keyspace: "kv" } as SeatEvent);
+  for (const atMs of [7_000, 14_000])
+    lapses.onEvent({ kind: "renewed", atMs, group, tookMs: given.tookMs } as SeatEvent);
+  expect(lapses.isLapsing(group, "kv")).toBe(given.isLapsing);
 });

@@ -18,7 +18,8 @@ export interface RealNodes {
   /** All nodes join at once. Answers the errors of those that fail. */
   readonly join: () => Promise<readonly string[]>;
   readonly read: () => Promise<Counts>;
-  readonly untilServed: (ranges: number) => Promise<void>;
+  /** With `lapses`, it first waits until the nodes have noticed so many in all. */
+  readonly untilServed: (ranges: number, lapses?: number) => Promise<void>;
 }
 
 /** Resolves when the processes have loaded the library. */
@@ -48,10 +49,11 @@ export async function prepareNodes(
       return (await Promise.all(joins)).flat();
     },
     read,
-    untilServed: async (ranges) => {
+    untilServed: async (ranges, lapses = 0) => {
       await eventually(`the nodes serve ${ranges} ranges`, SERVED_TIMEOUT_MS, async () => {
         await delay(POLL_MS);
-        return (await read()).served >= ranges || undefined;
+        const counts = await read();
+        return (counts.served >= ranges && counts.lapses >= lapses) || undefined;
       });
     },
   };

@@ -1,6 +1,7 @@
 /**
  * A fleet of real nodes with default options. They join at once, take their ranges, idle, and live
- * through a killed leader. A fleet of a tenth of the size does the same before.
+ * through a killed leader. Then all are frozen until their leases have lapsed, and get their ranges
+ * back. A fleet of a tenth of the size does the same before.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
@@ -13,7 +14,7 @@ import { importRanges } from "../leases/owned-ranges.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
 import { onOwnCluster } from "../replication/own-cluster.ts";
 import { atMost, type RowHead } from "../report/results.ts";
-import { prepareNodes } from "./real-nodes.ts";
+import { prepareNodes, type RealNodes } from "./real-nodes.ts";
 
 const KEYSPACE = "fleet";
 const TERMS = { leaseDurationMs: LEASE_MS_DEFAULT, renewIntervalMs: renewMsMax(LEASE_MS_DEFAULT) };
@@ -34,6 +35,13 @@ const ROWS = [
   { name: "fleet-served", what: "from then until all ranges are served", unit: "s", against },
   { name: "fleet-idle", what: "CPU of the shard's idle leader", unit: "% of a core", against },
   { name: "fleet-memory", what: "the largest resident memory of a server", unit: "MB", against },
+  {
+    name: "fleet-outage",
+    what: "all nodes were frozen for 25 s: until all ranges are served again",
+    unit: "s",
+    against,
+  },
+  { name: "fleet-relapses", what: "leases that lapsed again", unit: "leases", floor: atMost(0) },
 ] as const satisfies readonly RowHead[];
 
 type Reading = Readonly<Record<(typeof ROWS)[number]["name"], number>> & { readonly note: string };
@@ -105,14 +113,31 @@ async function measure(setting: Setting, cluster: OurCluster, nodeCount: number)
   // A grant may also expire before its node has begun to serve it.
   const metrics = await cluster.metrics(await cluster.leader());
   const expiries = metrics("cadastre_lease_expiries_total", `group="${SHARD}"`);
+  const { lapses } = await nodes.read();
+  const outage = await measureOutage(nodes, ranges, sizes.faultMs);
+  say(`fleet: ${nodeCount} nodes: the outage ended after ${outage.seconds.toFixed(1)} s`);
   return {
     fleet: cpu.servers,
     "fleet-failed-joins": failures.length,
-    "fleet-lapses": Math.max(expiries, (await nodes.read()).lapses),
+    "fleet-lapses": Math.max(expiries, lapses),
     "fleet-join": joinS,
     "fleet-served": servedS,
     "fleet-idle": 100 * idleCores,
     "fleet-memory": memoryMb,
+    "fleet-outage": outage.seconds,
+    "fleet-relapses": outage.relapses,
     note: cpu.notes.join(", "),
   };
+}
+
+async function measureOutage(nodes: RealNodes, ranges: number, frozenMs: number) {
+  const expected = (await nodes.read()).lapses + (frozenMs > LEASE_MS_DEFAULT ? ranges : 0);
+  const signal = (name: NodeJS.Signals): void => {
+    for (const pid of Object.values(nodes.pids)) process.kill(pid, name);
+  };
+  signal("SIGSTOP");
+  await delay(frozenMs);
+  signal("SIGCONT");
+  const seconds = await secondsOf(() => nodes.untilServed(ranges, expected));
+  return { seconds, relapses: (await nodes.read()).lapses - expected };
 }

@@ -1,10 +1,14 @@
 // What keeps a large fleet from overloading its cluster (decision 0092), on virtual time.
 import { expect, test, vi } from "vitest";
+import type { ServerId } from "../../../src/common/base/brands.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
+import { localError } from "../../../src/library/client/errors.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { pass } from "../../kit/virtual/time.ts";
+import { there } from "../../there.ts";
 
+const LONG = { timeout: 120_000 };
 const NEVER = new Promise<never>(() => {});
 
 async function fleetOf(count: number, capacityOf = (_at: number) => 1) {
@@ -96,4 +100,117 @@ test("a node that has never had load sends one empty report, and then rests", as
   await placed.join("a");
   await placed.pass(29_000);
   expect(load).toHaveBeenCalledTimes(1);
+});
+
+function crowdedBy(patienceMs: number | undefined) {
+  const coreOf = (): typeof createServerCore => (options) =>
+    createServerCore({ ...options, patienceMs: () => patienceMs });
+  return VirtualNodes.with(["a"], { leaseMs: 10_000 }, { coreOf });
+}
+
+test.each([
+  { patienceMs: undefined, count: 20 },
+  { patienceMs: 3_000, count: 4 },
+])("empty load reports that fail are not repeated at a crowded server: %j", async (given) => {
+  const placed = await crowdedBy(given.patienceMs);
+  const load = vi.spyOn(placed.client.ownership, "reportLoad").mockRejectedValue(new Error("late"));
+  await placed.cluster.until(() => load.mock.calls.length > 0, 30_000);
+  load.mockClear();
+  await placed.pass(101_000);
+  expect(load).toHaveBeenCalledTimes(given.count);
+});
+
+function refuseOneRenewal({ client }: VirtualNodes, reason: "TRANSIENT" | "VIEW_TOO_OLD") {
+  const renew = client.ownership.renew.bind(client.ownership);
+  return vi.spyOn(client.ownership, "renew").mockImplementationOnce(async (...args) => {
+    await renew(...args);
+    throw localError(reason, "refused");
+  });
+}
+
+test("a failed renewal does not end a node's rest", async () => {
+  const placed = await crowdedBy(undefined);
+  await placed.pass(10_000);
+  const reports = vi.spyOn(placed.client.ownership, "reportReadiness");
+  const renewals = refuseOneRenewal(placed, "TRANSIENT");
+  await placed.pass(10_000);
+  expect(renewals.mock.calls.length).toBeGreaterThan(2);
+  expect(reports).not.toHaveBeenCalled();
+});
+
+test.each([
+  { patienceMs: undefined, restarts: 1 },
+  { patienceMs: 3_000, restarts: 0 },
+])("a view that is too old waits for a crowded server's next frame: %j", async (given) => {
+  const placed = await crowdedBy(given.patienceMs);
+  await placed.pass(10_000);
+  const watches = vi.spyOn(placed.client, "watch");
+  refuseOneRenewal(placed, "VIEW_TOO_OLD");
+  await placed.pass(15_000);
+  expect(watches).toHaveBeenCalledTimes(given.restarts);
+  expect(placed.events).toEqual([]);
+});
+
+test.each([
+  { count: 101, data: "none", isPaced: true },
+  { count: 101, data: "local", isPaced: true },
+  { count: 100, data: "none", isPaced: false },
+] as const)("after an outage, ranges go to 16 nodes at a time: %j", LONG, async (given) => {
+  const placed = await fleetOf(given.count);
+  // Small keyspaces are dealt out in turns, so each node's ranges lie all over the key space.
+  for (const name of ["kv", "more"])
+    await placed.create({ partitions: 900, leaseMs: 10_000, data: given.data }, name);
+  await placed.cluster.until(() => servedBy(placed) >= 1_800, 20_000);
+  const { ownership } = placed.client;
+  const sessions = () =>
+    there(placed.cluster.core(1 as ServerId).groups.shards.get(SHARD)).state.sessions.toValues();
+  const ownerCount = () =>
+    sessions().filter(({ held }) => [...held.values()].some(({ size }) => size > 0)).length;
+  const away = () => Promise.reject(localError("TRANSIENT", "cut off"));
+  const renew = ownership.renew.bind(ownership);
+  const renewals = vi.spyOn(ownership, "renew").mockImplementation((request, options) => {
+    const hasSession = sessions().some(({ nodeId }) => nodeId === request.owner.nodeId);
+    return hasSession ? away() : renew(request, options);
+  });
+  const [open, healed] = [
+    ownership.openSession.bind(ownership),
+    pass(placed.cluster.clock, 15_000),
+  ];
+  vi.spyOn(ownership, "openSession").mockImplementation((...args) =>
+    healed.then(() => open(...args)),
+  );
+  await placed.pass(14_900);
+  expect(sessions()).toEqual([]);
+  // All nodes are back, and none confirms a grant yet.
+  await placed.cluster.until(() => ownerCount() > 0, 10_000);
+  await placed.pass(3_000);
+  if (given.isPaced) expect(ownerCount()).toBeLessThanOrEqual(16);
+  else expect(ownerCount()).toBeGreaterThan(16);
+  renewals.mockRestore();
+  const servedCount = () => Object.values(placed.counts()).reduce((a, b) => a + b, 0);
+  await placed.cluster.until(() => servedCount() === 1_800, 15_000);
+});
+
+test.each([
+  { killed: 1, takers: 60 },
+  { killed: 40, takers: 16 },
+])("only a large failover waits for the nodes that take over: %j", LONG, async (given) => {
+  const placed = await fleetOf(101);
+  await placed.create({ partitions: 6_060, leaseMs: 10_000 });
+  await placed.cluster.until(() => servedBy(placed) >= 6_060, 20_000);
+  const { keyspaces, ownership } = placed.client;
+  await placed.run(keyspaces.updateKeyspace({ keyspace: "kv", placement: "manual" }));
+  for (let at = 0; at < given.killed; at++) await placed.kill(`n${at}`);
+  await placed.pass(12_000);
+  vi.spyOn(ownership, "renew").mockReturnValue(NEVER);
+  await placed.run(keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
+  await placed.pass(2_000);
+  const owners = (await placed.ranges()).flatMap(({ descriptor }) => descriptor.owner ?? []);
+  const counts = [...placed.nodes.keys()].map(
+    (id) => owners.filter(({ nodeId }) => nodeId === id).length,
+  );
+  const takers = counts.filter((count) => count > 60);
+  expect(takers).toHaveLength(given.takers);
+  // Each gets all that it lacks at once.
+  expect(new Set(takers)).toEqual(new Set([Math.max(61, Math.floor(6_060 / counts.length))]));
 });

@@ -57,7 +57,7 @@ function busyServer(frameBytesMax?: number) {
     readSlices: new ReadSlices(clock),
     startTimeoutMs: 1_000,
     frameBytesMax,
-    cutOffMs: 60_000,
+    cutOffMs: () => 60_000,
     drain: new Drain(new AbortController().signal),
   });
   const change = (): Revision => grant(undefined);

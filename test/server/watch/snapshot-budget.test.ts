@@ -15,7 +15,7 @@ test("watches that stall in their snapshots keep a bounded number of records (la
     ...groups,
     findFeed: shardFeeds(groups),
     startTimeoutMs: 1_000,
-    cutOffMs: 3_000,
+    cutOffMs: () => 3_000,
     drain: new Drain(new AbortController().signal),
     frameBytesMax: 1,
     snapshotRecordsMax: 2,

@@ -156,6 +156,7 @@ export class RaftNetwork {
       roundTripTicks: Math.floor(this.#mix.delayMsMax / this.#mix.tickMs),
       syncTicks: Math.floor(this.#mix.diskMsMax / this.#mix.tickMs / 2),
       standsLast: this.#mix.diskStepsMax === 1 && replica.id === 1,
+      crowdTicks: this.#mix.diskStepsMax === 3 ? replica.id : 0,
     };
     const tick = (): void => {
       if (replica.incarnation !== incarnation) return;

@@ -4,48 +4,78 @@
 
 import type { Draft } from "../draft.ts";
 import { fittest } from "../readiness/rules.ts";
-import { bestTargets, eligibleNodes } from "../rules.ts";
+import { bestTargets, eligibleNodes, suitsAnyNode } from "../rules.ts";
 import { Shares } from "../shares.ts";
+import type { Grant } from "../step.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
 
-/** So many nodes may be taking over the ranges of a new map at once. */
+/** So many nodes may be taking over ranges at once, of a new map or after an outage. */
 const TAKING_MAX = 16;
 /** So many neighbouring ranges still go to different nodes. */
 const NEIGHBOURS = 4;
+/** A cluster can serve this many nodes that are all granted something at once. */
+const UNPACED_NODES_MAX = 100;
+/** The ranges of so many nodes are an ordinary failover, which waits for nobody. */
+const FAILED_NODES_MAX = 2;
 
 export function placeUnowned(draft: Draft): void {
-  for (const keyspace of draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0))) {
+  const keyspaces = draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0));
+  const isPaced = keyspaces.length > 0 && isLargeOutage(draft);
+  for (const keyspace of keyspaces) {
     if (draft.budget.grantsLeft <= 0) return;
-    place(draft, keyspace);
+    place(draft, keyspace, isPaced);
   }
 }
 
-function place(draft: Draft, keyspace: KeyspaceView): void {
+/**
+ * Whether a large fleet lacks more ranges than a plan grants and a failover explains. Giving a few
+ * to every node in each plan would overload the cluster, and let the leases lapse again.
+ */
+function isLargeOutage({ budget, cluster: { keyspaces, nodes }, round }: Draft): boolean {
+  if (nodes.size <= UNPACED_NODES_MAX) return false;
+  const share = (round.source?.shard.rangesById.size ?? Infinity) / nodes.size;
+  const count = keyspaces.reduce((sum, { unownedCount }) => sum + unownedCount, 0);
+  return count > Math.max(budget.grantsLeft, FAILED_NODES_MAX * share);
+}
+
+function place(draft: Draft, keyspace: KeyspaceView, isPaced: boolean): void {
+  const { budget, owners } = draft;
   const eligible = eligibleNodes(draft.cluster, keyspace);
   if (eligible.length === 0 && !keyspace.hasLocalData) return;
+  const grant = (reason: Grant["reason"], range: RangeView, to: NodeView | undefined): void => {
+    if (to === undefined) return;
+    const mustWait =
+      isPaced && !budget.hasGrantFor(to.nodeId) && budget.takingCount() >= TAKING_MAX;
+    if (mustWait) draft.awaitNodes(keyspace);
+    else draft.grant(keyspace, reason, range, to);
+  };
+  // Reading the ranges takes long, and none could be granted.
+  if (isPaced && draft.steps.length === 0 && TAKING_MAX - budget.takingCount() < NEIGHBOURS)
+    return draft.awaitNodes(keyspace);
   const free: RangeView[] = [];
   for (const range of keyspace.unowned) {
-    if (free.length >= draft.budget.grantsLeft) break;
+    if (free.length >= budget.grantsLeft) break;
     const verdict = judgeUnowned(draft.cluster, keyspace, range);
-    if (verdict.kind === "return") draft.grant(keyspace, "return", range, verdict.node);
-    else if (verdict.kind === "apart") draft.grant(keyspace, "failover", range, verdict.node);
+    if (verdict.kind === "return") grant("return", range, verdict.node);
+    else if (verdict.kind === "apart") grant("failover", range, verdict.node);
     else if (verdict.kind === "anywhere") free.push(range);
-    else if (verdict.kind === "failover") {
-      const to = draft.owners.lightest(keyspace, verdict.nodes);
-      if (to !== undefined) draft.grant(keyspace, "failover", range, to);
-    }
+    else if (verdict.kind === "failover")
+      grant("failover", range, owners.lightest(keyspace, verdict.nodes));
   }
   if (free.length === 0) return;
-  const isBulk = free.length >= draft.budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
+  const isBulk = isPaced
+    ? free.every(suitsAnyNode)
+    : free.length >= budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
   if (isBulk && eligible.length > TAKING_MAX && assignToFew(draft, keyspace, eligible, free))
     return;
   const targetsOf = bestTargets(keyspace, eligible);
-  for (const range of free) {
-    const { epoch } = range;
-    const to = draft.owners.lightest(keyspace, targetsOf(range));
-    if (to !== undefined) draft.grant(keyspace, epoch === 0 ? "assign" : "failover", range, to);
-  }
+  for (const range of free)
+    grant(reasonFor(range), range, owners.lightest(keyspace, targetsOf(range)));
+}
+
+function reasonFor({ epoch }: RangeView): Grant["reason"] {
+  return epoch === 0 ? "assign" : "failover";
 }
 
 /**
@@ -77,7 +107,7 @@ function assignToFew(
   for (const range of free) {
     const next = few.shift();
     if (next === undefined) break;
-    draft.grant(keyspace, "assign", range, next.node);
+    draft.grant(keyspace, reasonFor(range), range, next.node);
     if (--next.left > 0) few.push(next);
   }
   return true;

@@ -31,6 +31,7 @@ export function canonicalForm(state: RaftState): string {
     state.pace.roundTripTicks,
     state.pace.syncTicks,
     Number(state.pace.standsLast),
+    state.pace.crowdTicks,
     state.electionRounds,
     state.deferrals,
     written.term,

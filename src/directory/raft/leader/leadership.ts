@@ -113,7 +113,7 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
     progress.contactElapsedTicks++;
     // Its first answer waits until the term is on its disk.
     const addedTicks = progress.hasAnswered ? state.pace.roundTripTicks : exchangeTicks(state);
-    const silentTicks = progress.contactElapsedTicks - addedTicks;
+    const silentTicks = progress.contactElapsedTicks - addedTicks - state.pace.crowdTicks;
     if (silentTicks < electionTimeoutTicksMin) inContact.add(progress.peer);
     // It is offered what there is when it comes back.
     else if (progress.mode === "snapshot") progress.startProbing();

@@ -5,6 +5,8 @@
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
+import { smallest } from "../../../common/base/collections/extremes.ts";
+import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { votersOf } from "../../raft/configuration.ts";
 import type { Pace } from "../../raft/types.ts";
 import { serversOf } from "../../replica/host.ts";
@@ -31,7 +33,12 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
     return serversOf(votersOf(configuration)).filter((server) => server !== self);
   };
   const shared = { ...options, tickMs: config.raft.tickMs, others };
-  const pace: PaceGauge = new PaceGauge({ ...shared, voters, probe: (one) => vitals.probe(one) });
+  const pace: PaceGauge = new PaceGauge({
+    ...shared,
+    voters,
+    probe: (one) => vitals.probe(one),
+    patienceMs: () => sparedPatienceMs(started.groups),
+  });
   const store = pace.timed(options.store);
   const vitals = new Vitals({ ...shared, self, store, awakeMs: () => pace.ownMs() });
   const { transport } = vitals;
@@ -42,6 +49,14 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
     return pace.tick(loadOf(started.groups), takesPart);
   };
   return { ...started, pace, vitals, tick };
+}
+
+/** An election that waits for a crowded leader must still come in time for every lease. */
+function sparedPatienceMs({ patienceMs, rootState }: ClusterGroups): number {
+  const askedMs = patienceMs();
+  if (askedMs === undefined) return 0;
+  const leasesMs = rootState.keyspaces.toValues().map(({ settings }) => settings.leaseDurationMs);
+  return Math.floor(patienceWithin(smallest(leasesMs), askedMs));
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

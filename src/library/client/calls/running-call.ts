@@ -27,7 +27,7 @@ import type { CallDependencies, CallOptions, CallSpec } from "./call.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { onAbort } from "../wait.ts";
 import { type AnswerTimes, ATTEMPT_MS, type CallKind, HEDGE_MS } from "./answer-times.ts";
-import { patienceWithin } from "../asked-patience.ts";
+import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { type Headed, isFinal, judged, noAnswer, Sent } from "./attempt.ts";
 import { LEASE_CALL, type LeaseCall, type LeaseCallOptions } from "./lease-call.ts";
 import { afterListening, LOOK_MS, OwnTime } from "./own-time.ts";

@@ -5,7 +5,7 @@
  * A watch that is delivering a large change is left alone, because a restart would begin it anew.
  */
 
-import { patienceWithin } from "../../client/asked-patience.ts";
+import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { afterListening } from "../../client/calls/own-time.ts";
 import type { WatchFrame } from "../../../common/wire/api.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";

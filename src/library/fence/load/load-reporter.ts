@@ -78,10 +78,10 @@ export async function reportLoads(
       line.hadLoad ||= !isEmpty;
       const elapsedMs = Math.round(nowMs - line.sinceMs);
       const isSameLeader = summons.revision !== undefined && summons.revision === line.summoned;
-      // A crowded leader can do without the news that a node is idle.
-      const mayWait = isSameLeader || client.patienceMs > 0;
-      const isKnown = mayWait && line.emptyCount >= (line.hadLoad ? EMPTY_REPORTS : 1);
-      if (isEmpty && isKnown && elapsedMs < RESTING_EVERY_MS) return [];
+      const isKnown = isSameLeader && line.emptyCount >= (line.hadLoad ? EMPTY_REPORTS : 1);
+      // A crowded leader can do without the news that a node is idle, even if it has missed it.
+      const mayWait = isKnown || client.patienceMs > 0;
+      if (isEmpty && mayWait && elapsedMs < RESTING_EVERY_MS) return [];
       [line.sinceMs, line.summoned] = [nowMs, summons.revision];
       // A shard that has no time for renewals must not spend any on load.
       if (session.isClusterAway) {

@@ -9,7 +9,7 @@
 
 import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
-import { patienceWithin } from "../../client/asked-patience.ts";
+import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { onPause } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
@@ -271,8 +271,11 @@ export class GroupSession {
   /** More renewals would only make a crowded server slower. */
   #shortIntervalMs(): number {
     const intervalMs = this.#intervalMs();
-    const patienceMs = patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
-    return Math.max(intervalMs / 3, Math.min(intervalMs, patienceMs));
+    return Math.max(intervalMs / 3, Math.min(intervalMs, this.#patienceMs()));
+  }
+
+  #patienceMs(): number {
+    return patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
@@ -319,8 +322,9 @@ export class GroupSession {
     if (isCopied) this.#copied = message;
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;
-      // A watch that has moved on meanwhile works, and the next server may not.
-      if (this.#keeper.asOf === sent.asOf) this.#repair.restart();
+      // A watch that has moved on meanwhile works, and the next server may not. At a crowded
+      // server, its next frame comes sooner than a new snapshot would.
+      if (this.#keeper.asOf === sent.asOf && this.#patienceMs() === 0) this.#repair.restart();
       return clock.nowMs();
     }
     return clock.nowMs() + this.#retry.nextMs();

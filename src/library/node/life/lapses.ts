@@ -5,6 +5,7 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
+import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 
 /** A lease must outlast three answers, so one that takes this share of it is late. */
@@ -29,10 +30,13 @@ interface Lapse {
 
 export class Lapses {
   readonly #leaseMsOf: (keyspace: string) => number | undefined;
+  readonly #patienceMs: () => number;
   readonly #lapses = new Map<string, Lapse>();
 
-  constructor(leaseMsOf: (keyspace: string) => number | undefined) {
+  /** The patience that a crowded server asks for is its own delay, and not this node's. */
+  constructor(leaseMsOf: (keyspace: string) => number | undefined, patienceMs: () => number) {
     this.#leaseMsOf = leaseMsOf;
+    this.#patienceMs = patienceMs;
   }
 
   onEvent(event: SeatEvent): void {
@@ -58,7 +62,8 @@ export class Lapses {
       if (nowMs - lapse.atMs > MEMORY_MS) this.#lapses.delete(key);
       if (lapse.group !== group) continue;
       if (nowMs - (lapse.late?.toMs ?? nowMs) > GAP_LEASES * lapse.leaseMs) lapse.late = undefined;
-      if (tookMs <= LATE_SHARE * lapse.leaseMs) continue;
+      const crowdMs = patienceWithin(lapse.leaseMs, this.#patienceMs());
+      if (tookMs <= LATE_SHARE * lapse.leaseMs + crowdMs) continue;
       lapse.late = { fromMs: lapse.late?.fromMs ?? nowMs, toMs: nowMs };
     }
   }

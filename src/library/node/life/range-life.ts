@@ -35,7 +35,7 @@ const HAND_OVERS_PER_TURN = 2_000;
 type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
-  Pick<HealthParts, "keyspaces" | "onHealth">;
+  Pick<HealthParts, "keyspaces" | "onHealth"> & { readonly patienceMs: () => number };
 
 export class RangeLife implements RangeUsers {
   readonly ranges: RangeTable;
@@ -51,7 +51,10 @@ export class RangeLife implements RangeUsers {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
     this.participants = parts.participants;
-    this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
+    this.#lapses = new Lapses(
+      (name) => parts.keyspaces.get(name)?.leaseDurationMs,
+      parts.patienceMs,
+    );
     this.ranges = new RangeTable({
       ...parts,
       probe: (entry) => this.health?.probe(entry),

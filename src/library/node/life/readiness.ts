@@ -87,13 +87,14 @@ export class ReadinessReports {
     this.#waker.wake();
   };
 
-  /** Every event about this shard may change the report, except for a renewal in good time. */
+  /** Every event about this shard may change the report, except for ordinary renewals. */
   onEvent(event: SeatEvent): void {
     const { clock, group } = this.#with;
     if (this.#changedAtMs < Infinity) return;
     const subject = event.kind === "reshaped" ? event.after[0] : event;
     if (subject === undefined || !("group" in subject) || subject.group !== group) return;
-    if (event.kind === "renewed" && !this.#lapses.isLate(group)) return;
+    const isRenewal = event.kind === "renewed" || event.kind === "renewalFailed";
+    if (isRenewal && !this.#lapses.isLate(group)) return;
     this.#changedAtMs = clock.nowMs();
     this.#waker.wake();
   }

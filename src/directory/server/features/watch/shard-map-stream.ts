@@ -65,5 +65,5 @@ async function start(groups: ClusterGroups, timeoutMs: number): Promise<Refusal 
 function endingOf({ clock, root }: ClusterGroups, limits: Limits): Refusal | undefined {
   if (limits.drain.hasBegun) return draining();
   const ageMs = clock.nowMs() - (root.replica.currentAtMs ?? -Infinity);
-  return ageMs > limits.cutOffMs ? cutOff(ROOT_GROUP) : undefined;
+  return ageMs > limits.cutOffMs() ? cutOff(ROOT_GROUP) : undefined;
 }

@@ -51,7 +51,7 @@ export interface WatchOptions<R> {
   /** In the snapshots that are being sent, together. */
   readonly snapshotRecordsMax?: number;
   /** A feed that has not been current for so long ends its streams. */
-  readonly cutOffMs: number;
+  readonly cutOffMs: () => number;
   readonly openWatches?: OpenWatches;
   /** When the server drains, streams end, and clients resume elsewhere. */
   readonly drain: Drain;
@@ -178,7 +178,7 @@ async function* changes<R extends Watched>(
       }
       const nowMs = clock.nowMs();
       const currentAtMs = feed.currentAtMs() ?? openedAtMs;
-      const trustedMs = currentAtMs + options.cutOffMs - nowMs;
+      const trustedMs = currentAtMs + options.cutOffMs() - nowMs;
       if (trustedMs <= 0) {
         yield failed(cutOff(feed.group));
         return;

@@ -37,7 +37,8 @@ export function startWatches(
   const inUse = (): readonly GroupId[] => shardsInUse(groups.rootState);
   const limits = {
     startTimeoutMs: START_TIMEOUT_MS,
-    cutOffMs: READ_INDEX_AGE_MS_MAX,
+    // A crowded server is late with its checks, and starting all watches again would add to that.
+    cutOffMs: () => READ_INDEX_AGE_MS_MAX + (groups.patienceMs() ?? 0),
     drain: new Drain(drain),
   };
   const open = new OpenWatches();

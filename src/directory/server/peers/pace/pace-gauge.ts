@@ -8,6 +8,7 @@
  */
 
 import type { ServerId } from "../../../../common/base/brands.ts";
+import { AskedPatience } from "../../../../common/wire/asked-patience.ts";
 import { FAST_PACE, type Pace } from "../../../raft/types.ts";
 import type { Clock, Logger, LogStore } from "../../../replica/ports.ts";
 import { DiskDelays, LinkDelays, type Round, SLOW_LINK_MS, SLOW_MS } from "./delays.ts";
@@ -55,6 +56,8 @@ export interface PaceGaugeOptions {
   /** The other servers that vote. */
   readonly voters: () => readonly ServerId[];
   readonly others: () => readonly ServerId[];
+  /** See {@link PaceReport.patienceMs}. */
+  readonly patienceMs: () => number;
   readonly logger: Logger;
 }
 
@@ -62,6 +65,8 @@ export class PaceGauge {
   readonly #options: PaceGaugeOptions;
   readonly #time: OwnTime;
   readonly #peers: PeerReports;
+  /** Of any server, because the crowd follows each new leader. */
+  readonly #patience: AskedPatience;
   readonly #disk = new DiskDelays();
   readonly #links = new LinkDelays();
   readonly #slowSpells = new Probation(0);
@@ -78,6 +83,7 @@ export class PaceGauge {
   constructor(options: PaceGaugeOptions) {
     this.#options = options;
     this.#time = new OwnTime(options.clock, options.tickMs);
+    this.#patience = new AskedPatience(options.clock);
     this.#peers = new PeerReports(options.probe, () => this.#time.nowMs());
   }
 
@@ -137,6 +143,7 @@ export class PaceGauge {
       roundTripMs: Math.ceil(this.#links.worstMs(nowMs)),
       pausedMs: Math.ceil(this.#time.pausedMs),
       wantsNoGroups: this.#pace.standsLast || isDeposed,
+      patienceMs: this.#options.patienceMs(),
     };
   }
 
@@ -149,6 +156,7 @@ export class PaceGauge {
     const voters = this.#options.voters();
     const answers = this.#peers.current().filter(({ server }) => voters.includes(server));
     const majority = Math.floor((voters.length + 1) / 2) + 1;
+    for (const { report } of answers) this.#patience.note(report?.patienceMs);
     this.#conclude(CAUSES.map((cause) => this.#judge(cause, answers, majority)).find(Boolean));
     if (takesPart) this.#askIfDue(voters, majority);
     // A peer that reports nothing is taken to have a disk like ours, but not to share its hang.
@@ -159,6 +167,7 @@ export class PaceGauge {
       roundTripTicks: this.#toTicks(this.#links.done.presentMs(nowMs)),
       syncTicks: this.#toTicks(fastest[majority - 1] ?? likeOursMs),
       standsLast: this.#slowSpells.isRunning(this.#options.clock.nowMs()),
+      crowdTicks: Math.floor(this.#patience.ms / this.#options.tickMs),
     };
     this.#isCalm = this.#findsNothing(Math.max(...fastest, this.#links.worstMs(nowMs)));
     return this.#pace;
@@ -181,6 +190,7 @@ export class PaceGauge {
     const isAlert = this.#suspected.size > 0 || this.#links.latestMs(nowMs).some(isSlow);
     if (nowMs - this.#askedMs < ASK_EVERY_MS[isAlert ? "alert" : "calm"]) return;
     this.#askedMs = nowMs;
+    this.#patience.note(this.#options.patienceMs());
     const round = voters.length > 0 ? this.#links.begin(nowMs) : undefined;
     this.#lastRound = round;
     let missing = majority - 1;

@@ -14,6 +14,8 @@ export interface PaceReport {
   readonly pausedMs: number;
   /** It is slow, or was lately. */
   readonly wantsNoGroups: boolean;
+  /** What it asks of its clients, as far as the shortest lease can spare it. 0: not crowded. */
+  readonly patienceMs: number;
 }
 
 export const PACE_REPORT: Codec<PaceReport> = struct<PaceReport>({
@@ -22,6 +24,7 @@ export const PACE_REPORT: Codec<PaceReport> = struct<PaceReport>({
   roundTripMs: uint,
   pausedMs: uint,
   wantsNoGroups: bool,
+  patienceMs: uint,
 });
 
 /** Resolves with undefined if the peer does not answer. */

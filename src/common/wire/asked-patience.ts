@@ -1,10 +1,13 @@
 /**
- * The patience that crowded servers have asked for (decision 0092). Whatever adds a call because an
- * answer is late waits at least this long. It is 0 while no server has asked.
+ * The patience that crowded servers have asked for (decision 0092). Whatever adds a call or an
+ * election because an answer is late waits at least this long. It is 0 while no server has asked.
  */
 
-import { PATIENCE_MS_MAX } from "../../common/wire/limits.ts";
-import type { Clock } from "./ports.ts";
+import { PATIENCE_MS_MAX } from "./limits.ts";
+
+interface Clock {
+  nowMs(): number;
+}
 
 /** Long enough to bridge the lulls of an overload, and the election after it. */
 const MEMORY_MS = 30_000;
