@@ -13,9 +13,6 @@ import { causeOf, type Grant, isEmptyCopy, type Move, type Step } from "./step.t
 import { type ClusterView, type KeyspaceView, TUNING } from "./types.ts";
 import type { ViewSource } from "./view.ts";
 
-/** A node that takes longer to confirm a grant may be dead, and holds up no other. */
-const TAKING_MS_MAX = 5_000;
-
 export class Budget {
   /** The names of the keyspaces in which a restore holds grants back. */
   readonly blocked: ReadonlySet<string>;
@@ -29,7 +26,6 @@ export class Budget {
   readonly #source: ViewSource | undefined;
   readonly #rangeIds = new Set<string>();
   readonly #grantsByNode = new Map<string, number>();
-  #takingIds: Set<string> | undefined;
   #handOverCount: number;
   readonly #balanceMovesMax: number;
   #comparisons = 0;
@@ -84,18 +80,6 @@ export class Budget {
     return this.#handOverCount < Math.max(this.#balanceMovesMax, scaled);
   }
 
-  /** The nodes that have grants of this plan, or recent ones that no renewal has confirmed. */
-  takingCount(): number {
-    const source = this.#source;
-    if (source === undefined || source.ignoresHolds === true) return 0;
-    this.#takingIds ??= new Set([...stillTaking(source), ...this.#grantsByNode.keys()]);
-    return this.#takingIds.size;
-  }
-
-  hasGrantFor(nodeId: string): boolean {
-    return this.#grantsByNode.has(nodeId);
-  }
-
   /** Whether the search may still compare so many nodes and read so many ranges. */
   spend(comparisons: number, looks = 1): boolean {
     this.#comparisons += comparisons + looks * TUNING.comparisonsPerLook;
@@ -127,16 +111,8 @@ export class Budget {
     if (!source || !session || source.ignoresHolds === true) return true;
     const count = this.#grantsByNode.get(nodeId) ?? 0;
     this.#grantsByNode.set(nodeId, count + 1);
-    this.#takingIds?.add(nodeId);
     return count < roomOf(source.shard, session);
   }
-}
-
-function stillTaking({ nowMs, observations, shard }: ViewSource): string[] {
-  return shard.sessions.toValues().flatMap(({ changes, nodeId }) => {
-    const first = changes.find(({ kind }) => kind === "granted");
-    return first && observations.ageMs(first.revision, nowMs) < TAKING_MS_MAX ? [nodeId] : [];
-  });
 }
 
 function changesOwner(step: Grant | Move): boolean {

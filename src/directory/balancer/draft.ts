@@ -10,6 +10,7 @@ import { isOptional } from "./readiness/asks.ts";
 import { isMassLoss } from "./rules.ts";
 import { copySharesOf, Shares } from "./shares.ts";
 import type { Grant, Step } from "./step.ts";
+import type { Takers } from "./takers.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -28,6 +29,8 @@ export interface Round {
   readonly advisor?: LoadAdvisor;
   /** Kept from round to round, so that balancing by count can take short turns. */
   readonly sweep?: Sweep | undefined;
+  /** Kept from round to round. Without it, no grant waits for other nodes. */
+  readonly takers?: Takers;
 }
 
 export interface Sweep {

@@ -17,6 +17,7 @@ import {
   ruleAgainst,
 } from "./rules.ts";
 import { Shares } from "./shares.ts";
+import { hasLargeOutage } from "./takers.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -103,12 +104,15 @@ function explainUnowned(
   range: RangeView,
   verdict: UnownedVerdict,
 ): Explanation {
+  const turn = hasLargeOutage(cluster, keyspace)
+    ? "; so many ranges lack an owner that it may have to wait its turn"
+    : "";
   switch (verdict.kind) {
     case "return":
-      return say("assigning", `it is about to go back to ${verdict.node.nodeId}`);
+      return say("assigning", `it is about to go back to ${verdict.node.nodeId}${turn}`);
     case "failover": {
       const ids = verdict.nodes.map(({ nodeId }) => nodeId).join(" or ");
-      return say("assigning", `it is about to go to an in-sync copy, on ${ids}`);
+      return say("assigning", `it is about to go to an in-sync copy, on ${ids}${turn}`);
     }
     case "awaitOwner": {
       const wait = `${Math.ceil(verdict.waitMs / 1_000)}s`;
@@ -147,7 +151,7 @@ function explainUnowned(
     case "anywhere": {
       const eligible = eligibleNodes(cluster, keyspace);
       if (eligible.some(({ nodeId }) => nodeId !== range.untrustedNodeId)) {
-        return say("assigning", "it is about to be assigned");
+        return say("assigning", `it is about to be assigned${turn}`);
       }
       const only = eligible[0]?.nodeId;
       if (only === undefined) return say("noEligibleNode", noEligibleNodeText(cluster, keyspace));

@@ -32,10 +32,10 @@ async function withCrowdedLeader(leaseMs: number) {
 }
 
 test.each([
-  { leaseMs: 10_000, calmMs: 0, least: 3_000, most: 4_500 },
-  { leaseMs: 4_000, calmMs: 0, least: 0, most: 1_500 },
-  { leaseMs: 10_000, calmMs: 25_000, least: 3_000, most: 4_500 },
-  { leaseMs: 10_000, calmMs: 35_000, least: 0, most: 1_500 },
+  { leaseMs: 10_000, calmMs: 0, least: 1_400, most: 2_200 },
+  { leaseMs: 4_000, calmMs: 0, least: 0, most: 1_200 },
+  { leaseMs: 10_000, calmMs: 25_000, least: 1_400, most: 2_200 },
+  { leaseMs: 10_000, calmMs: 35_000, least: 0, most: 1_200 },
 ])("a silent leader that was crowded gets the time that leases can spare: %j", async (given) => {
   const { cluster, crowded, leader, msUntilReplaced } = await withCrowdedLeader(given.leaseMs);
   crowded.clear();

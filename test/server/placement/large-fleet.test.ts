@@ -214,3 +214,47 @@ test.each([
   // Each gets all that it lacks at once.
   expect(new Set(takers)).toEqual(new Set([Math.max(61, Math.floor(6_060 / counts.length))]));
 });
+
+test(
+  "a large outage holds up no ordinary failover, and says why its ranges wait",
+  LONG,
+  async () => {
+    const placed = await fleetOf(101);
+    await placed.create({ partitions: 101, leaseMs: 10_000 }, "small");
+    await placed.cluster.until(() => servedBy(placed) >= 101, 20_000);
+    const { state } = there(placed.cluster.core(1 as ServerId).groups.shards.get(SHARD));
+    const small = there(state.keyspaces.toValues()[0]);
+    const { ownership } = placed.client;
+    const renew = ownership.renew.bind(ownership);
+    // Whoever is granted anything confirms it only after 4.9 s.
+    vi.spyOn(ownership, "renew").mockImplementation(async (request, options) => {
+      const { changes = [] } = state.sessions.get(request.owner.nodeId) ?? {};
+      if (changes.length > 0) await pass(placed.cluster.clock, 4_900);
+      return renew(request, options);
+    });
+    await placed.kill("n99");
+    await placed.create({ partitions: 10_000, leaseMs: 10_000 });
+    await placed.cluster.until(() => small.unownedCount > 0, 11_000);
+    await placed.cluster.until(() => small.unownedCount === 0, 300);
+    const { rangeId } = there((await placed.ranges()).at(-1)).descriptor;
+    const explained = await placed.run(ownership.explainRange({ rangeId }));
+    expect(JSON.stringify(explained)).toContain("may have to wait its turn");
+  },
+);
+
+test("the nodes that take over in one small keyspace do so in the others too", LONG, async () => {
+  const placed = await fleetOf(101);
+  const names = Array.from({ length: 30 }, (_, at) => `k${at}`);
+  for (const name of names) await placed.create({ partitions: 40, placement: "manual" }, name);
+  const { state } = there(placed.cluster.core(1 as ServerId).groups.shards.get(SHARD));
+  const unownedCount = () =>
+    state.keyspaces.toValues().reduce((sum, one) => sum + one.unownedCount, 0);
+  const { keyspaces, ownership } = placed.client;
+  vi.spyOn(ownership, "renew").mockReturnValue(NEVER);
+  const updates = names.map((keyspace) =>
+    keyspaces.updateKeyspace({ keyspace, placement: "auto" }),
+  );
+  await placed.run(Promise.all(updates));
+  await placed.cluster.until(() => unownedCount() < 1_200, 2_000);
+  expect(unownedCount()).toBe(1_200 - 30 * 16);
+});

@@ -18,8 +18,6 @@ export function rescue(draft: Draft): void {
 }
 
 function rescueIn(draft: Draft, keyspace: KeyspaceView): void {
-  // The nodes that could help are wanted for ranges that have no owner at all.
-  if (draft.waiting.has(keyspace.name)) return;
   let targets: readonly NodeView[] | undefined;
   for (const nodeId of keyspace.counts.keys()) {
     for (const range of keyspace.unreadyOf?.(nodeId) ?? []) {

@@ -7,55 +7,43 @@ import { fittest } from "../readiness/rules.ts";
 import { bestTargets, eligibleNodes, suitsAnyNode } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import type { Grant } from "../step.ts";
+import { hasLargeOutage, type Takers, TAKERS_MAX } from "../takers.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
 
-/** So many nodes may be taking over ranges at once, of a new map or after an outage. */
-const TAKING_MAX = 16;
 /** So many neighbouring ranges still go to different nodes. */
 const NEIGHBOURS = 4;
-/** A cluster can serve this many nodes that are all granted something at once. */
-const UNPACED_NODES_MAX = 100;
-/** The ranges of so many nodes are an ordinary failover, which waits for nobody. */
-const FAILED_NODES_MAX = 2;
 
 export function placeUnowned(draft: Draft): void {
+  const { budget, cluster, round } = draft;
   const keyspaces = draft.inTurn((one) => one.unownedCount > (one.withheldCount ?? 0));
-  const isPaced = keyspaces.length > 0 && isLargeOutage(draft);
-  for (const keyspace of keyspaces) {
-    if (draft.budget.grantsLeft <= 0) return;
-    place(draft, keyspace, isPaced);
+  const large = keyspaces.filter((one) => hasLargeOutage(cluster, one));
+  const count = large.reduce((sum, { unownedCount }) => sum + unownedCount, 0);
+  const paced = round.takers !== undefined && count > budget.grantsLeft ? large : [];
+  // Ordinary failovers come first, and the large ones take turns.
+  const first = (round.number ?? 0) % Math.max(1, paced.length);
+  const ordinary = keyspaces.filter((one) => !paced.includes(one));
+  for (const keyspace of [...ordinary, ...paced.slice(first), ...paced.slice(0, first)]) {
+    if (budget.grantsLeft <= 0) return;
+    place(draft, keyspace, paced.includes(keyspace) ? round.takers : undefined);
   }
 }
 
-/**
- * Whether a large fleet lacks more ranges than a plan grants and a failover explains. Giving a few
- * to every node in each plan would overload the cluster, and let the leases lapse again.
- */
-function isLargeOutage({ budget, cluster: { keyspaces, nodes }, round }: Draft): boolean {
-  if (nodes.size <= UNPACED_NODES_MAX) return false;
-  const share = (round.source?.shard.rangesById.size ?? Infinity) / nodes.size;
-  const count = keyspaces.reduce((sum, { unownedCount }) => sum + unownedCount, 0);
-  return count > Math.max(budget.grantsLeft, FAILED_NODES_MAX * share);
-}
-
-function place(draft: Draft, keyspace: KeyspaceView, isPaced: boolean): void {
+/** With `takers`, the grants are paced. */
+function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined): void {
   const { budget, owners } = draft;
   const eligible = eligibleNodes(draft.cluster, keyspace);
   if (eligible.length === 0 && !keyspace.hasLocalData) return;
+  // Reading the ranges takes long, and too few could be granted.
+  if (takers?.hasPlanned === false && takers.room < NEIGHBOURS) return draft.awaitNodes(keyspace);
   const grant = (reason: Grant["reason"], range: RangeView, to: NodeView | undefined): void => {
     if (to === undefined) return;
-    const mustWait =
-      isPaced && !budget.hasGrantFor(to.nodeId) && budget.takingCount() >= TAKING_MAX;
-    if (mustWait) draft.awaitNodes(keyspace);
-    else draft.grant(keyspace, reason, range, to);
+    if (takers?.mayReach(to.nodeId) === false) draft.awaitNodes(keyspace);
+    else if (draft.grant(keyspace, reason, range, to)) takers?.add(to.nodeId);
   };
-  // Reading the ranges takes long, and none could be granted.
-  if (isPaced && draft.steps.length === 0 && TAKING_MAX - budget.takingCount() < NEIGHBOURS)
-    return draft.awaitNodes(keyspace);
   const free: RangeView[] = [];
   for (const range of keyspace.unowned) {
-    if (free.length >= budget.grantsLeft) break;
+    if (free.length >= budget.grantsLeft || (takers && !budget.spend(0))) break;
     const verdict = judgeUnowned(draft.cluster, keyspace, range);
     if (verdict.kind === "return") grant("return", range, verdict.node);
     else if (verdict.kind === "apart") grant("failover", range, verdict.node);
@@ -64,14 +52,27 @@ function place(draft: Draft, keyspace: KeyspaceView, isPaced: boolean): void {
       grant("failover", range, owners.lightest(keyspace, verdict.nodes));
   }
   if (free.length === 0) return;
-  const isBulk = isPaced
-    ? free.every(suitsAnyNode)
-    : free.length >= budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
-  if (isBulk && eligible.length > TAKING_MAX && assignToFew(draft, keyspace, eligible, free))
-    return;
+  const isNewMap = free.length >= budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
+  if ((isNewMap || takers) && eligible.length > TAKERS_MAX) {
+    const hasAssigned = assignToFew(draft, keyspace, eligible, free.filter(suitsAnyNode));
+    if (hasAssigned && isNewMap) return;
+  }
   const targetsOf = bestTargets(keyspace, eligible);
-  for (const range of free)
-    grant(reasonFor(range), range, owners.lightest(keyspace, targetsOf(range)));
+  const shareOf = takers && owners.sharesOf(keyspace, eligible);
+  for (const range of free) {
+    if (budget.hasStep(range.rangeId)) continue;
+    const targets = targetsOf(range);
+    let to = owners.lightest(keyspace, targets);
+    if (to && shareOf && !takers.mayReach(to.nodeId)) {
+      // More ranges cost little at a node that gets some anyway, if it need not give them back.
+      const least = owners.count(keyspace, to.nodeId);
+      const hasRoom = (node: NodeView): boolean =>
+        owners.count(keyspace, node.nodeId) <= Math.max(least, shareOf(node) - 2);
+      to = targets.find((node) => takers.isPlanned(node.nodeId) && hasRoom(node));
+      if (to === undefined) return draft.awaitNodes(keyspace);
+    }
+    grant(reasonFor(range), range, to);
+  }
 }
 
 function reasonFor({ epoch }: RangeView): Grant["reason"] {
@@ -79,9 +80,8 @@ function reasonFor({ epoch }: RangeView): Grant["reason"] {
 }
 
 /**
- * A node that is granted anything costs a watch frame, a sync and several calls. So a large map
- * goes to a large fleet a few nodes at a time, as fast as they take it, and to none beyond its
- * share. Returns false when only the remainder is left, which goes to the lightest nodes.
+ * Gives many ranges to a few nodes, and to none beyond its share. Returns false when only the
+ * remainder is left, which goes to the lightest nodes.
  */
 function assignToFew(
   draft: Draft,
@@ -89,7 +89,8 @@ function assignToFew(
   eligible: readonly NodeView[],
   free: readonly RangeView[],
 ): boolean {
-  const room = TAKING_MAX - draft.budget.takingCount();
+  const { takers } = draft.round;
+  const room = takers?.room ?? TAKERS_MAX;
   const few: { readonly node: NodeView; left: number }[] = [];
   let unplaced = free.length;
   for (const [node, lack] of draft.owners.lacking(keyspace, fittest(keyspace, eligible))) {
@@ -107,7 +108,7 @@ function assignToFew(
   for (const range of free) {
     const next = few.shift();
     if (next === undefined) break;
-    draft.grant(keyspace, reasonFor(range), range, next.node);
+    if (draft.grant(keyspace, reasonFor(range), range, next.node)) takers?.add(next.node.nodeId);
     if (--next.left > 0) few.push(next);
   }
   return true;

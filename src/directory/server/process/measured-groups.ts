@@ -17,6 +17,9 @@ import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/gr
 import type { Load } from "../peers/pace/own-time.ts";
 import { PaceGauge } from "../peers/pace/pace-gauge.ts";
 
+/** With the election timeout, this is as long as a peer's connection may be silent. */
+const ELECTION_PATIENCE_MS_MAX = 1_000;
+
 export interface MeasuredGroups extends ServerGroups {
   readonly pace: PaceGauge;
   readonly vitals: Vitals;
@@ -56,7 +59,9 @@ function sparedPatienceMs({ patienceMs, rootState }: ClusterGroups): number {
   const askedMs = patienceMs();
   if (askedMs === undefined) return 0;
   const leasesMs = rootState.keyspaces.toValues().map(({ settings }) => settings.leaseDurationMs);
-  return Math.floor(patienceWithin(smallest(leasesMs), askedMs));
+  return Math.floor(
+    Math.min(ELECTION_PATIENCE_MS_MAX, patienceWithin(smallest(leasesMs), askedMs)),
+  );
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

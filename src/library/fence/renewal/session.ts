@@ -271,11 +271,8 @@ export class GroupSession {
   /** More renewals would only make a crowded server slower. */
   #shortIntervalMs(): number {
     const intervalMs = this.#intervalMs();
-    return Math.max(intervalMs / 3, Math.min(intervalMs, this.#patienceMs()));
-  }
-
-  #patienceMs(): number {
-    return patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
+    const patienceMs = patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
+    return Math.max(intervalMs / 3, Math.min(intervalMs, patienceMs));
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
@@ -302,7 +299,7 @@ export class GroupSession {
   }
 
   #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
-    const { clock, emit, fail, group } = this.#with;
+    const { client, clock, emit, fail, group } = this.#with;
     const { reason, message } = failure;
     this.#failedMeanwhile = undefined;
     this.#isRoutine = false;
@@ -324,7 +321,8 @@ export class GroupSession {
       this.#tooOldAsOf = sent.asOf;
       // A watch that has moved on meanwhile works, and the next server may not. At a crowded
       // server, its next frame comes sooner than a new snapshot would.
-      if (this.#keeper.asOf === sent.asOf && this.#patienceMs() === 0) this.#repair.restart();
+      const mayWait = patienceWithin(this.remainingMs() ?? Infinity, client.patienceMs) > 0;
+      if (this.#keeper.asOf === sent.asOf && !mayWait) this.#repair.restart();
       return clock.nowMs();
     }
     return clock.nowMs() + this.#retry.nextMs();

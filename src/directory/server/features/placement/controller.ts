@@ -16,6 +16,7 @@ import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { isUnchanged } from "../../../balancer/processes.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
+import { Takers } from "../../../balancer/takers.ts";
 import { TUNING } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
 import type { Logger } from "../../../replica/ports.ts";
@@ -42,6 +43,7 @@ export class PlacementController {
   readonly #advisor: LoadAdvisor;
   readonly #observations = new Observations();
   readonly #agenda = new Agenda();
+  readonly #takers = new Takers();
   readonly #surplus = new SurplusCopies();
   readonly #policiesDueAtMs = new Map<Policy, number>();
   readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
@@ -175,8 +177,9 @@ export class PlacementController {
 
   #plan(source: ViewSource, { cluster, copies }: Picture): readonly Promise<unknown>[] {
     const { cursors } = source;
-    const { sweep } = this.#agenda;
-    const round = { number: this.#round++, source, copies, advisor: this.#advisor, sweep };
+    const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
+    const round = { number: this.#round++, source, copies, ...kept };
+    this.#takers.beginPlan(source);
     const { isPaced, steps, waiting } = plan(cluster, round, this.#policiesDueAtMs);
     for (const name of waiting) {
       const id = source.root.keyspaceIds.get(name);

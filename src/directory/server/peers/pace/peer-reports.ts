@@ -14,7 +14,7 @@ export interface PaceReport {
   readonly pausedMs: number;
   /** It is slow, or was lately. */
   readonly wantsNoGroups: boolean;
-  /** What it asks of its clients, as far as the shortest lease can spare it. 0: not crowded. */
+  /** How much longer it asks its peers to wait for it, because it is crowded. Usually 0. */
   readonly patienceMs: number;
 }
 
