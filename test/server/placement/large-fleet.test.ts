@@ -1,6 +1,7 @@
 // What keeps a large fleet from overloading its cluster (decision 0092), on virtual time.
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
+import { AGENDA_TUNING } from "../../../src/directory/balancer/agenda/agenda.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
 import { localError } from "../../../src/library/client/errors.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
@@ -257,4 +258,20 @@ test("the nodes that take over in one small keyspace do so in the others too", L
   await placed.run(Promise.all(updates));
   await placed.cluster.until(() => unownedCount() < 1_200, 2_000);
   expect(unownedCount()).toBe(1_200 - 30 * 16);
+});
+
+test.each([
+  { asIfSessions: 2, readsMin: 38, readsMax: 41 },
+  { asIfSessions: 1_000, readsMin: 8, readsMax: 11 },
+])("an idle leader reads its nodes' health less often in a large fleet: %j", async (given) => {
+  const { msPerSession } = AGENDA_TUNING;
+  Object.assign(AGENDA_TUNING, { msPerSession: given.asIfSessions / 2 });
+  onTestFinished(() => void Object.assign(AGENDA_TUNING, { msPerSession }));
+  const placed = await VirtualNodes.with(["a", "b"], { leaseMs: 10_000 });
+  await placed.pass(20_000);
+  const { shards } = placed.cluster.core(await placed.cluster.leader(SHARD)).groups;
+  const reads = vi.spyOn(there(shards.get(SHARD)).state.sessions, "toValues");
+  await placed.pass(10_000);
+  expect(reads.mock.calls.length).toBeGreaterThanOrEqual(given.readsMin);
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(given.readsMax);
 });

@@ -15,6 +15,7 @@ import type { CopiesView } from "../copies/types.ts";
 import { copiesView, tendedKeyspaces } from "../copies/view.ts";
 import { type Sweep, turnOf } from "../draft.ts";
 import { upNodeIds } from "../node-view.ts";
+import { isUnchanged } from "../processes.ts";
 import { type ClusterView, TUNING } from "../types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../view.ts";
 import { Settlement } from "./settled.ts";
@@ -25,6 +26,8 @@ export const AGENDA_TUNING = {
   /** So many resting keyspaces are examined so often without a cause. */
   auditCount: 32 as number,
   auditEveryMs: 5_000,
+  /** While only time and renewals pass, a larger fleet's health is read less often. */
+  msPerSession: 1,
 } as const;
 
 /** The keyspaces that are not settled. The others appear only in the nodes' totals. */
@@ -46,6 +49,14 @@ type Counts<T> = Readonly<Record<(typeof MEASURES)[number], T>>;
 /** Of a keyspace that callers place by hand. Its events concern no other. */
 const UNPLANNED: Counts<undefined> = { automatic: undefined, local: undefined, copies: undefined };
 
+/** The nodes that were up at one moment, with the stamp of `open` and that of the source. */
+interface Seen {
+  readonly stamp: number;
+  readonly ownStamp: number | undefined;
+  readonly atMs: number;
+  readonly upIds: readonly string[];
+}
+
 export class Agenda {
   readonly sweep: Sweep = { evenCount: 0 };
   #awake = new Set<number>();
@@ -64,7 +75,7 @@ export class Agenda {
   /** Where the searches in local data go on. */
   readonly #searches = { cursors: new Map(), copyCursors: new Map() };
   #auditAtMs = -Infinity;
-  #seen: { readonly stamp: number; readonly upIds: readonly string[] } | undefined;
+  #seen: Seen | undefined;
 
   noteEvent({ keyspaceId }: ShardEvent): void {
     this.#changedIds.add(keyspaceId);
@@ -107,8 +118,12 @@ export class Agenda {
   }
 
   #hasWideChange(source: ViewSource, stamp: number): boolean {
-    const [before, upIds] = [this.#seen, upNodeIds(source)];
-    this.#seen = { stamp, upIds };
+    const [before, { nowMs, shard }] = [this.#seen, source];
+    const isQuiet = before?.stamp === stamp && isUnchanged(source, before.ownStamp);
+    if (isQuiet && nowMs - before.atMs < AGENDA_TUNING.msPerSession * shard.sessions.size)
+      return false;
+    const upIds = upNodeIds(source);
+    this.#seen = { stamp, ownStamp: source.stamp, atMs: nowMs, upIds };
     const areSame =
       before?.upIds.length === upIds.length && upIds.every((id, at) => id === before.upIds[at]);
     if (!areSame) this.sweep.evenCount = 0;
