@@ -31,7 +31,6 @@ const LONGER_FILES: Record<string, Exemption> = {};
 /** Files of src that something outside src starts or imports. */
 const ENTRY_POINTS: Record<string, string> = {
   "src/cli/main.ts": "loaded by cadastre.cjs, the binary",
-  "src/cli/command-table.ts": "the whole command tree, for tests and generated documentation",
   "src/index.ts": "the public entry point cadastre",
   "src/library/client/index.ts": "the public entry point cadastre/client",
   "src/library/client/grpc/index.ts": "the public entry point cadastre/client/grpc",
@@ -42,9 +41,6 @@ const ENTRY_POINTS: Record<string, string> = {
   "src/library/postgres/index.ts": "the public entry point cadastre/postgres",
   "src/library/level/index.ts": "the public entry point cadastre/level",
   "src/testing/index.ts": "the public entry point cadastre/testing",
-  "src/directory/raft/inspect/invariants.ts": "run after every step by tests and the simulator",
-  "src/directory/machine/root/invariants.ts": "run after every entry by tests and the simulator",
-  "src/directory/machine/shard/invariants.ts": "run after every entry by tests and the simulator",
 };
 
 /** Prose and configuration that people read, beside src and test. */
@@ -58,7 +54,9 @@ const OTHER_TEXTS = [
   ".gitignore",
   ".oxlintrc.json",
   ".oxfmtrc.json",
+  ".editorconfig",
   ".ci",
+  ".github",
   "deploy",
   "docs",
   "proto",
@@ -69,7 +67,7 @@ const isCode = (file: string): boolean => /\.(tsx?|mjs|cjs)$/.test(file) && !isG
 const isTypeScript = (file: string): boolean => file.endsWith(".ts") && !isGenerated(file);
 const isFixture = (file: string): boolean => file.startsWith("test/fixtures/");
 
-const source = readSources(root, ["src"], isCode);
+const source = readSources(root, ["src", ".ci"], isCode);
 const typed = source.filter((one) => isTypeScript(one.path));
 const tests = readSources(root, ["test"], (file) => isTypeScript(file) && !isFixture(file));
 
@@ -122,7 +120,7 @@ test("raft's invariants and its SPEC number the same things", () => {
       name: file,
       prefixes: ["R"],
       spec: read(file),
-      invariants: read("src/directory/raft/inspect/invariants.ts"),
+      invariants: read("test/invariants/raft.ts"),
     }),
   ).toEqual([]);
 });
@@ -130,9 +128,7 @@ test("raft's invariants and its SPEC number the same things", () => {
 test("the machines' invariants and their SPEC number the same things", () => {
   const file = "src/directory/machine/SPEC.md";
   if (!existsSync(path.join(root, "src/directory/machine"))) return;
-  const invariants = typed.filter((one) =>
-    /^src\/directory\/machine\/.*invariants\.ts$/.test(one.path),
-  );
+  const invariants = tests.filter((one) => /^test\/invariants\/(root|shard)/.test(one.path));
   expect(
     checkSpecNumbers({
       name: file,

@@ -1,7 +1,7 @@
 // The binary loads only the command that is named, and behaves as if it had loaded them all.
 import { expect, test } from "vitest";
 import { loadCommands } from "../../src/cli/command-loaders.ts";
-import { COMMANDS } from "../../src/cli/command-table.ts";
+import { COMMANDS } from "../kit/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import { GLOBAL_VALUE_FLAGS } from "../../src/cli/messages/help.ts";
 import { createProgram } from "../../src/cli/program.ts";

@@ -1,7 +1,7 @@
 // `--help` of every verb ends with examples that are whole, valid command lines.
 import type { Command } from "commander";
 import { expect, test } from "vitest";
-import { COMMANDS } from "../../src/cli/command-table.ts";
+import { COMMANDS } from "../kit/command-table.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { run } from "./run-cli.ts";
 

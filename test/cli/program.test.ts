@@ -1,7 +1,7 @@
 // The program around the verbs: options, output, mistakes and failures.
 import { expect, test } from "vitest";
 import { InvariantError } from "../../src/common/base/assert.ts";
-import { COMMANDS } from "../../src/cli/command-table.ts";
+import { COMMANDS } from "../kit/command-table.ts";
 import type { CliContext, CommandModule } from "../../src/cli/context.ts";
 import { CliError } from "../../src/cli/messages/failure.ts";
 import { addExamples } from "../../src/cli/messages/help.ts";

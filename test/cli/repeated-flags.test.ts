@@ -1,6 +1,6 @@
 // No flag loses a value in silence: it keeps them all, or the command warns.
 import { expect, test } from "vitest";
-import { COMMANDS } from "../../src/cli/command-table.ts";
+import { COMMANDS } from "../kit/command-table.ts";
 import type { CliContext, CommandModule } from "../../src/cli/context.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { commandsUnder } from "../../src/cli/flags/repeated-flags.ts";

@@ -2,7 +2,7 @@
 import path from "node:path";
 import type { Command } from "commander";
 import { expect, test } from "vitest";
-import * as commandTable from "../../src/cli/command-table.ts";
+import * as commandTable from "../kit/command-table.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
 import * as settings from "../../src/directory/server/config/settings.ts";

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
-import { COMMANDS } from "../../src/cli/command-table.ts";
+import { COMMANDS } from "../kit/command-table.ts";
 import { loadConfig, type LoadedConfig } from "../../src/directory/server/config/load.ts";
 import { SETTINGS } from "../../src/directory/server/config/settings.ts";
 import { run } from "../cli/run-cli.ts";

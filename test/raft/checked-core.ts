@@ -8,7 +8,7 @@ import type { LogIndex, MonotonicMs, ReplicaId, Term } from "../../src/common/ba
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { RaftCore } from "../../src/directory/raft/core.ts";
 import type { Input } from "../../src/directory/raft/input.ts";
-import { checkBasic, checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import { checkBasic, checkStep } from "../invariants/raft.ts";
 import type { Message } from "../../src/directory/raft/messages.ts";
 import type { Output, Persist } from "../../src/directory/raft/output.ts";
 import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";

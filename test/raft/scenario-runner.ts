@@ -16,7 +16,7 @@ import {
 } from "../../src/directory/raft/configuration.ts";
 import { RaftCore } from "../../src/directory/raft/core.ts";
 import type { Input } from "../../src/directory/raft/input.ts";
-import { checkStep } from "../../src/directory/raft/inspect/invariants.ts";
+import { checkStep } from "../invariants/raft.ts";
 import type { Output } from "../../src/directory/raft/output.ts";
 import type { Message } from "../../src/directory/raft/messages.ts";
 import {

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:f
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { COMMANDS } from "../../../src/cli/command-table.ts";
+import { COMMANDS } from "../../kit/command-table.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
 import { run } from "../run-cli.ts";

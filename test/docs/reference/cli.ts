@@ -1,7 +1,7 @@
 // The CLI reference, from the command tree that `--help` is made of.
 
 import type { Command } from "commander";
-import { COMMANDS } from "../../../src/cli/command-table.ts";
+import { COMMANDS } from "../../kit/command-table.ts";
 import type { CliContext } from "../../../src/cli/context.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { anchorOf } from "../markdown.ts";

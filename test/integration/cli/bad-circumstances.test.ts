@@ -4,7 +4,7 @@ import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync 
 import { createServer } from "node:net";
 import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { COMMANDS } from "../../../src/cli/command-table.ts";
+import { COMMANDS } from "../../kit/command-table.ts";
 import { run } from "../../cli/run-cli.ts";
 import { BINARY } from "../../kit/processes/builds.ts";
 import { type Running, start, type StartOptions } from "../../kit/processes/child.ts";

@@ -2,7 +2,7 @@
 // its exit code, and changes nothing. Raw calls bypass our client, which would refuse most itself.
 import { Client as GrpcClient, credentials, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { COMMANDS } from "../../../src/cli/command-table.ts";
+import { COMMANDS } from "../../kit/command-table.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { Refusal } from "../../../src/common/wire/api.ts";
 import { methodRows } from "../../../src/common/wire/methods.ts";

@@ -8,11 +8,7 @@ import {
   answerOnce,
   type OnceAnswer,
 } from "../../../src/directory/machine/common/requests/answer-once.ts";
-import {
-  flawOfMemory,
-  lossOfMemory,
-  pictureOfMemory,
-} from "../../../src/directory/machine/common/requests/request-checks.ts";
+import { flawOfMemory, lossOfMemory, pictureOfMemory } from "../../invariants/requests.ts";
 import type { RequestId } from "../../../src/directory/machine/common/requests/request-ids.ts";
 import {
   type MemoryBounds,

@@ -15,11 +15,7 @@ import type {
   RootRequest,
   RootResult,
 } from "../../../src/directory/machine/root/commands.ts";
-import {
-  checkRoot,
-  checkRootDelta,
-  pictureOfRoot,
-} from "../../../src/directory/machine/root/invariants.ts";
+import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import type {
   ClusterRecord,

@@ -4,7 +4,7 @@ import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { decode, encode } from "../../../src/common/base/codec.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { checkRoot } from "../../../src/directory/machine/root/invariants.ts";
+import { checkRoot } from "../../invariants/root.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import { rivalsOf } from "../../../src/directory/machine/root/registry/key-rules.ts";
 import type { RegisterNode } from "../../../src/directory/machine/root/registry/register-node.ts";

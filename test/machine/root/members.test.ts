@@ -5,7 +5,7 @@ import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { decode, encode } from "../../../src/common/base/codec.ts";
 import { startingHolder } from "../../../src/directory/machine/root/registry/address-claims.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import { checkRoot } from "../../../src/directory/machine/root/invariants.ts";
+import { checkRoot } from "../../invariants/root.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import type { RegisterNode } from "../../../src/directory/machine/root/registry/register-node.ts";
 import { restore, snapshotOf } from "../snapshots.ts";

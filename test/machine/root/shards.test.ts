@@ -3,11 +3,7 @@ import { expect, test } from "vitest";
 import type { GroupId, ReplicaId, Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import type { RootCommand } from "../../../src/directory/machine/root/commands.ts";
-import {
-  checkRoot,
-  checkRootDelta,
-  pictureOfRoot,
-} from "../../../src/directory/machine/root/invariants.ts";
+import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.ts";
 import type { RootState } from "../../../src/directory/machine/root/state.ts";
 import { there } from "../../there.ts";
 import { RootHarness } from "./harness.ts";

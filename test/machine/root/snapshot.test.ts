@@ -12,7 +12,7 @@ import type {
 import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import type { RootRequest } from "../../../src/directory/machine/root/commands.ts";
-import { checkRoot } from "../../../src/directory/machine/root/invariants.ts";
+import { checkRoot } from "../../invariants/root.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import {
   digestOf,

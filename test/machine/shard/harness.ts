@@ -32,10 +32,10 @@ import {
   checkShardDelta,
   type EntryFacts,
   pictureOfShard,
-} from "../../../src/directory/machine/shard/invariants.ts";
+} from "../../invariants/shard.ts";
 import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { checkCopiesDelta } from "../../../src/directory/machine/shard/moves/invariants.ts";
+import { checkCopiesDelta } from "../../invariants/shard-moves.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { grantItem as grantItemOf } from "../../kit/values.ts";
 

@@ -8,7 +8,7 @@ import { COPIES_VERSION, GROWTH_VERSION } from "../../../src/common/base/cluster
 import { ByteReader, byteString, encode } from "../../../src/common/base/codec.ts";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
-import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { checkShard } from "../../invariants/shard.ts";
 import { pack, unpack } from "../../../src/directory/machine/shard/keyspaces/packed-numbers.ts";
 import {
   type RangeColumns,

@@ -14,7 +14,7 @@ import { failed, ok } from "../../../src/common/base/result.ts";
 import type { EntryMeta } from "../../../src/directory/machine/group.ts";
 import type { GrantItem } from "../../../src/directory/machine/shard/grants/grants.ts";
 import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
-import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { checkShard } from "../../invariants/shard.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import {
   expectOrderedRecords,

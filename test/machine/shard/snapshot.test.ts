@@ -5,7 +5,7 @@ import { defined } from "../../../src/common/base/assert.ts";
 import type { LogIndex, LogTimeMs, Term } from "../../../src/common/base/brands.ts";
 import { type Bytes, bytesToHex, concatBytes } from "../../../src/common/base/bytes.ts";
 import { ok } from "../../../src/common/base/result.ts";
-import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { checkShard } from "../../invariants/shard.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { digestOf, drain, restore, snapshotOf } from "../snapshots.ts";
 import { firstRequestId } from "../../kit/values.ts";

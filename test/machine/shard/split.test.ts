@@ -6,7 +6,7 @@ import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import type { ShardCommand, ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
 import { overlapMs } from "../../../src/directory/machine/shard/grants/overlaps.ts";
 import { untrustedNodeId } from "../../../src/directory/machine/shard/grants/untrusted-marks.ts";
-import { checkShard } from "../../../src/directory/machine/shard/invariants.ts";
+import { checkShard } from "../../invariants/shard.ts";
 import { remainingMs } from "../../../src/directory/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import { freezeSpan } from "../../../src/directory/machine/shard/split/frozen-span.ts";

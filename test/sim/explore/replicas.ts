@@ -7,7 +7,7 @@
 import type { LogIndex, MonotonicMs, ReplicaId } from "../../../src/common/base/brands.ts";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { RaftCore } from "../../../src/directory/raft/core.ts";
-import { checkStep } from "../../../src/directory/raft/inspect/invariants.ts";
+import { checkStep } from "../../invariants/raft.ts";
 import type { Message } from "../../../src/directory/raft/messages.ts";
 import type { Outbound, Output, Persist, ReadReady } from "../../../src/directory/raft/output.ts";
 import type {

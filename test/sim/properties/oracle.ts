@@ -20,11 +20,7 @@ import type {
 import type { ShardAnswer } from "../../../src/directory/machine/shard/answers.ts";
 import type { ShardRequest } from "../../../src/directory/machine/shard/commands.ts";
 import type { ShardEvent } from "../../../src/directory/machine/shard/events.ts";
-import {
-  checkShard,
-  checkShardDelta,
-  pictureOfShard,
-} from "../../../src/directory/machine/shard/invariants.ts";
+import { checkShard, checkShardDelta, pictureOfShard } from "../../invariants/shard.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
 import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import type { Entry } from "../../../src/directory/raft/types.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../../src/directory/raft/configuration.ts";
 import { RaftCore } from "../../../src/directory/raft/core.ts";
 import type { Input } from "../../../src/directory/raft/input.ts";
-import { checkStep } from "../../../src/directory/raft/inspect/invariants.ts";
+import { checkStep } from "../../invariants/raft.ts";
 import type { Fetch, Outbound, Output } from "../../../src/directory/raft/output.ts";
 import type { RaftStatus } from "../../../src/directory/raft/inspect/status.ts";
 import {

@@ -3,7 +3,7 @@
  *
  * Only the shard machine's own modules change it, inside apply(). Iteration goes over ordered maps
  * alone; `rangesById`, `intended` and `succeeding` are for look-ups. SPEC.md states the invariants,
- * invariants.ts checks them.
+ * test/invariants/shard.ts checks them.
  */
 
 import {

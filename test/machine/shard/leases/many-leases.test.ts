@@ -15,7 +15,7 @@ import { utf8ToBytes } from "../../../../src/common/base/bytes.ts";
 import { digestOfCut } from "../../../../src/directory/machine/common/snapshot/record-cut.ts";
 import type { ShardCommand } from "../../../../src/directory/machine/shard/commands.ts";
 import { DueQueue } from "../../../../src/directory/machine/shard/leases/due-queue.ts";
-import { checkShard } from "../../../../src/directory/machine/shard/invariants.ts";
+import { checkShard } from "../../../invariants/shard.ts";
 import { deadlineMs } from "../../../../src/directory/machine/shard/leases/leases.ts";
 import { ShardMachine } from "../../../../src/directory/machine/shard/machine.ts";
 import { grantItem, GROUP } from "../harness.ts";

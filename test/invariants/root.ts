@@ -3,34 +3,29 @@
  * every test; a broken one is a bug and throws.
  */
 
-import { assert } from "../../../common/base/assert.ts";
-import type { Revision } from "../../../common/base/brands.ts";
-import { bytesEqual } from "../../../common/base/bytes.ts";
-import {
-  flawOfMemory,
-  lossOfMemory,
-  type MemoryPicture,
-  pictureOfMemory,
-} from "../common/requests/request-checks.ts";
-import { claimTimesOf } from "./registry/address-claims.ts";
-import type { RootResult } from "./commands.ts";
-import { keyRulesOf } from "./registry/key-rules.ts";
-import { registryBytesOf } from "./nodes.ts";
-import { rebindingsOf } from "./rebinding.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { Revision } from "../../src/common/base/brands.ts";
+import { bytesEqual } from "../../src/common/base/bytes.ts";
+import { flawOfMemory, lossOfMemory, type MemoryPicture, pictureOfMemory } from "./requests.ts";
+import { claimTimesOf } from "../../src/directory/machine/root/registry/address-claims.ts";
+import type { RootResult } from "../../src/directory/machine/root/commands.ts";
+import { keyRulesOf } from "../../src/directory/machine/root/registry/key-rules.ts";
+import { registryBytesOf } from "../../src/directory/machine/root/nodes.ts";
+import { rebindingsOf } from "../../src/directory/machine/root/rebinding.ts";
 import {
   checkShards,
   checkShardsDelta,
   pictureOfShards,
   type ShardsPicture,
-} from "./shard-invariants.ts";
-import { keyspaceProfile, type RootState } from "./state.ts";
+} from "./root-shards.ts";
+import { keyspaceProfile, type RootState } from "../../src/directory/machine/root/state.ts";
 import type {
   CopySettings,
   KeyspaceRecord,
   KeyspaceSettings,
   NodeRecord,
   ServerEntry,
-} from "./types.ts";
+} from "../../src/directory/machine/root/types.ts";
 
 /** What the delta checks compare with: a picture of the state before an entry. */
 export interface RootPicture extends ShardsPicture {

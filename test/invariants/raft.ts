@@ -1,5 +1,5 @@
 /**
- * The numbered invariants of SPEC.md, for tests and simulation: checked after every step.
+ * The numbered invariants of raft/SPEC.md, for tests and simulation: checked after every step.
  *
  * Basic checks look at one state (R6, R8, R9, R12, R19, R21), delta checks at what a step did (R2,
  * R3, R4, R5, R7, R10, R11 to R14, R22, R23, R25 to R28, R30, R31). A group's invariants (R1,
@@ -7,16 +7,16 @@
  * raft-checkers.ts and raft-electable.ts in test/sim.
  */
 
-import { assert } from "../../../common/base/assert.ts";
-import type { LogIndex, ReplicaId } from "../../../common/base/brands.ts";
-import type { RaftCore } from "../core.ts";
-import { isJoint, isMember, isStep, isVoter } from "../configuration.ts";
-import type { Input } from "../input.ts";
-import type { Message } from "../messages.ts";
-import type { Output } from "../output.ts";
-import { isQuorum } from "../quorum.ts";
-import type { RaftStatus } from "./status.ts";
-import type { LogPosition, RaftConfig } from "../types.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { LogIndex, ReplicaId } from "../../src/common/base/brands.ts";
+import type { RaftCore } from "../../src/directory/raft/core.ts";
+import { isJoint, isMember, isStep, isVoter } from "../../src/directory/raft/configuration.ts";
+import type { Input } from "../../src/directory/raft/input.ts";
+import type { Message } from "../../src/directory/raft/messages.ts";
+import type { Output } from "../../src/directory/raft/output.ts";
+import { isQuorum } from "../../src/directory/raft/quorum.ts";
+import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
+import type { LogPosition, RaftConfig } from "../../src/directory/raft/types.ts";
 
 export interface CheckedStep {
   readonly config: RaftConfig;

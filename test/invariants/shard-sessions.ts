@@ -1,10 +1,10 @@
 /**
  * The invariants about what a shard remembers of storage nodes, and when it may forget them. They
- * are run by ../invariants.ts.
+ * are run by shard.ts.
  */
 
-import { assert } from "../../../../common/base/assert.ts";
-import type { NewestIncarnation, ShardState } from "../state.ts";
+import { assert } from "../../src/common/base/assert.ts";
+import type { NewestIncarnation, ShardState } from "../../src/directory/machine/shard/state.ts";
 
 export function checkIncarnations(
   before: ReadonlyMap<string, NewestIncarnation>,

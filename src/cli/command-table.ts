@@ -1,6 +1,0 @@
-// Every command, loaded at once, for tests and tools that walk the whole command tree. The binary
-// loads only what it needs: see command-loaders.ts.
-import { loadCommands } from "./command-loaders.ts";
-import type { CommandModule } from "./context.ts";
-
-export const COMMANDS: readonly CommandModule[] = await loadCommands([]);
