@@ -7,7 +7,8 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json ./
 COPY proto proto
 COPY src src
-RUN node src/cli/bootstrap.mjs build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
+COPY .ci .ci
+RUN node .ci/bootstrap.mjs build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM node:24-slim
 ENV NODE_ENV=production

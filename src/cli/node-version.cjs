@@ -13,7 +13,7 @@ exports.nodeVersionRefusal = function nodeVersionRefusal(versionText) {
   return (
     "cadastre: Node " +
     versionText +
-    " is too old or unsupported; it needs Node 20.19 or a later 20.x (tested), or 22 and above." +
+    " is too old or unsupported; it needs Node 20.19 or a later 20.x, or 22 and above." +
     " Install one, for example with `nvm install 20`, and run the command again."
   );
 };

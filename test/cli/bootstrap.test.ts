@@ -1,7 +1,7 @@
 // What `npm start` and `npm test` do on a fresh clone and on a ready one, and how the binary starts
 // from there: in the small clone of small-clone.ts.
 import { spawn } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { once } from "node:events";
 import { createRequire } from "node:module";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -20,15 +20,6 @@ afterEach(() => {
 
 function said(stdout: string): z.infer<typeof Said> {
   return Said.parse(JSON.parse(stdout.split("\n")[0] ?? ""));
-}
-
-/**
- * What Linux says of the share of this session: undefined where sessions have none, and empty in
- * the machine's first session, whose children get one with a session of their own all the same.
- */
-function ownAutogroup(): string | undefined {
-  const file = "/proc/self/autogroup";
-  return existsSync(file) ? readFileSync(file, "utf8") : undefined;
 }
 
 describe("a start", () => {
@@ -134,32 +125,45 @@ describe("whoever ends npm ends what it runs", () => {
     .object({ scripts: z.record(z.string(), z.string()) })
     .parse(createRequire(import.meta.url)("../../package.json"));
 
-  test.each([
-    ["SIGINT", 41],
-    ["SIGTERM", 42],
-  ] as const)(
-    "%s to the real npm start stops the cluster before npm ends",
-    async (signal, code) => {
-      await clone.run("bootstrap.mjs", "build");
-      clone.write("package.json", JSON.stringify({ type: "module", scripts }));
-      const npm = spawn("npm", ["start", "--no-update-notifier", "--", "--wait"], {
-        cwd: clone.root,
-      });
-      const ended = endOf(npm);
-      await hasSaid(npm, "waiting");
-      npm.kill(signal);
-      expect((await ended).exitCode).toBe(code);
-    },
-  );
+  /** The real npm, as the leader of a process group, which it is in a terminal. */
+  async function waitingNpm(script: string) {
+    await clone.run("bootstrap.mjs", "build");
+    clone.write("package.json", JSON.stringify({ type: "module", scripts }));
+    clone.write("prepared.json", "{}");
+    clone.write("vitest-waits", "");
+    const words = ["run", script, "--no-update-notifier", "--", "--wait"];
+    const npm = spawn("npm", words, { cwd: clone.root, detached: true });
+    // Its output closes only when the last process that holds it has ended.
+    const ended = endOf(npm);
+    await hasSaid(npm, "waiting");
+    return { npm, ended, pressCtrlC: () => process.kill(-Number(npm.pid), "SIGINT") };
+  }
 
-  test("long scripts leave no shell that keeps signals, and give cmd.exe an exec", () => {
-    const withExec = Object.keys(scripts).filter((name) => scripts[name]?.includes("exec "));
-    for (const name of ["start", "test", "bench", "sim", ...withExec]) {
-      expect(scripts[name]).toBe(
-        `set "PATH=src\\cli;%PATH%" && exec node src/cli/bootstrap.mjs ${name}`,
-      );
+  test.each(["start", "demo"])("Ctrl-C reaches npm run %s once, and npm waits", async (script) => {
+    const { npm, pressCtrlC } = await waitingNpm(script);
+    pressCtrlC();
+    await once(npm, "exit");
+    expect(clone.read("interrupts")).toBe("SIGINT stopped");
+  });
+
+  test("SIGTERM to npm start stops the cluster in order", async () => {
+    const { npm, ended } = await waitingNpm("start");
+    npm.kill("SIGTERM");
+    await ended;
+    expect(clone.has("was-told-to-end")).toBe(true);
+  });
+
+  test.each(["Ctrl-C", "SIGTERM", "SIGKILL"] as const)("%s ends all of npm test", async (how) => {
+    const { npm, ended, pressCtrlC } = await waitingNpm("test");
+    if (how === "Ctrl-C") pressCtrlC();
+    else npm.kill(how);
+    expect((await ended).exitCode).not.toBe(0);
+  });
+
+  test("every script is one plain command", () => {
+    for (const [name, script] of Object.entries(scripts)) {
+      expect(script.replace(" 1>&2", "")).toBe(`node .ci/bootstrap.mjs ${name}`);
     }
-    expect(existsSync(new URL("../../src/cli/exec.cmd", import.meta.url))).toBe(true);
   });
 });
 
@@ -201,35 +205,36 @@ describe("a test run ends with its count, from the report and not from the text"
     const { exitCode, stdout } = await clone.run("bootstrap.mjs", "test");
     expect(stdout.trimEnd().split("\n").at(-1)).toBe(lastLine);
     expect(exitCode).toBe(lastLine.endsWith(" 0 failed") ? 0 : 1);
-    const beside = ["sim --seeds 30", "vitest --project=quick-*"];
-    expect(new Set(clone.calls().slice(2))).toEqual(new Set(beside));
+    expect(clone.calls().slice(2)).toEqual(["vitest --project=quick-*", "sim --seeds 4"]);
   });
 
-  test("with --all leaves out only what verify runs, says so, and has the seeds too", async () => {
+  test.each(["--gate", "--all"])("%s leaves out only what verify runs", async (flag) => {
     clone.write("prepared.json", JSON.stringify(fiveTests));
     clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
-    const { stdout, stderr } = await clone.run("bootstrap.mjs", "test", "--all");
+    const { stdout, stderr } = await clone.run("bootstrap.mjs", "test", flag);
     expect(stdout).toBe("205 passed, 0 failed\n");
-    expect(clone.calls()).toContain("vitest --project=!verify-*");
+    expect(clone.calls().slice(2)).toEqual(["vitest --project=!verify-*", "sim --seeds 30"]);
     expect(stderr).toMatch(/not run: .*\(npm run verify\)/);
   });
 
-  test("verify runs its projects and 200 seeds", async () => {
+  const seeds = ["vitest --project=gate-cores", "sim --seeds 200"];
+  test.each([
+    ["files and seeds", ["a"], true, ["vitest a", ...seeds], 210],
+    ["files alone", ["a"], false, ["vitest a"], 5],
+    ["nothing", [], false, [], 0],
+  ])("verify runs what was selected: %s", async (_, files, hasSeeds, calls, passed) => {
+    await clone.run("bootstrap.mjs", "build");
+    clone.write("plan.json", JSON.stringify({ files, hasSeeds }));
     clone.write("prepared.json", JSON.stringify(fiveTests));
     clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
-    const { stdout } = await clone.run("bootstrap.mjs", "verify");
-    expect(stdout).toBe("205 passed, 0 failed\n");
-    expect(clone.calls().slice(2)).toEqual(["vitest --project=verify-*", "sim --seeds 200"]);
+    const ended = await clone.run("bootstrap.mjs", "verify", "--since", "main");
+    expect(ended).toMatchObject({ stdout: `${passed} passed, 0 failed\n`, exitCode: 0 });
+    expect(clone.calls().slice(2)).toEqual(["tiers --since main", ...calls]);
   });
 
-  test("has the seeds give way, to processes of other sessions too", async () => {
-    clone.write("prepared.json", JSON.stringify(fiveTests));
-    clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
-    const before = ownAutogroup();
-    await clone.run("bootstrap.mjs", "test");
-    const group: unknown = before === undefined ? "" : expect.stringMatching(/ nice 19\n$/);
-    expect(JSON.parse(clone.read("priority.json"))).toEqual({ nice: 19, group });
-    expect(ownAutogroup()).toBe(before);
+  test("verify runs nothing after wrong arguments", async () => {
+    expect((await clone.run("bootstrap.mjs", "verify", "nowhere")).exitCode).toBe(2);
+    expect(clone.calls()).toEqual([NPM_CI, "tiers nowhere"]);
   });
 
   test("that is told to end does not pass", async () => {

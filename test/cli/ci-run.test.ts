@@ -36,6 +36,6 @@ test.each([
     "run --silent lint",
     "run --silent typecheck",
     "run --silent format:check",
-    "test --silent -- --all",
+    "test --silent -- --gate",
   ]);
 });

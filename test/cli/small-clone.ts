@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
-const cliFolder = fileURLToPath(new URL("../../src/cli", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 const PARTS: Record<string, string> = {
   "package.json": '{ "type": "module" }',
@@ -32,10 +32,16 @@ const PARTS: Record<string, string> = {
   `,
 
   // "Bundles" by copying.
-  "src/cli/bundle.mjs": `
+  ".ci/bundle.mjs": `
     import fs from "node:fs";
     fs.cpSync("src/cli/main.ts", process.argv[2] + "/bundle/cli-main.js");
+    fs.cpSync("code-cache.js", process.argv[2] + "/bundle/code-cache.js");
     fs.writeFileSync(process.argv[2] + "/package.json", "{}");
+  `,
+
+  "code-cache.js": `
+    exports.withCodeCache = (caller, name, load) => load();
+    exports.closeCodeCacheSoon = (then) => then();
   `,
 
   // Writes the report that the test prepared, and ends as it says.
@@ -66,16 +72,18 @@ const PARTS: Record<string, string> = {
     }
   `,
 
-  // The same, and notes how much of the processors it is given.
+  // Selects the slow tests that the test prepared, or refuses its arguments.
+  "test/tiers/main.ts": `
+    import fs from "node:fs";
+    const [, file, ...args] = process.argv.slice(2);
+    fs.appendFileSync("calls.txt", ["tiers", ...args].join(" ") + "\\n");
+    if (!fs.existsSync("plan.json")) process.exit(2);
+    fs.copyFileSync("plan.json", file);
+  `,
+
+  // Writes the report of seeds that the test prepared.
   "test/sim/main.ts": `
     import fs from "node:fs";
-    import os from "node:os";
-    import { setImmediate } from "node:timers/promises";
-    // Whoever has started this and then the tests has said all that there is about priorities.
-    while (!fs.readFileSync("calls.txt", "utf8").includes("vitest")) await setImmediate();
-    const hasGroup = fs.existsSync("/proc/self/autogroup");
-    const group = hasGroup ? fs.readFileSync("/proc/self/autogroup", "utf8") : "";
-    fs.writeFileSync("priority.json", JSON.stringify({ nice: os.getPriority(), group }));
     const args = process.argv.slice(2);
     const at = args.indexOf("--json");
     fs.appendFileSync("calls.txt", ["sim", ...args.slice(0, at)].join(" ") + "\\n");
@@ -93,7 +101,13 @@ const PARTS: Record<string, string> = {
       console.log(JSON.stringify({ argv, threads, poolSize: process.env.UV_THREADPOOL_SIZE }));
       if (argv.includes("--wait")) {
         setInterval(() => {}, 1_000_000);
-        process.on("SIGINT", () => process.exit(41));
+        process.on("SIGINT", () => {
+          fs.appendFileSync("interrupts", "SIGINT ");
+          setTimeout(() => {
+            fs.appendFileSync("interrupts", "stopped");
+            process.exit(41);
+          }, 300);
+        });
         process.on("SIGTERM", () => {
           fs.writeFileSync("was-told-to-end", "");
           process.exit(42);
@@ -113,14 +127,16 @@ export type Ended = {
 };
 
 const SCRIPTS = [
-  "bootstrap.mjs",
-  "cadastre.cjs",
-  "checkout.mjs",
-  "child-processes.mjs",
-  "progress.mjs",
-  "node-version.cjs",
-  "npm-parent.cjs",
+  ".ci/bootstrap.mjs",
+  ".ci/checkout.mjs",
+  ".ci/child-processes.mjs",
+  ".ci/progress.mjs",
+  ".ci/tests.mjs",
+  "src/cli/cadastre.cjs",
+  "src/cli/node-version.cjs",
+  "src/cli/npm-parent.cjs",
 ];
+const FOLDERS = { "bootstrap.mjs": ".ci", "cadastre.cjs": "src/cli" };
 
 export class SmallClone {
   readonly root: string = path.join(
@@ -130,7 +146,7 @@ export class SmallClone {
 
   constructor() {
     for (const file of SCRIPTS) {
-      fs.cpSync(path.join(cliFolder, file), path.join(this.root, "src/cli", file));
+      fs.cpSync(path.join(ROOT, file), path.join(this.root, file));
     }
     for (const [file, text] of Object.entries(PARTS)) this.write(file, text);
     this.lock("1.0.0");
@@ -170,7 +186,7 @@ export class SmallClone {
 
   launch(script: "bootstrap.mjs" | "cadastre.cjs", args: readonly string[]): ChildProcess {
     const npmScript = path.join(this.root, "npm/npm-cli.js");
-    return spawn(process.execPath, [path.join(this.root, "src/cli", script), ...args], {
+    return spawn(process.execPath, [path.join(this.root, FOLDERS[script], script), ...args], {
       cwd: this.root,
       env: { ...process.env, npm_execpath: npmScript, UV_THREADPOOL_SIZE: "4" },
     });
@@ -182,7 +198,7 @@ export class SmallClone {
     script: "bootstrap.mjs" | "cadastre.cjs",
     args: readonly string[],
   ): ChildProcess {
-    const command = [process.execPath, path.join(this.root, "src/cli", script), ...args];
+    const command = [process.execPath, path.join(this.root, FOLDERS[script], script), ...args];
     const [inner, outer] = ['"$0" "$@"; exit', 'sh -c "$INNER" "$0" "$@"; exit'];
     return spawn("sh", ["-c", outer, ...command], {
       cwd: this.root,

@@ -31,7 +31,7 @@ function run(cwd: string, file: string, ...args: string[]) {
 let repository: string;
 beforeAll(async () => {
   repository = freshFolder();
-  for (const name of [...SOURCES, "proto", "src"]) {
+  for (const name of [...SOURCES, ".ci", "proto", "src"]) {
     cpSync(path.join(ROOT, name), path.join(repository, name), { recursive: true });
   }
   const author = ["-c", "user.name=test", "-c", "user.email=test@example.invalid"];

@@ -38,7 +38,7 @@ export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
 export const TODAY: Build = buildAt(ROOT);
 export const BINARY: string = TODAY.binary;
 /** What the npm scripts run. */
-export const BOOTSTRAP: string = path.join(ROOT, "src/cli/bootstrap.mjs");
+export const BOOTSTRAP: string = path.join(ROOT, ".ci/bootstrap.mjs");
 
 export function buildAt(root: string): Build {
   return { root, binary: path.join(root, "src/cli/cadastre.cjs") };

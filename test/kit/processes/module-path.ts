@@ -1,5 +1,5 @@
 // Up to release 0.3.0, dist held one file for each module. Later builds hold a bundle, with a file
-// for each entry point of src/cli/bundle.mjs.
+// for each entry point of .ci/bundle.mjs.
 import { existsSync } from "node:fs";
 import path from "node:path";
 

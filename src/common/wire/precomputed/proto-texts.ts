@@ -1,6 +1,6 @@
 /**
  * The proto files as they are written. The build replaces each module of this folder with the
- * values of its exports (cli/bundle.mjs), so a program that bundles the library needs no file
+ * values of its exports (.ci/bundle.mjs), so a program that bundles the library needs no file
  * beside it. Every export must therefore be plain JSON.
  */
 

@@ -6,8 +6,18 @@ import path from "node:path";
 import { ROOT, run, StepFailed } from "./child-processes.mjs";
 import { step } from "./progress.mjs";
 
-const BUILD_INPUTS = ["src", "proto", "tsconfig.json", "package.json", "package-lock.json"];
-const BUNDLE = path.join(ROOT, "src/cli/bundle.mjs");
+const BUNDLE = ".ci/bundle.mjs";
+const BUILD_INPUTS = [
+  "src",
+  "proto",
+  "tsconfig.json",
+  "package.json",
+  "package-lock.json",
+  ".ci/checkout.mjs",
+  BUNDLE,
+];
+/** Lets Node run the TypeScript of the tests. A URL, as --import wants it. */
+const TYPESCRIPT = new URL("../test/typescript.mjs", import.meta.url).href;
 export const TOOLS = {
   tsc: "node_modules/typescript/bin/tsc",
   oxlint: "node_modules/oxlint/bin/oxlint",
@@ -154,6 +164,11 @@ function filesUnder(relative) {
 
 export function runTool(tool, args) {
   return run(process.execPath, [path.join(ROOT, TOOLS[tool]), ...args]);
+}
+
+/** The arguments with which Node runs `main.ts` in this folder of `test`. */
+export function testProgram(folder) {
+  return ["--import", TYPESCRIPT, path.join(ROOT, "test", folder, "main.ts")];
 }
 
 // ---- Files.

@@ -1,13 +1,11 @@
 // What the scripts of package.json start, and how that ends with them. Plain JavaScript on Node's
 // own modules, as bootstrap.mjs, which uses it.
 import { spawn } from "node:child_process";
-import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import npmParent from "./npm-parent.cjs";
 
-export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "../..");
+export const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 /** A terminal and npm both pass on one Ctrl-C; a signal this much later is a second one. */
 const REPEATED_SIGNAL_MS = 1_000;
 /** Windows has none, and a detached process loses its console there. */
@@ -19,41 +17,6 @@ export class StepFailed extends Error {}
 /** Answers the exit code; a signal counts as in a shell. */
 export function run(file, args) {
   return untilEnd(spawn(file, args, { cwd: ROOT, stdio: "inherit" }));
-}
-
-/**
- * As run, with the lowest priority; what it prints follows in one piece at its end. It has a
- * session of its own, which no Ctrl-C reaches: the channel tells it when we are gone.
- */
-export async function runInBackground(file, args) {
-  const stdio = ["ignore", "pipe", "pipe", "ipc"];
-  const child = spawn(file, args, { cwd: ROOT, detached: true, stdio });
-  giveWay(child.pid);
-  const printed = [];
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on("data", (chunk) => printed.push(chunk));
-  }
-  const isClosed = new Promise((resolve) => {
-    child.once("close", resolve);
-  });
-  const exitCode = await untilEnd(child);
-  await isClosed;
-  process.stdout.write(Buffer.concat(printed));
-  return exitCode;
-}
-
-/**
- * Linux may share the processors among sessions first, and look at priorities only within each
- * (autogroups, sched(7)): there the lowest priority still takes half from what is supervised.
- */
-function giveWay(pid) {
-  const { PRIORITY_LOW } = os.constants.priority;
-  os.setPriority(pid, PRIORITY_LOW);
-  try {
-    fs.writeFileSync(`/proc/${pid}/autogroup`, String(PRIORITY_LOW));
-  } catch {
-    // Another system, or one that does not allow it: the process's own priority is all there is.
-  }
 }
 
 /** Who asks us to end ends the child, and what would come after it. */
@@ -81,7 +44,7 @@ function exitCodeOf(child) {
  * group of its own: a terminal's Ctrl-C reaches it once, through us, and not a second time from
  * the terminal or from npm. The channel tells it when we are killed outright.
  */
-export async function supervise(lifecycleEvent, args) {
+export async function supervise(args) {
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
     detached: HAS_PROCESS_GROUPS,
@@ -98,7 +61,6 @@ export async function supervise(lifecycleEvent, args) {
     }
   };
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, onSignal);
-  npmParent.onNpmGone(lifecycleEvent, () => onSignal("SIGTERM"));
   const exitCode = await exitCodeOf(child);
   killGroup(child.pid);
   return exitCode;
