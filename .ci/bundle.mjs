@@ -10,6 +10,7 @@ import { ROOT } from "./child-processes.mjs";
 /** Beside the package's exports: what is started by its path, and what tests load by itself. */
 const PRIVATE_ENTRIES = {
   "cli-main": "cli/main",
+  "code-cache": "common/code-cache/code-cache",
   "renewal-worker": "library/fence/grpc/renewal-worker",
   "cli-command-loaders": "cli/command-loaders",
   "cli-program": "cli/program",
@@ -21,6 +22,9 @@ const PRIVATE_ENTRIES = {
   "demo-tour-local-fleet": "cli/verbs/demo/tour/local-fleet",
 };
 
+/** The other exports are too small to gain from the code cache, or must load without `node:vm`. */
+const CACHED_ENTRIES = ["index", "client-grpc", "fence-grpc", "level", "testing"];
+
 /** Modules that run now, and are replaced with the values of their exports. */
 const PRECOMPUTED = /[\\/]precomputed[\\/][^\\/]+\.ts$/;
 
@@ -30,6 +34,8 @@ const OWN_URL =
 
 const EXPORT_GETTER =
   /^Object\.defineProperty\(exports, .([\w$]+)., \{[^}]*return ([\w$]+);\s*\}\s*\}\);$/gm;
+
+const REQUIRED_PART = /(?<=^|^const \S+ = )require\("\.\/[^"]+"\)/gm;
 
 const SHARED = { cwd: ROOT, platform: "node", external: isExternal };
 
@@ -75,6 +81,16 @@ function withPlainExports(code) {
   return { code: plain, map: null };
 }
 
+/**
+ * The package's exports load their parts through the code cache. Each `require` stays a literal,
+ * so that a user's bundler still follows it, and stays on its line for the source map.
+ */
+function withCachedParts(code, { isEntry, name }) {
+  if (!isEntry || !CACHED_ENTRIES.includes(name)) return null;
+  const cached = `require("./code-cache.js").withCodeCache(module, "library", () => $&)`;
+  return { code: code.replaceAll(REQUIRED_PART, cached), map: null };
+}
+
 async function bundle(folder) {
   const precompute = {
     name: "precompute",
@@ -88,7 +104,11 @@ async function bundle(folder) {
     input: entries(),
     // It would also drop a call that is made only to see whether it throws.
     treeshake: false,
-    plugins: [precompute, { name: "plain-exports", renderChunk: withPlainExports }],
+    plugins: [
+      precompute,
+      { name: "plain-exports", renderChunk: withPlainExports },
+      { name: "cached-parts", renderChunk: withCachedParts },
+    ],
     transform: { define: { "import.meta.url": OWN_URL } },
     checks: { pluginTimings: false },
     output: {

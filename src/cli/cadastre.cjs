@@ -10,9 +10,10 @@ const { nodeVersionRefusal } = require("./node-version.cjs");
 const { onNpmGone } = require("./npm-parent.cjs");
 
 const THREAD_POOL_SIZE_MIN = 16;
-/** Once a flag of V8 has changed, Node compiles its own modules anew. So the change waits. */
+/** Once a flag of V8 has changed, V8 rejects all cached code, also Node's own. So the change waits. */
 const LOADING_MS = 1_000;
 const MAIN = path.resolve(__dirname, "../../dist/bundle/cli-main.js");
+const CODE_CACHE = path.join(MAIN, "../code-cache.js");
 
 function run() {
   const refusal = nodeVersionRefusal(process.versions.node);
@@ -23,10 +24,14 @@ function run() {
     );
   }
   growThreadPool();
-  setTimeout(boundGarbage, LOADING_MS).unref();
+  const { closeCodeCacheSoon, withCodeCache } = require(CODE_CACHE);
+  setTimeout(() => closeCodeCacheSoon(boundGarbage), LOADING_MS).unref();
   endWithParent();
+  const argv = process.argv.slice(2);
+  // Each verb runs other code, and so has a cache of its own.
+  const verb = argv.find((word) => /^[a-z]{1,16}$/.test(word)) || "help";
   Promise.resolve()
-    .then(() => require(MAIN).main(process.argv.slice(2)))
+    .then(() => withCodeCache(module, verb, () => require(MAIN)).main(argv))
     .then((exitCode) => {
       if (typeof exitCode === "number") process.exitCode = exitCode;
     })

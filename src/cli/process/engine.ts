@@ -4,12 +4,15 @@
 
 import { availableParallelism } from "node:os";
 import { setFlagsFromString } from "node:v8";
+import { closeCodeCache } from "../../common/code-cache/code-cache.ts";
 
 /** V8 complains about a flag that it does not know, and later versions have not been tried. */
 const NODE_MAJOR_MAX = 24;
 
 /** Call it after the modules are loaded, so that the code that loads them is not optimized. */
 export function tuneEngine(): void {
+  // V8 would reject a cache that was written under the flags below.
+  closeCodeCache();
   // Measured on Node 20 only. Later versions of V8 have other flags and complain about these.
   if (process.versions.v8.startsWith("11.3.")) {
     compileEarly();

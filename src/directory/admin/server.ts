@@ -114,6 +114,9 @@ export async function serveSurface(
     forceCloseConnections: true,
     requestTimeout: REQUEST_TIMEOUT_MS,
     return503OnClosing: false,
+    schemaController: {
+      compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas },
+    },
     clientErrorHandler: answerUnparsed,
     frameworkErrors: (error, _request, reply) => {
       void sendError(reply, "INVALID", error.message);
@@ -298,4 +301,9 @@ function statusOf(error: unknown): number | undefined {
 
 function pathOf(url: string): string {
   return url.split("?")[0] ?? url;
+}
+
+/** No route has a schema, and fastify's own compilers would load Ajv at every start. */
+function noSchemas(): never {
+  throw new Error("the admin server compiles no schemas; check the input in the route");
 }
