@@ -33,7 +33,7 @@ export async function test(args) {
 export async function verify(args) {
   await install();
   const { exitCode, report: plan } = await withReport((file) =>
-    run(process.execPath, [...testProgram("tiers"), "--json", file, ...args]),
+    run(process.execPath, [...testProgram("tiers"), "--plan", file, ...args]),
   );
   // It has printed its help, the list, or what is wrong with the arguments.
   if (plan === undefined) return exitCode;
@@ -51,6 +51,7 @@ export async function verify(args) {
 
 /** Runs vitest and counts from its report; a file that does not load or has no test failed. */
 export async function runTests(args) {
+  process.env.PATH = [process.env.PATH, ...toolFolders()].join(path.delimiter);
   const flags = ["--config=test/vitest.config.ts", "--reporter=default", "--reporter=json"];
   const { exitCode, report } = await withReport((file) =>
     runTool("vitest", ["run", ...flags, `--outputFile.json=${file}`, ...args]),
@@ -65,6 +66,12 @@ export async function runSeeds(args) {
   );
   const failed = report?.failed.length ?? 0;
   return { passed: report?.passed ?? 0, failed: exitCode === 0 ? failed : Math.max(1, failed) };
+}
+
+/** Where install-tools puts the programs that it does not install for the whole system. */
+function toolFolders() {
+  const caches = process.env.XDG_CACHE_HOME || path.join(os.homedir(), ".cache");
+  return ["bin", "conda/bin"].map((bin) => path.join(caches, "cadastre-ci", bin));
 }
 
 /** Gives a program a temporary file for its JSON report, which is undefined if it wrote none. */

@@ -10,7 +10,14 @@ import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
 
 // Node runs the hooks below in a thread of their own, from this same file.
-if (isMainThread) register(import.meta.url);
+if (isMainThread) {
+  // Node 26 warns at the first call, and names a successor that Node 20 lacks. Tests that expect
+  // no output would fail on that warning.
+  const emitWarning = Reflect.get(process, "emitWarning");
+  process.emitWarning = () => {};
+  register(import.meta.url);
+  process.emitWarning = emitWarning;
+}
 
 /** An install empties it, and with it what another compiler has made. */
 const KEPT = fileURLToPath(new URL("../node_modules/.cache/stripped", import.meta.url));

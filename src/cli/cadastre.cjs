@@ -10,7 +10,7 @@ const { nodeVersionRefusal } = require("./node-version.cjs");
 const { onNpmGone } = require("./npm-parent.cjs");
 
 const THREAD_POOL_SIZE_MIN = 16;
-/** Once a flag of V8 has changed, V8 rejects all cached code, also Node's own. So the change waits. */
+/** Once a flag has changed, V8 rejects all cached code, also Node's own. So the change waits. */
 const LOADING_MS = 1_000;
 const MAIN = path.resolve(__dirname, "../../dist/bundle/cli-main.js");
 const CODE_CACHE = path.join(MAIN, "../code-cache.js");

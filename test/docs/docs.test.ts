@@ -17,9 +17,17 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const read = (file: string): string => readFileSync(path.join(root, file), "utf8");
 const exists = (file: string): boolean => existsSync(path.join(root, file));
 
-const everyFile = ["README.md", "CHANGELOG.md", "deploy", "docs", "proto", "src", "test"].flatMap(
-  (top) => filesUnder(root, top),
-);
+const everyFile = [
+  "README.md",
+  "CHANGELOG.md",
+  ".ci",
+  ".github",
+  "deploy",
+  "docs",
+  "proto",
+  "src",
+  "test",
+].flatMap((top) => filesUnder(root, top));
 const files = everyFile
   .filter((file) => /\.(md|proto|tsx?|mjs|cjs|txt)$/.test(file))
   .filter((file) => !/^test\/(fixtures|docs)\/|\/generated\//.test(file));

@@ -1,4 +1,4 @@
-// One round of chaos, for `npm test -- --all`.
+// One round of chaos, for the gate.
 import { test } from "vitest";
 import { expectCleanRun, TIMEOUT_MS } from "./clean-run.ts";
 

@@ -17,7 +17,15 @@ import { missingLine, stepsOf } from "./steps.ts";
 import { COMMAND_TIMEOUT_MS, type Outcome, Terminal } from "./terminal.ts";
 
 const PAGE_TIMEOUT_MS = 600_000;
-const CHECKOUT = ["package.json", "package-lock.json", "tsconfig.json", "dist", "proto", "src"];
+const CHECKOUT = [
+  "package.json",
+  "package-lock.json",
+  "tsconfig.json",
+  ".ci",
+  "dist",
+  "proto",
+  "src",
+];
 
 /** Commands that have a test of their own. */
 const RUN_BY: Readonly<Record<string, string>> = {

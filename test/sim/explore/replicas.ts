@@ -79,7 +79,7 @@ export class Pool<Value> {
 }
 
 export class Replicas {
-  /** Whether raft/inspect/invariants.ts judges each step of a core. */
+  /** Whether test/invariants/raft.ts judges each step of a core. */
   readonly checksSteps: boolean;
   readonly #replicas = new Pool<Replica>();
   readonly #letters = new Pool<Letter>();

@@ -4,7 +4,7 @@ import { fork } from "node:child_process";
 import { ENGINE_FLAGS } from "../../engine.ts";
 import type { Mutant } from "./mutant.ts";
 
-/** Of Raft cores alone, which is fast, and of whole clusters: `npm test` runs both. */
+/** Of Raft cores alone, which is fast, and of whole clusters: the gate runs both. */
 export const SIMULATIONS = ["cores", "whole"] as const;
 export type Simulation = (typeof SIMULATIONS)[number] | NonNullable<Mutant["simulation"]>;
 

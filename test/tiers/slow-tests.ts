@@ -1,0 +1,102 @@
+/**
+ * The tests of `npm run verify`, and the source that each is about. A name stands for a folder or a
+ * file, and names are separated by spaces. Tests are named from `test`, and sources from the top.
+ */
+
+export interface SlowTests {
+  readonly sources: string;
+  readonly tests: string;
+  /** The 200 seeds of the simulations belong to this row too. */
+  readonly hasSeeds?: true;
+}
+
+/** A change to one of these concerns every row. */
+export const SHARED_SOURCES = "src/common/base src/common/wire proto package-lock.json test/kit";
+
+export const SLOW_TESTS: readonly SlowTests[] = [
+  {
+    sources: `src/directory/raft src/directory/replica src/directory/machine src/directory/server
+      src/directory/balancer src/directory/fanout src/directory/storage src/library/client
+      src/library/fence src/library/node src/library/replication src/library/work src/testing
+      test/sim test/invariants`,
+    tests: "sim/data/moves sim/data/splits sim/gray week",
+    hasSeeds: true,
+  },
+  {
+    sources: "src/directory/raft test/sim test/invariants",
+    tests: `sim/determinism sim/main sim/runner sim/explore sim/mutants/verdicts sim/data/mixed
+      sim/properties/healing docs/commands/simulations`,
+  },
+  {
+    sources: `src/directory/raft src/directory/replica src/directory/net src/directory/server
+      src/common/channel test/chaos test/history`,
+    tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
+      integration/chaos/turnover integration/members/operators-path`,
+  },
+  {
+    sources: "src/directory/storage src/common/disk test/disk",
+    tests: "integration/storage/disk-use integration/storage/real-disks integration/soak/long-log",
+  },
+  {
+    sources: "src/directory/backup src/directory/server/features/backups src/common/tls",
+    tests: "integration/backup/drill integration/backup/placed",
+  },
+  {
+    sources:
+      "src/directory/machine src/directory/storage src/directory/net src/library/replication",
+    tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
+      integration/upgrade/rollback`,
+  },
+  {
+    sources: "src/directory/fanout src/directory/router src/directory/server/features/watch",
+    tests: "integration/watchers/crowd",
+  },
+  {
+    sources: "src/directory/balancer src/library/replication src/library/level src/cli/demo",
+    tests: "integration/demo/balance integration/demo/large-move integration/counters",
+  },
+  {
+    sources: "src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar",
+    tests: `integration/sidecar-load integration/counters integration/sidecar-software/mcp
+      integration/sidecar-software/socket-io integration/sidecar-software/y-websocket`,
+  },
+  {
+    sources: "src/library/postgres test/postgres docs",
+    tests: "integration/postgres/documented integration/postgres/owners",
+  },
+  {
+    sources: "src/cli/importers src/cli/verbs/import src/common/keys",
+    tests: "integration/import/large-import",
+  },
+  {
+    sources: "src/directory/console src/directory/admin src/directory/verdict",
+    tests: "integration/console integration/http/event-source integration/http/documented",
+  },
+  {
+    sources: "README.md docs src/cli test/docs",
+    tests: `integration/tour integration/cli/manual integration/http/documented
+      integration/foreign/python-node docs/commands/simulations`,
+  },
+  {
+    sources: "package.json .ci docs/build src/index.ts src/library src/common/code-cache",
+    tests: "integration/api/install",
+  },
+  {
+    sources: "deploy docker-compose.yml src/directory/server/config src/directory/admin",
+    tests: "integration/deploy",
+  },
+  { sources: "test/bench", tests: "integration/bench" },
+];
+
+export function namesIn(list: string): string[] {
+  return list.split(/\s+/);
+}
+
+/** Whether a path is the given file, or lies in the given folder. */
+export function isWithin(file: string, folderOrFile: string): boolean {
+  return file === folderOrFile || file.startsWith(`${folderOrFile}/`);
+}
+
+export function isAmong(testFile: string, tests: string): boolean {
+  return namesIn(tests).some((name) => isWithin(testFile.replace(".test.ts", ""), `test/${name}`));
+}
