@@ -32,7 +32,7 @@ import { presentRequest, sentHeaders } from "./service/app-request.ts";
 import type { Owner } from "./service/owner.ts";
 import { isWebSocket } from "./upgrade.ts";
 
-/** A Node server silently drops the headers after its 1,000th, and ours and the length go last. */
+/** A Node server drops or rejects headers after its 1,000th, and ours and the length go last. */
 const HEADERS_MAX = 900;
 const RETRY_MS = 1_000;
 const STATUSES: Partial<Record<Refusal["reason"], number>> = {

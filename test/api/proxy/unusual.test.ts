@@ -55,7 +55,8 @@ describe.each(FACES)("%s", (face) => {
 
   test("a request with so many headers that Node would drop ours is refused", async () => {
     const { a, b, seen } = await fleet(face);
-    const headers = { x: Array<string>(998).fill("1") };
+    // With Host, Connection and the length, these are 1,000. Node 26 answers 431 to any more.
+    const headers = { x: Array<string>(997).fill("1") };
     for (const entry of [a, b])
       expect((await send(entry, undefined, { method: "POST", headers })).status).toBe(400);
     expect(seen).toEqual([]);
