@@ -55,6 +55,8 @@ export interface CliContext {
   readonly stderr: TextSink;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
+  /** The command line as it was given, without `node` and the script. */
+  readonly argv: readonly string[];
   /** Valid inside actions only. */
   readonly options: GlobalOptions;
   /** Prints the answer of a verb to stdout, as `-o` asks. */

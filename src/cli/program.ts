@@ -144,6 +144,7 @@ class Run implements CliContext {
   readonly stderr: TextSink;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
+  readonly argv: readonly string[];
   readonly #world: CliWorld;
   #options: GlobalOptions;
   #exitCode = 0;
@@ -154,6 +155,7 @@ class Run implements CliContext {
     this.stderr = printableSink(world.stderr, () => this.#options.color);
     this.env = world.env;
     this.cwd = world.cwd;
+    this.argv = argv;
     // Good enough for a mistake that keeps the command line from being parsed.
     this.#options = {
       output: asksForJson(argv) ? "json" : "table",

@@ -16,7 +16,7 @@ function program(): Command {
     showProgress: () => {},
     setExitCode: () => undefined,
   };
-  return createProgram({ ...world, ...print, options }, world);
+  return createProgram({ ...world, ...print, options, argv: [] }, world);
 }
 
 function pathsOf(command: Command, path: readonly string[] = []): string[][] {

@@ -27,7 +27,7 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
         .argument("[command...]", "after --: the service, which the sidecar then runs")
         .hook("preAction", async (verb) => {
           const { checkCommand, checkSidecarFlags } = await import("./checks.ts");
-          checkCommand(verb.args.slice(1), Reflect.get(program, "rawArgs") as string[]);
+          checkCommand(verb.args.slice(1), context.argv);
           checkSidecarFlags(verb.opts<SidecarFlags>(), verb.args.length > 1);
         })
         .action(async (id: string, command: string[], flags: SidecarFlags) => {
