@@ -6,7 +6,6 @@
 import {
   type sendUnaryData,
   Server,
-  ServerCredentials,
   type ServerDuplexStream,
   type ServerUnaryCall,
   status,
@@ -46,6 +45,7 @@ import {
   removed,
 } from "./connect/handshake.ts";
 import { type Listener, listen } from "./connect/listener.ts";
+import { Injector } from "./connect/injector.ts";
 import { PeerIdentities } from "./connect/peer-identity.ts";
 import { decodeFrame, encodeFrame, type ReceivedFrame, type SentFrame } from "./stream/frames.ts";
 import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
@@ -90,6 +90,7 @@ const SERVICE = {
 export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #server: Server;
+  readonly #injector: Injector;
   readonly #strays = new StrayConnections();
   readonly #identities: PeerIdentities;
   readonly #receivers = new Set<ForwardReceiver>();
@@ -99,6 +100,7 @@ export class PeerServer {
     this.#options = options;
     this.#identities = new PeerIdentities(options.context.trust);
     this.#server = new Server(serverOptions(options.context.tuning));
+    this.#injector = new Injector(this.#server);
     const handlers: Handlers = {
       Exchange: (call) => {
         this.#strays.noteCall(call);
@@ -120,10 +122,9 @@ export class PeerServer {
   /** Rejects with BindError. */
   static async start(options: PeerServerOptions): Promise<PeerServer> {
     const server = new PeerServer(options);
-    const injector = server.#server.createConnectionInjector(ServerCredentials.createInsecure());
     server.#listener = await listen(options.listen, (socket) => {
       server.#strays.add(socket);
-      server.#identities.accept(socket, (ready) => injector.injectConnection(ready));
+      server.#identities.accept(socket, (ready) => server.#injector.injectConnection(ready));
     });
     return server;
   }
@@ -142,7 +143,7 @@ export class PeerServer {
         this.#options.context.tuning.drainMs,
         resolve,
       );
-      this.#server.tryShutdown(() => {
+      this.#injector.tryShutdown(() => {
         cancel();
         resolve();
       });

@@ -10,8 +10,8 @@
 import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import type { ConnectionInjector } from "@grpc/grpc-js";
 import { LinkedList } from "../../../../common/base/collections/linked-list.ts";
+import type { Injector } from "../../../net/connect/injector.ts";
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { Presented } from "../../../../common/tls/presented.ts";
@@ -101,7 +101,7 @@ export class ClientConnections {
   /**
    * Hands a new socket to gRPC if there is room for it, after the TLS handshake if there is one.
    */
-  accept(raw: Socket, injector: ConnectionInjector, gate: Gate | undefined): void {
+  accept(raw: Socket, injector: Injector, gate: Gate | undefined): void {
     if (!this.#limit.admit(raw)) return;
     const inject = (socket: Socket, presented?: Presented): void => {
       // Node makes the session before `injectConnection` returns.

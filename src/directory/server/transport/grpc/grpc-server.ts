@@ -4,12 +4,8 @@
  * decided here.
  */
 
-import {
-  type MethodDefinition,
-  Server,
-  ServerCredentials,
-  type UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import { type MethodDefinition, Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import { Injector } from "../../../net/connect/injector.ts";
 import { type Listener, BindError, listen } from "../../../net/connect/listener.ts";
 import { type ApiServices, methodOf } from "../../../../common/wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../../../common/wire/limits.ts";
@@ -126,7 +122,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     },
   );
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const injector = new Injector(server);
   interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
   const connections = new ClientConnections(
     http2ServerOf(server),
@@ -151,7 +147,9 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
       refusedCalls: admission.refusedCalls,
     }),
     close: (graceMs) =>
-      (closing ??= closeServer(server, listener, streams, graceMs).then(() => connections.close())),
+      (closing ??= closeServer({ server, injector }, listener, streams, graceMs).then(() =>
+        connections.close(),
+      )),
   };
 }
 
@@ -203,7 +201,7 @@ function addMethods(
 }
 
 async function closeServer(
-  server: Server,
+  { server, injector }: { readonly server: Server; readonly injector: Injector },
   listener: Listener,
   streams: ReadonlySet<OpenStream>,
   graceMs: number,
@@ -213,7 +211,7 @@ async function closeServer(
   for (const stream of streams) stream.end(goodbye);
   await new Promise<void>((resolve) => {
     const timer = setTimeout(resolve, graceMs);
-    server.tryShutdown(() => {
+    injector.tryShutdown(() => {
       clearTimeout(timer);
       resolve();
     });
