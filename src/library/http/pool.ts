@@ -2,6 +2,9 @@
  * Keep-alive connections for `node:http` (decision 0063). Node's own Agent copies all options,
  * derives a TLS name and restarts a timer for every request. This one only takes the connection
  * that was used last. It opens as many connections as there are requests, so it has no queue.
+ *
+ * `addRequest` and `onSocket` are undocumented. Without either, the inherited Agent opens a
+ * connection for each request (docs/internals/private-members.md).
  */
 
 import {
@@ -64,6 +67,9 @@ export class Pool extends Agent {
 
   /** Node calls this for every new request. */
   addRequest(request: AgentRequest, options: ClientRequestArgs): void {
+    if (typeof request.onSocket !== "function") {
+      return (Agent.prototype as Pool).addRequest.call(this, request, options);
+    }
     const name = this.getName(options);
     const idle = this.#idle.get(name);
     for (let connection = idle?.pop(); connection !== undefined; connection = idle?.pop()) {
@@ -77,7 +83,13 @@ export class Pool extends Agent {
     this.#connect(name, request, options);
   }
 
+  /** Only the inherited Agent asks. It would reuse a connection without checking its idle time. */
+  override keepSocketAlive(): boolean {
+    return false;
+  }
+
   override destroy(): void {
+    super.destroy();
     for (const socket of this.#all) socket.destroy();
     this.#sweep();
   }

@@ -80,13 +80,20 @@ export class AcceptLanes {
       });
       child.send(LANES - 1, handle);
     } catch {
-      // The system may forbid child processes, or have no descriptors left.
+      // The system may forbid child processes, or have no descriptors left. Node may also refuse
+      // to send the handle, which is private, and the child would then wait for ever.
+      if (this.#child?.pid !== undefined) this.#child.kill("SIGKILL");
     }
   }
 
   #add(handle: object): void {
     const lane = createServer({ noDelay: true }, this.#onConnection).on("error", () => {});
-    lane.listen(handle, BACKLOG);
+    try {
+      lane.listen(handle, BACKLOG);
+    } catch {
+      // Node does not promise to listen on a bare handle. The listener works without this lane.
+      return;
+    }
     if (this.#nextTryMs === Infinity) lane.close();
     else this.#lanes.push(lane);
   }

@@ -1,8 +1,8 @@
 /**
  * The HTTP/2 objects below grpc-js. It buffers requests and parses deadlines before any handler or
  * interceptor runs, and has no hook for either, so limits must be applied one layer down. This file
- * is the only one that reads its private fields; the version is pinned, and every gRPC test fails
- * if they move.
+ * is the only one that reads its server's private fields. The version is pinned, and
+ * docs/internals/private-members.md lists them.
  */
 
 import type { Http2Server, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
@@ -24,6 +24,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const TIMEOUT_HOURS_MAX = 24 * 24;
 /** A smaller message is copied faster than it is remembered. */
 const SHARED_BYTES_MIN = 1_024;
+/** A flag for compression, and the message's length. */
+const PREFIX_BYTES = 5;
 const FRAMED = new WeakMap<Buffer, Buffer>();
 
 /** The HTTP/2 server behind the connection injector that was made last. */
@@ -40,15 +42,21 @@ export function http2StreamOf(call: object): ServerHttp2Stream {
 
 /**
  * grpc-js copies each message behind its length, once for every stream. After this, the calls that
- * are given the same large buffer share one copy, so that buffer must not change.
+ * are given the same large buffer share one copy, so that buffer must not change. If the private
+ * method is missing, or does anything else, grpc-js frames every message itself.
  */
 export function shareFraming(call: object): void {
-  const { call: base } = call as { call: { serializeMessage?: (bytes: Buffer) => Buffer } };
-  const frame = defined(base.serializeMessage, "a grpc-js call frames its messages").bind(base);
-  base.serializeMessage = (bytes) => {
-    if (bytes.length < SHARED_BYTES_MIN) return frame(bytes);
-    const framed = FRAMED.get(bytes) ?? frame(bytes);
-    FRAMED.set(bytes, framed);
+  const { call: base } = call as { call?: { serializeMessage?: (...args: unknown[]) => unknown } };
+  if (typeof base?.serializeMessage !== "function") return;
+  const frame = base.serializeMessage.bind(base);
+  base.serializeMessage = (...args) => {
+    const bytes = args.length === 1 ? args[0] : undefined;
+    if (!Buffer.isBuffer(bytes) || bytes.length < SHARED_BYTES_MIN) return frame(...args);
+    const shared = FRAMED.get(bytes);
+    if (shared !== undefined) return shared;
+    const framed = frame(bytes);
+    const isPlain = Buffer.isBuffer(framed) && framed.length === PREFIX_BYTES + bytes.length;
+    if (isPlain) FRAMED.set(bytes, framed);
     return framed;
   };
 }
