@@ -169,7 +169,7 @@ test("an owner whose disk takes the probe but no data gives way", async () => {
     await world.append("apple", "1").catch(() => {});
     await world.pass(500);
   }
-  expect((await world.rangeOf()).owner?.nodeId).not.toBe("a");
+  expect((await world.rangeOf()).owner?.nodeId).toMatch(/^[bc]$/);
 });
 
 test("a burst on one range leaves the copies of the others alone", async () => {

@@ -161,7 +161,11 @@ test("what is merged with a range that is being given up is taken over anew", ()
   const bench = serving(left, right);
   bench.step({ kind: "givingUp", rangeIds: ["r2"] });
   bench.step({ kind: "frame", frame: snapshotFrame(11, [part(5, { id: "r1" })]) });
-  expect(bench.keeper.find("k", span("z", "").startKey)?.isGivenUp).not.toBe(true);
+  expect(kindsOf(bench)).toEqual(["r1 granted"]);
+  expect(bench.keeper.find("k", span("z", "").startKey)?.state).toMatchObject({
+    accepted: false,
+    isGivenUp: false,
+  });
 });
 
 test("what is merged in while an epoch is stored has yet to be stored itself (law 17)", () => {

@@ -300,7 +300,6 @@ test("another leader's offer of the same snapshot goes on with what is here", as
 });
 
 test("a fetch that is no longer offered is given up", async () => {
-  const clock = new VirtualClock();
   const fixture = new Fixture();
   await fixture.publish(20);
   const gate = new Gate(fixture.store, "receiveAppend");
@@ -313,7 +312,7 @@ test("a fetch that is no longer offered is given up", async () => {
   gate.open();
   await fixture.fetcher.settled();
   expect([fixture.fetchedAt, fixture.fetcher.stats.failed]).toEqual([[], 0]);
-  expect(clock.pendingCount).toBe(0);
+  expect(fixture.clock.pendingCount).toBe(0);
   // It may come back, and then goes on.
   fixture.offer(20);
   await fixture.clock.advance(300);

@@ -71,7 +71,7 @@ describe.each(["crash", "deafen"] as const)("after a %s of two holders of shard 
     await place(1, [1, 2, 3], true);
     await place(2, [1, 2, 3], false);
     await cluster.clock.advance(10_000);
-    expect(cluster.root.shardPlacements.get(2 as GroupId)?.serverIds).not.toEqual([1, 2, 3]);
+    expect(there(cluster.root.shardPlacements.get(2 as GroupId)).serverIds).not.toEqual([1, 2, 3]);
   });
 });
 
