@@ -3,17 +3,16 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { createServer } from "node:net";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { KILL_AFTER_MS } from "../../../src/cli/verbs/dev/child-server.ts";
 import { readClusterFile, type ClusterFile } from "../../../src/cli/verbs/dev/cluster-file.ts";
 import { isPaused } from "../../../src/cli/verbs/dev/processes.ts";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { isAlive, type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { freeClusterPort } from "../../kit/processes/ports.ts";
-import { timed, until } from "../../kit/processes/waiting.ts";
+import { until } from "../../kit/processes/waiting.ts";
 
 const LAUNCHER = scriptPath("cli/stub-launcher.mjs");
-/** Three seconds from the signal to the last process, and what a busy machine adds. */
-const STOP_MS_MAX = 3_000 + 1_000;
 
 afterEach(cleanUp);
 
@@ -116,9 +115,9 @@ test("a signal while it starts ends it, too", async () => {
   ]);
   await launcher.says("started server 3");
   launcher.child.kill("SIGINT");
-  const { value, ms } = await timed(launcher.ended);
-  expect(value.code).toBe(0);
-  expect(ms).toBeLessThan(STOP_MS_MAX);
+  expect((await launcher.ended).code).toBe(0);
+  // The launcher has waited neither for a server to be ready, nor for the time to kill one.
+  expect(launcher.output()).not.toMatch(/"event":"(waiting|serverKilled)"/);
   expect(existsSync(path.join(folder, "launcher.lock"))).toBe(false);
 });
 
@@ -143,9 +142,8 @@ test("a server that does not stop is killed in time", async () => {
   writeFileSync(path.join(folder, "s2", "stubborn"), "");
   const pids = pidsOf(folder);
   launcher.child.kill("SIGINT");
-  const { value, ms } = await timed(launcher.ended);
-  expect(value.code).toBe(0);
-  expect(ms).toBeLessThan(STOP_MS_MAX);
+  expect((await launcher.ended).code).toBe(0);
+  expect(KILL_AFTER_MS, "a stop may take three seconds").toBeLessThan(3_000);
   expect(launcher.output()).toContain("server 2 did not stop in time and was killed");
   expect(launcher.output()).not.toContain("server 1 did not stop in time");
   expect(pids.some(isAlive)).toBe(false);
@@ -159,7 +157,7 @@ test("servers end when their launcher is killed outright, and the next start goe
   writeFileSync(path.join(folder, "s3", "slow"), "");
   launcher.child.kill("SIGKILL");
   const again = start(LAUNCHER, ["dev", "--data-dir", folder]);
-  await until(() => !pids.some(isAlive), "the servers have ended", STOP_MS_MAX);
+  await until(() => !pids.some(isAlive), "the servers have ended");
   await again.says("is ready");
   expect(clusterOf(folder).cluster.id).toBe(id);
   expect(readFileSync(path.join(folder, "s1", "starts"), "utf8")).toBe("2");

@@ -42,11 +42,21 @@ async function startServer(_config, logger) {
     failed,
     stop: async () => {
       logger.info("draining");
-      if (mode === "stuck") await new Promise(() => undefined);
+      if (mode === "stuck") await hang();
       if (mode === "slow stop") await new Promise((resolve) => setTimeout(resolve, 2_000));
-      if (mode !== "lingers") clearInterval(keepAlive);
+      if (mode !== "lingers" && mode !== "stuck") clearInterval(keepAlive);
     },
   };
+}
+
+/**
+ * Ends a stop after three seconds, so that a process which waits for longer exits with 0. The
+ * timers of one process fire in order, however busy the machine is.
+ */
+async function hang() {
+  // This lets the caller start its own timer first.
+  await Promise.resolve();
+  await new Promise((resolve) => setTimeout(resolve, 3_000));
 }
 
 /** Writes in the background wait behind this, while the event loop is free. */
@@ -69,3 +79,7 @@ process.exitCode = await runCli(["serve"], {
     },
   ],
 });
+// The timer that ends a stopped process is already running, and must fire before this one.
+if (mode === "lingers" || mode === "stuck") {
+  setTimeout(() => process.stderr.write("still running a second after the stop\n"), 1_000);
+}

@@ -3,15 +3,20 @@
  * not told of, and no empty or misled store takes a place in them (law 30, etcd #3699).
  */
 
-import { rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
+import path from "node:path";
 import { expect, test } from "vitest";
+import {
+  decodeServerList,
+  SERVER_LIST_FILE,
+} from "../../../src/directory/server/process/server-list-file.ts";
 import {
   CLUSTER_ID,
   type ConfigOf,
   RealCluster,
   type ServerAddresses,
 } from "../../kit/processes/cluster.ts";
-import { delay, until } from "../../kit/processes/waiting.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { change, notReadyText } from "./operator.ts";
 
 /** Adds servers as voters, one after the other, until there are so many. */
@@ -21,6 +26,21 @@ async function growTo(cluster: RealCluster, size: number): Promise<void> {
     await change(cluster, "add", grpc, "--voter");
     await cluster.waitReady([id]);
   }
+}
+
+/** Waits until the survivors of a kill lead both groups, and serve. */
+async function untilLedBy(cluster: RealCluster, survivors: readonly number[]): Promise<void> {
+  for (const group of [0, 1]) {
+    await until(async () => survivors.includes((await cluster.leaderOf(group)) ?? 0), WAIT_MS);
+  }
+  await cluster.waitReady(survivors);
+}
+
+/** Whether the root has recorded the UUID of a server's store, which newcomers then learn. */
+async function isStoreRecorded(cluster: RealCluster, id: number): Promise<boolean> {
+  const file = path.join(cluster.dataDir(id), SERVER_LIST_FILE);
+  const list = await readFile(file).then(decodeServerList, () => undefined);
+  return Boolean(list?.servers.find(({ serverId }) => serverId === id)?.storeUuid);
 }
 
 test("a grown cluster comes back after a power loss, and after a stop, of all its servers", async () => {
@@ -34,7 +54,7 @@ test("a grown cluster comes back after a power loss, and after a stop, of all it
   for (const id of ids) await cluster.startServer(id);
   await cluster.waitReady();
   await cluster.kill(1);
-  await delay(2_000);
+  await untilLedBy(cluster, [2, 3]);
   await cluster.startServer(1);
   await cluster.waitReady();
 });
@@ -77,7 +97,7 @@ test("an empty store in the place of a lost one takes no part, though all have g
       : {};
   let known: readonly ServerAddresses[] = [];
   const cluster = await RealCluster.start(3, config);
-  await delay(1_000);
+  await until(() => isStoreRecorded(cluster, 3), WAIT_MS);
   await cluster.kill(3);
   await growTo(cluster, 5);
   for (const id of [1, 2]) {
@@ -95,7 +115,7 @@ test("an empty store in the place of a lost one takes no part, though all have g
 test("a server that was removed while it was down is told so, also the one with the largest id", async () => {
   const cluster = await RealCluster.start(3);
   await cluster.kill(3);
-  await delay(1_500);
+  await untilLedBy(cluster, [1, 2]);
   await change(cluster, "remove", "3");
   await cluster.startServer(3);
   await until(async () => (await notReadyText(cluster, 3)).includes("removed"));

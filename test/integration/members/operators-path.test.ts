@@ -8,12 +8,10 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { type ConfigOf, RealCluster } from "../../kit/processes/cluster.ts";
-import { delay, until } from "../../kit/processes/waiting.ts";
+import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
 import { change, learners, notReadyText, voters } from "./operator.ts";
 import { Writer } from "./writer.ts";
-
-/** The longest election timeout of the usual configuration, and what a call takes beside it. */
-const GAP_MS_MAX = 1_200 + 300;
 
 async function withCluster(
   size: number,
@@ -25,9 +23,8 @@ async function withCluster(
   try {
     await writer.start();
     await run(cluster, writer);
-    const { gapMs, failures } = await writer.stop();
-    expect(failures).toEqual([]);
-    expect(gapMs).toBeLessThan(GAP_MS_MAX);
+    await writer.untilWritten();
+    expect(await writer.stop()).toEqual([]);
   } finally {
     await writer.stop();
   }
@@ -72,8 +69,8 @@ test(
         await writer.fill(ENTRIES);
         const checkpoint = `cadastre_last_checkpoint_bytes{group="0"}`;
         await until(async () => ((await cluster.metric(1, checkpoint)) ?? 0) > 0);
-        // The writer has queued behind the fill, which is no cost of the learner.
-        writer.forgetGap();
+        const term = () => cluster.metric(1, `cadastre_term{group="0"}`);
+        const termBefore = there(await term());
         const { id, grpc } = await cluster.join();
         // With a file in place of this folder, it cannot store the snapshot, however long we take.
         const snapshots = path.join(cluster.dataDir(id), "snapshots");
@@ -83,16 +80,20 @@ test(
         const early = await cluster.verbs.run("cluster", "promote", "2");
         expect(early.stderr).toMatch(/2 lacks \d+ of \d+ entries/);
         expect(Number(/lacks (\d+)/.exec(early.stderr)?.[1])).toBeGreaterThan(ENTRIES / 2);
+        await writer.untilWritten();
         await cluster.kill(id);
         await rm(snapshots);
-        await delay(1_500);
-        const away = await cluster.verbs.run("cluster", "promote", "2", "--dry-run");
-        expect(away.stderr).toMatch(/2 is unreachable|lacks \d+ of \d+ entries/);
-        expect(away.exit).not.toBe(0);
+        await until(async () => {
+          const away = await cluster.verbs.run("cluster", "promote", "2", "--dry-run");
+          expect(away.exit).not.toBe(0);
+          return away.stderr.includes("2 is unreachable");
+        }, WAIT_MS);
+        await writer.untilWritten();
         await cluster.move(id);
         await cluster.startServer(id);
         await cluster.waitReady([id]);
         await expectPresentReads(cluster.endpoints[id - 1] ?? "", writer);
+        expect(await term(), "the learner has caused no election").toBe(termBefore);
         writer.follow();
         expect(voters(await change(cluster, "promote", "2"))).toEqual([
           [1, 2],
@@ -112,7 +113,7 @@ test(
       await rm(path.join(cluster.dataDir(2), "raft"), { recursive: true });
       await cluster.startServer(2);
       await until(async () => (await notReadyText(cluster, 2)).includes("missing"));
-      writer.forgetGap();
+      await writer.untilWritten();
       const { grpc } = await cluster.join();
       expect(voters(await change(cluster, "replace", "2", grpc))).toEqual([
         [1, 3, 4],
@@ -132,6 +133,7 @@ test(
         await cluster.terminate(id);
         await cluster.move(id);
         writer.follow();
+        await writer.untilWritten();
         await cluster.startServer(id);
         await cluster.waitReady([1, 2, 3]);
       }

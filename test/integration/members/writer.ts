@@ -1,9 +1,9 @@
-/** A client that writes all the time, and notes how long it went without an answer. */
+/** A client that writes all the time, and notes the calls that fail. */
 
 import type { Client } from "../../../src/library/client/client.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import type { RealCluster } from "../../kit/processes/cluster.ts";
-import { delay } from "../../kit/processes/waiting.ts";
+import { delay, untilMore } from "../../kit/processes/waiting.ts";
 import { registration } from "../../kit/values.ts";
 
 const EVERY_MS = 20;
@@ -17,9 +17,6 @@ export class Writer {
   #clients = 0;
   #written = 0;
   #revision = 0;
-  #gapMs = 0;
-  /** Whether the time since the last answer counts. */
-  #isGapOpen = true;
   #isStopped = false;
   #running: Promise<void> = Promise.resolve();
 
@@ -69,29 +66,25 @@ export class Writer {
     this.follow();
   }
 
-  /** What a failure has cost until now is not what is looked at. */
-  forgetGap(): void {
-    this.#gapMs = 0;
-    this.#isGapOpen = false;
+  /** Shows that the cluster takes writes in its present state. */
+  untilWritten(): Promise<void> {
+    return untilMore(10, "writes", () => this.#written);
   }
 
-  async stop(): Promise<{ written: number; gapMs: number; failures: readonly string[] }> {
+  /** Resolves with the failures. */
+  async stop(): Promise<readonly string[]> {
     this.#isStopped = true;
     await this.#running;
     this.#client?.close();
-    return { written: this.#written, gapMs: this.#gapMs, failures: this.#failures };
+    return this.#failures;
   }
 
   async #run(): Promise<void> {
-    let lastMs = performance.now();
     while (!this.#isStopped) {
       const client = this.#client as Client;
       try {
         await this.#register(`n${this.#written % 5}`);
         this.#written++;
-        if (this.#isGapOpen) this.#gapMs = Math.max(this.#gapMs, performance.now() - lastMs);
-        this.#isGapOpen = true;
-        lastMs = performance.now();
       } catch (error) {
         // Another list of servers: the call goes with its client.
         if (client === this.#client) this.#failures.push(String(error));

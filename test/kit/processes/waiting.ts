@@ -2,7 +2,7 @@
 
 /** Far more than anything takes on a busy machine. */
 export const WAIT_MS = 60_000;
-const UNTIL_MS = 20_000;
+export const UNTIL_MS = 20_000;
 const POLL_MS = 20;
 
 type Condition = () => Promise<boolean> | boolean;
@@ -12,6 +12,16 @@ export function delay(ms: number): Promise<void> {
     setTimeout(resolve, ms);
   });
 }
+
+// A test sleeps only for one of these three reasons. None gives the subject time to get something
+// done, because a busy machine would need more.
+
+/** The duration is itself the stimulus, such as the length of a fault or of a slow handler. */
+export const holdFor: typeof delay = delay;
+/** Spaces the rounds of a load, of repeated faults, or of a poll. */
+export const pace: typeof delay = delay;
+/** A time in which something must not happen. A slow machine can hide a bug, but not fake one. */
+export const quietWindow: typeof delay = delay;
 
 /** Waits for a condition that may well not come true. */
 export async function comesTrue(condition: Condition, timeoutMs: number): Promise<boolean> {
@@ -45,11 +55,10 @@ export async function eventually<T>(
   return found as T;
 }
 
-/** How long something took, beside its result. */
-export async function timed<T>(work: Promise<T>): Promise<{ value: T; ms: number }> {
-  const startedAtMs = performance.now();
-  const value = await work;
-  return { value, ms: performance.now() - startedAtMs };
+/** Waits until a count, such as that of acknowledged writes, has grown by `more`. */
+export function untilMore(more: number, what: string, count: () => number): Promise<void> {
+  const goal = count() + more;
+  return until(() => count() >= goal, `${more} more ${what}`, WAIT_MS);
 }
 
 export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
