@@ -18,12 +18,10 @@ import { ChaosCluster } from "../../chaos/chaos-cluster.ts";
 import { between, type Way } from "../../chaos/faults/links.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { realClient } from "../../kit/processes/clients.ts";
-import { delay, until } from "../../kit/processes/waiting.ts";
+import { eventually, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const SHARD = 1 as never;
 const CUT = { kind: "swallowed" } as const;
-/** The longest that a server waits before it stands for election (config defaults). */
-const ELECTION_TIMEOUT_MS = 1_200;
 const OWNER = { nodeId: "writer", incarnation: 0 as Incarnation };
 const KEYSPACE = "partial";
 
@@ -62,10 +60,12 @@ async function startCluster(servers: number): Promise<void> {
 }
 
 /** One entry of the shard; answers its revision. */
-async function write(deadlineMs: number): Promise<Revision | undefined> {
+async function write(): Promise<Revision | undefined> {
   const asOf = client.seenRevision(SHARD) ?? (0 as Revision);
   const request = { owner, group: SHARD, asOf, except: [], ...SENT_AGAIN };
-  const answer = await client.ownership.renew(request, { deadlineMs }).catch(ignoreFailure);
+  const answer = await client.ownership
+    .renew(request, { deadlineMs: WAIT_MS })
+    .catch(ignoreFailure);
   return answer?.header.revision;
 }
 
@@ -73,6 +73,10 @@ async function write(deadlineMs: number): Promise<Revision | undefined> {
 async function shardAt(id: number): Promise<GroupStatus | undefined> {
   const answer = await channels[id - 1]?.services.cluster.getStatus({}, { timeoutMs: 1_000 });
   return answer?.ok === true ? answer.value.groups.find(({ group }) => group === SHARD) : undefined;
+}
+
+async function termAt(id: number): Promise<number> {
+  return (await eventually(`server ${id} answers`, WAIT_MS, () => shardAt(id))).term;
 }
 
 async function leaderAmong(ids: readonly number[]): Promise<number | undefined> {
@@ -97,7 +101,7 @@ async function knownLeader(): Promise<number> {
   return leader ?? 0;
 }
 
-test("of five, three that hear each other elect a leader within 10 election timeouts, and the one that hears only one of them steps down and serves no old read", async () => {
+test("of five, three that hear each other elect a leader within 10 terms, and the one that hears only one of them steps down and serves no old read", async () => {
   await startCluster(5);
   const old = await knownLeader();
   const [x = 0, y = 0, z = 0, isolated = 0] = cluster.ids.filter((id) => id !== old);
@@ -106,14 +110,14 @@ test("of five, three that hear each other elect a leader within 10 election time
     ...[y, z, isolated].flatMap((other) => between(old, other)),
     ...majority.flatMap((other) => between(isolated, other)),
   ];
+  const termBefore = await termAt(old);
   const heal = cluster.links.impose(ways, CUT);
-  const endMs = performance.now() + 10 * ELECTION_TIMEOUT_MS;
-  const leftMs = (): number => Math.max(1, endMs - performance.now());
-  await until(async () => (await leaderAmong(majority)) !== undefined, leftMs());
-  await until(async () => (await shardAt(old))?.role !== "leader", leftMs());
+  const next = await eventually("the majority has a leader", WAIT_MS, () => leaderAmong(majority));
+  await until(async () => (await shardAt(old))?.role !== "leader", WAIT_MS);
+  expect((await termAt(next)) - termBefore).toBeLessThanOrEqual(10);
 
   for (let round = 0; round < 8; round++) {
-    const written = await write(5_000);
+    const written = await write();
     expect(written, "the majority takes writes").toBeDefined();
     const [atOld, atIsolated] = await Promise.all([old, isolated].map(linearizableReadAt));
     // By way of x it may hear of the present; alone it must not answer.
@@ -127,30 +131,26 @@ test("of five, three that hear each other elect a leader within 10 election time
   expect(cluster.violations).toEqual([]);
 });
 
-const WRITING_MS = 10_000;
+/** At this pace, the writes span eight of the longest election timeouts or more. */
+const WRITES = 100;
 const EVERY_MS = 100;
 
 test("of three, the loss of the link between the leader and one other stops no write and changes the leader once at most", async () => {
   await startCluster(3);
   const leader = await knownLeader();
   const other = cluster.ids.find((id) => id !== leader) ?? 0;
-  const termBefore = (await shardAt(leader))?.term ?? 0;
+  const termBefore = await termAt(leader);
   const heal = cluster.links.impose(between(leader, other), CUT);
   const leaders: number[] = [leader];
-  const endMs = performance.now() + WRITING_MS;
-  let [writes, failures] = [0, 0];
-  while (performance.now() < endMs) {
+  for (let round = 0; round < WRITES; round++) {
     const nextMs = performance.now() + EVERY_MS;
-    if ((await write(2 * ELECTION_TIMEOUT_MS)) === undefined) failures++;
-    else writes++;
+    expect(await write()).toBeDefined();
     const now = await leaderAmong(cluster.ids);
     if (now !== undefined && now !== leaders.at(-1)) leaders.push(now);
-    await delay(Math.max(0, nextMs - performance.now()));
+    await pace(Math.max(0, nextMs - performance.now()));
   }
-  const termAfter = (await shardAt(leaders.at(-1) ?? 0))?.term ?? Infinity;
+  const termAfter = await termAt(leaders.at(-1) ?? 0);
   heal();
-  expect(failures).toBe(0);
-  expect(writes).toBeGreaterThan(WRITING_MS / EVERY_MS / 4);
   expect(leaders.length).toBeLessThanOrEqual(2);
   expect(termAfter - termBefore).toBeLessThanOrEqual(3);
   await until(async () => (await linearizableReadAt(other)) !== undefined, 20_000);

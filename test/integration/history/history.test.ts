@@ -5,7 +5,7 @@
 
 import { expect, test } from "vitest";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { delay } from "../../kit/processes/waiting.ts";
+import { eventually, holdFor, until, untilMore, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { firstStatesOf, judgeBlackBox } from "../../history/black-box.ts";
 import { judge } from "../../history/judge.ts";
 import { SHARD, Workload } from "./workload.ts";
@@ -13,6 +13,7 @@ import { SHARD, Workload } from "./workload.ts";
 const KILLS = 10;
 const CLIENTS = 16;
 const OPERATIONS_MIN = 10_000;
+const GRANTS_MIN = 1_000;
 /** About 40 s on a quiet machine. */
 const TIMEOUT_MS = 240_000;
 
@@ -24,31 +25,30 @@ test(
     const workload = new Workload(options);
     await workload.start();
     const startedAt = performance.now();
-    let kills = 0;
-    while (kills < KILLS || workload.operations.length < OPERATIONS_MIN) {
-      await delay(1_200);
-      if (kills >= KILLS) continue;
-      const leader = await cluster.leaderOf(SHARD);
-      if (leader === undefined) continue;
+    const { operations } = workload;
+    const count = (kind: string): number => operations.filter((one) => one.kind === kind).length;
+    for (let kill = 0; kill < KILLS; kill++) {
+      await untilMore(GRANTS_MIN / KILLS, "grants", () => count("grant"));
+      const leader = await eventually("the shard has a leader", WAIT_MS, () =>
+        cluster.leaderOf(SHARD),
+      );
       await cluster.kill(leader);
-      kills++;
-      await delay(700);
+      await holdFor(700);
       await cluster.startServer(leader);
       await cluster.waitReady([leader]);
     }
+    await until(() => operations.length >= OPERATIONS_MIN, TIMEOUT_MS);
     const seconds = (performance.now() - startedAt) / 1_000;
     const witness = await workload.finish();
-    const { operations, resolved } = workload;
-    const count = (kind: string): number => operations.filter((one) => one.kind === kind).length;
+    const { resolved } = workload;
     process.stdout.write(
-      `history: ${operations.length} operations in ${seconds.toFixed(1)} s over ${kills} kills` +
+      `history: ${operations.length} operations in ${seconds.toFixed(1)} s over ${KILLS} kills` +
         ` (${count("lookup")} lookups, ${count("grant")} grants, ${count("release")} releases,` +
         ` ${count("accept")} acceptances), ${resolved} unknown outcomes resolved,` +
         ` ${witness.changes.length} revisions watched\n`,
     );
     expect(judge(operations, witness)).toEqual([]);
     expect(judgeBlackBox(operations, firstStatesOf(witness))).toEqual([]);
-    expect(count("grant")).toBeGreaterThan(1_000);
   },
   TIMEOUT_MS,
 );

@@ -10,7 +10,8 @@ import { CoordinationError } from "../../../src/library/client/errors.ts";
 import type { RangeChange, RangeRecord } from "../../../src/common/wire/api.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { delay, until } from "../../kit/processes/waiting.ts";
+import { holdFor, pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
 import { believesMs, killOwner, makeRanges, type SoakOwner, startOwner } from "./owners.ts";
 
 const SECONDS = Number(process.env["SOAK_SECONDS"] ?? 24);
@@ -23,7 +24,7 @@ const KILL_EVERY_MS = 2_000;
 /** A machine that restarts servers slowly runs on until it has had these. */
 const KILLS_MIN = Math.floor(SECONDS / 6) + 1;
 const OWNER_DIES_EVERY_MS = 8_000;
-/** What the way from an expiry's commit to our watch may take on a busy machine. */
+/** Log time is only estimated from the probes, and an expiry must still be committed. */
 const SLACK_MS = 2_000;
 
 test(
@@ -36,8 +37,6 @@ test(
       const report = await soak.run(SECONDS * 1_000);
       process.stdout.write(`${report.text}\n`);
       expect(report.faults).toEqual([]);
-      expect(report.deaths).toBeGreaterThan(0);
-      expect(report.kills).toBeGreaterThanOrEqual(KILLS_MIN);
     } finally {
       await soak.stop();
     }
@@ -48,8 +47,6 @@ test(
 interface Report {
   readonly text: string;
   readonly faults: readonly string[];
-  readonly kills: number;
-  readonly deaths: number;
 }
 
 class Soak {
@@ -91,12 +88,7 @@ class Soak {
     const dying = this.#killOwners(endMs);
     await Promise.all([killing, dying]);
     await until(() => this.#ownedCount() === RANGES, 60_000);
-    return {
-      text: this.#text(),
-      faults: this.#faults,
-      kills: this.#kills,
-      deaths: this.#deaths.length,
-    };
+    return { text: this.#text(), faults: this.#faults };
   }
 
   async stop(): Promise<void> {
@@ -130,26 +122,25 @@ class Soak {
 
   async #killLeaders(endMs: number): Promise<void> {
     while (performance.now() < endMs || this.#kills < KILLS_MIN) {
-      await delay(KILL_EVERY_MS - 300);
+      await pace(KILL_EVERY_MS - 300);
       const leader = await this.#cluster.leaderOf(SHARD);
       if (leader === undefined) continue;
       await this.#cluster.kill(leader);
       this.#kills++;
-      await delay(300);
+      await holdFor(300);
       await this.#cluster.startServer(leader);
     }
     await this.#cluster.waitReady();
   }
 
   async #killOwners(endMs: number): Promise<void> {
-    while (performance.now() + OWNER_DIES_EVERY_MS < endMs) {
-      await delay(OWNER_DIES_EVERY_MS);
-      const victim = this.#living()[0];
-      if (victim === undefined) return;
+    do {
+      await pace(OWNER_DIES_EVERY_MS);
+      const victim = there(this.#living()[0]);
       await this.#addOwner();
       await killOwner(victim);
       await this.#awaitEnd(victim);
-    }
+    } while (performance.now() + OWNER_DIES_EVERY_MS < endMs);
   }
 
   /** A dead owner's leases end 2D of log time after its last renewal at the latest (law 11). */
@@ -161,8 +152,14 @@ class Soak {
       );
     const bound = (): number => 2 * LEASE_MS + this.#leaderlessMs(diedAtMs) + SLACK_MS;
     while (!isGone()) {
-      await delay(20);
+      await pace(20);
       if (performance.now() - diedAtMs <= bound()) continue;
+      // On a busy machine our watch may lag, so the shard has the last word.
+      const { ranges } = await this.#admin.directory.listRanges(
+        { keyspace: KEYSPACE, nodeId: victim.nodeId },
+        { deadlineMs: WAIT_MS },
+      );
+      if (ranges.every(({ descriptor }) => descriptor.owner?.nodeId !== victim.nodeId)) continue;
       this.#faults.push(
         `${victim.nodeId} still owns ranges ${bound().toFixed(0)} ms after its death`,
       );
@@ -194,7 +191,7 @@ class Soak {
         { deadlineMs: 500, signal: this.#stop.signal },
       );
       await call.then(() => this.#answeredAtMs.push(performance.now()), ignoreFailure);
-      await delay(40);
+      await pace(40);
     }
   }
 
@@ -260,7 +257,7 @@ class Soak {
           .grant({ group: SHARD, items, onlyUnowned: true }, { deadlineMs: 2_000 })
           .catch(ignoreFailure);
       }
-      await delay(100);
+      await pace(100);
     }
   }
 

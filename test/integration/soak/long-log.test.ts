@@ -16,7 +16,7 @@ import { METHODS } from "../../../src/common/wire/methods.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { residentBytes } from "../../kit/processes/usage.ts";
-import { delay } from "../../kit/processes/waiting.ts";
+import { pace } from "../../kit/processes/waiting.ts";
 import type { Pipe } from "../../bench/load/pipe.ts";
 import { openRawPipe } from "../../bench/load/raw-pipe.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
@@ -179,7 +179,7 @@ class Load {
       if (this.#done >= (samples.length * REQUESTS) / SAMPLES) {
         samples.push(await this.#sample((performance.now() - startedAtMs) / 1_000));
       }
-      await delay(100);
+      await pace(100);
     }
     await Promise.all(workers);
     samples.push(await this.#sample((performance.now() - startedAtMs) / 1_000));
@@ -230,7 +230,7 @@ class Load {
     while (this.#done < REQUESTS) {
       // They keep their share of the whole, no more.
       if (this.#grants * 10 > this.#done * GRANTS_IN_TEN) {
-        await delay(5);
+        await pace(5);
         continue;
       }
       const items = free.map((range) => grantItem(range, owner));

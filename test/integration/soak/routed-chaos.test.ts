@@ -6,8 +6,10 @@ import type { RoutedReport } from "../../chaos/routed/run.ts";
 import { BOOTSTRAP } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { there } from "../../there.ts";
 
-test("no write is lost or taken twice, and nobody stays with a dead owner", async () => {
+/** Resolves with the number of acknowledged writes. */
+async function checkedRun(): Promise<number> {
   const temporary = freshFolder();
   const jsonFile = path.join(freshFolder(), "report.json");
   const words = ["chaos", "--routed", "--minutes", "0.4", "--json", jsonFile];
@@ -17,10 +19,15 @@ test("no write is lost or taken twice, and nobody stays with a dead owner", asyn
   expect(await chaos.ended, chaos.output()).toEqual({ code: 0, signal: null });
   const report = JSON.parse(readFileSync(jsonFile, "utf8")) as RoutedReport;
   expect(report.violations).toEqual([]);
-  expect(report.outcomes["put done"]).toBeGreaterThan(20);
   expect(report.faults["move-started"]).toBeGreaterThan(0);
   expect(report.faults["owner-frozen"]).toBeGreaterThan(0);
   expect(report.pins).toBeGreaterThan(0);
   expect(chaos.output()).toMatch(/misroutes\n +demand +\d+/);
   expect(readdirSync(temporary)).toEqual([]);
+  return there(report.outcomes["put done"]);
+}
+
+test("no write is lost or taken twice, and nobody stays with a dead owner", async () => {
+  // A slow machine makes further runs, until enough writes have been judged.
+  for (let writes = 0; writes <= 20;) writes += await checkedRun();
 });
