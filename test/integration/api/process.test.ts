@@ -15,7 +15,7 @@ import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress, freePorts } from "../../kit/processes/ports.ts";
-import { until } from "../../kit/processes/waiting.ts";
+import { holdFor, until } from "../../kit/processes/waiting.ts";
 
 let cluster: RealCluster;
 let cadastre: Cadastre;
@@ -76,9 +76,7 @@ test("a gRPC method is routed, deduplicated, and can reject or fail", async () =
     if (request === "missing") throw new Rejection("NOT_FOUND", `no ${key}`);
     if (request === "bug") throw new Error("a bug");
     const answer = `${request} ${key} ${++runs}`;
-    return request === "slow"
-      ? new Promise((done) => void setTimeout(done, 1_500, answer))
-      : answer;
+    return request === "slow" ? holdFor(1_500).then(() => answer) : answer;
   });
   node.on("warning", ({ message }) => warnings.push(message));
   const server = new Server();

@@ -20,7 +20,7 @@ import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
-import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { holdFor, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import { GrantLedger } from "./grant-ledger.ts";
 
@@ -184,7 +184,7 @@ test("no acknowledged write is lost and no epoch repeats", { timeout: 600_000 },
   );
   await Promise.all([first.kill(2), first.kill(4)]);
   // Without a quorum no lease is renewed, so after this the statement below is true.
-  await delay(LEASE_MS);
+  await holdFor(LEASE_MS);
   await operate(first, "cluster recover --yes --owners-stopped");
   await expectService("recovering from the loss of two servers", 1);
   await operate(first, `cluster add ${(await first.join()).grpc}`);

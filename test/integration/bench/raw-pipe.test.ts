@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type Server as TcpServer } from "node:net";
 import { Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../kit/processes/waiting.ts";
+import { quietWindow, until } from "../../kit/processes/waiting.ts";
 import { openRawPipe } from "../../bench/load/raw-pipe.ts";
 import type { Pipe } from "../../bench/load/pipe.ts";
 
@@ -155,7 +155,7 @@ test("no more is sent than the server has made room for (RFC 9113 §5.2)", async
   const message = Buffer.alloc(1_000 - 5);
   for (let at = 0; at < 100; at++) pipe.call(message, () => {});
   await until(() => counting.dataBytes >= 65_000, "the first window is used");
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await quietWindow(50);
   expect(counting.dataBytes).toBeLessThanOrEqual(FIRST_WINDOW_BYTES);
   counting.makeRoom(100_000);
   await until(() => counting.dataBytes === 100_000, "the rest is sent");

@@ -2,7 +2,6 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import path from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, type TestContext, vi } from "vitest";
 import { LocalFleet } from "../../../src/cli/verbs/demo/tour/local-fleet.ts";
 import { Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
@@ -13,6 +12,7 @@ import { there } from "../../there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { testFolder as freshFolder } from "../../kit/folders.ts";
+import { quietWindow, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 function smallDisk({ skip }: TestContext): Tmpfs {
   try {
@@ -34,8 +34,7 @@ test("a full store rejects writes, serves reads, and recovers with nothing torn"
     disk.fill();
     const torn = store.putAll(["x", "y"].map((key) => [at(key, { receiptId: "torn" }), value]));
     await expect(torn).rejects.toThrow("No space left");
-    await delay(300);
-    await expect(store.drop(ALL)).rejects.toThrow("MiB must be free");
+    await vi.waitFor(() => expect(store.drop(ALL)).rejects.toThrow("MiB must be free"), WAIT_MS);
     expect((await store.get(at(`before${round}`)))?.equals(value)).toBe(true);
     disk.free();
     await vi.waitFor(() => store.put(at(`after${round}`), value), 10_000);
@@ -78,7 +77,7 @@ test("a demo node outlives a full disk, and loses no write", async (context) => 
   const writers = new Writers(values);
   disk.fill();
   const large = values.put("large", "x".repeat(50_000), { clientId: "c", sequence: 2 });
-  expect(await Promise.race([large, delay(3_000, "waiting")])).toBe("waiting");
+  expect(await Promise.race([large, quietWindow(3_000).then(() => "waiting")])).toBe("waiting");
   disk.free();
   expect(await large).toBe(true);
   expect((await writers.verify()).lost).toEqual([]);

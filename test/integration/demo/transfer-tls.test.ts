@@ -14,6 +14,7 @@ import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts
 import { Pki } from "../../tls/pki.ts";
 import { Publisher } from "../../tls/published.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const FRAME = { payload: Buffer.from("hello"), crc32c: 7 };
 
@@ -65,7 +66,9 @@ test("nothing is sent to a revoked node, on an open connection or on a new one",
   for (const sender of senders) await sender.send(toB, FRAME, 20_000);
   await servers.publish("node/b");
   for (const sender of senders) {
-    await expect.poll(() => sender.send(toB, FRAME, 20_000).catch(String)).toContain("was revoked");
+    await expect
+      .poll(() => sender.send(toB, FRAME, 20_000).catch(String), { timeout: WAIT_MS })
+      .toContain("was revoked");
   }
   expect(count).toBe(2);
 });

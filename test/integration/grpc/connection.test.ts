@@ -2,6 +2,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { expect, test } from "vitest";
 import { ok } from "../../../src/common/base/result.ts";
 import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
+import { UNTIL_MS, WAIT_MS } from "../../kit/processes/waiting.ts";
 import {
   COMMIT_IMPORT,
   LOOKUP,
@@ -110,10 +111,9 @@ test("a connection that hangs after others were refused is given up as well", as
     for (const socket of held) socket.destroy();
     hole.close();
   });
-  const endMs = Date.now() + 5_000;
-  let last = await directory.lookup(LOOKUP, { timeoutMs: 300 });
-  while (!last.ok && Date.now() < endMs) last = await directory.lookup(LOOKUP, { timeoutMs: 300 });
-  expect(last).toEqual(ok(answer));
+  await expect
+    .poll(() => directory.lookup(LOOKUP, { timeoutMs: 300 }), { timeout: UNTIL_MS })
+    .toEqual(ok(answer));
 });
 
 test("every channel has a connection of its own, also to the same address", async () => {
@@ -121,7 +121,7 @@ test("every channel has a connection of its own, also to the same address", asyn
   const path = await trap((socket) => relay(socket, server.address));
   for (const { services } of [openChannel(path.address), openChannel(path.address)]) {
     for (let call = 0; call < 2; call++) {
-      expect(await services.directory.lookup(LOOKUP, { timeoutMs: 2_000 })).toEqual(ok(answer));
+      expect(await services.directory.lookup(LOOKUP, { timeoutMs: WAIT_MS })).toEqual(ok(answer));
     }
   }
   expect(path.sockets).toHaveLength(2);
@@ -187,6 +187,6 @@ test("a proxy in the environment is not used", async () => {
     }
   });
   const { directory } = openChannel(server.address).services;
-  expect(await directory.lookup(LOOKUP, { timeoutMs: 2_000 })).toEqual(ok(answer));
+  expect(await directory.lookup(LOOKUP, { timeoutMs: WAIT_MS })).toEqual(ok(answer));
   expect(proxy.sockets).toHaveLength(0);
 });

@@ -1,6 +1,6 @@
 // A real gRPC server on 127.0.0.1 with services that a test makes up, and channels to it.
 import * as fc from "fast-check";
-import { afterEach, expect } from "vitest";
+import { afterEach } from "vitest";
 import type { InvariantError } from "../../../src/common/base/assert.ts";
 import { failed, type Result } from "../../../src/common/base/result.ts";
 import {
@@ -22,6 +22,7 @@ import { methodRows, publicServices } from "../../../src/common/wire/methods.ts"
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { QUIET, watchRequest } from "../../kit/values.ts";
 import { header } from "../../client/support.ts";
+import { pace, UNTIL_MS } from "../../kit/processes/waiting.ts";
 
 export interface Harness {
   readonly server: GrpcServer;
@@ -111,17 +112,13 @@ export function sample<T>(arbitrary: fc.Arbitrary<T>, seed = 42): T {
   return value;
 }
 
-/** Polls until the condition holds; fails after two seconds. */
-export async function until(condition: () => boolean): Promise<void> {
-  const endMs = Date.now() + 2_000;
-  while (!condition()) {
-    expect(Date.now(), "the condition never held").toBeLessThan(endMs);
-    await pause(5);
+/** The server runs in this process, so this polls more often than the kit's `until`. */
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  const endMs = performance.now() + UNTIL_MS;
+  while (!(await condition())) {
+    if (performance.now() > endMs) throw new Error(`${String(condition)}: it never held`);
+    await pace(5);
   }
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 export const HEADER: api.Header = header({

@@ -9,7 +9,9 @@ import { KEY_BYTES_MAX } from "../../../src/common/wire/limits.ts";
 import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { SAMPLES } from "../../wire/arbitraries/arbitraries.ts";
-import { HEADER, type Harness, LOOKUP, pause, sample, startHarness, until } from "./harness.ts";
+import { latch } from "../../kit/virtual/time.ts";
+import { holdFor, pace, quietWindow, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { HEADER, type Harness, LOOKUP, sample, startHarness, until } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 
 type Answered = Result<api.LookupBatchAnswer, api.Refusal>;
@@ -89,13 +91,14 @@ test("a slow batch holds no other up, and each caller waits for its own time onl
     if (batch.keys[0]?.[0] === 1) await held;
     return routesOf(batch);
   });
+  const startMs = performance.now();
   const [patient, hasty] = [lookup(1), lookup(2, 50)];
   expect(await hasty).toBe("TRANSIENT");
   expect(await lookup(3)).toBe("1.3");
   release();
   expect(await patient).toBe("1.1");
   const [batch] = contexts;
-  expect(batch?.timeoutMs).toBeGreaterThan(4_000);
+  expect(batch?.timeoutMs).toBeGreaterThan(5_000 - (performance.now() - startMs));
   expect(batch?.timeoutMs).toBeLessThanOrEqual(5_000);
 });
 
@@ -117,13 +120,16 @@ test("a refusal of the whole is everybody's, but not what is wrong with the batc
 });
 
 test("a server that closes answers what it has taken, and refuses the rest as TRANSIENT", async () => {
+  const closing = latch();
   const { lookup, server } = await start(async (batch) => {
-    await pause(100);
+    await closing.opened;
+    await holdFor(100);
     return routesOf(batch);
   });
   const taken = lookup(1);
   await until(() => server.load().calls === 1);
   const closed = server.close(2_000);
+  closing.open();
   expect(await taken).toBe("1.1");
   expect(await lookup(2)).toBe("TRANSIENT");
   await closed;
@@ -146,12 +152,12 @@ test("look-ups that get no answer hold up no others, however many there are", as
   const stuck: Promise<string | undefined>[] = [];
   for (let turn = 0; turn < 100; turn++) {
     stuck.push(lookup(1, 300));
-    await pause(0);
+    await pace(0);
   }
   // Past the stream, when that has enough under way.
-  expect(["1.2", "NOT_FOUND"]).toContain(await lookup(2, 1_000));
+  expect(["1.2", "NOT_FOUND"]).toContain(await lookup(2));
   await Promise.all(stuck);
-  expect(["1.3", "NOT_FOUND"]).toContain(await lookup(3, 1_000));
+  expect(["1.3", "NOT_FOUND"]).toContain(await lookup(3));
 });
 
 test("a client that asks for nothing leaves its stream to others, who do without meanwhile", async () => {
@@ -159,12 +165,11 @@ test("a client that asks for nothing leaves its stream to others, who do without
   expect(await lookup(1)).toBe("1.1");
   const { directory } = channel(GATHERED).services;
   const other = async (): Promise<string> => {
-    const found = await directory.lookup(LOOKUP, { timeoutMs: 2_000 });
+    const found = await directory.lookup(LOOKUP, { timeoutMs: WAIT_MS });
     return found.ok ? "on a stream" : found.error.message;
   };
   expect(await other()).toBe("asked alone");
-  await pause(1_200);
-  expect(await other()).toBe("on a stream");
+  await until(async () => (await other()) === "on a stream");
   expect(await lookup(4)).toBe("NOT_FOUND");
 });
 
@@ -191,7 +196,7 @@ test("a reader that takes no answers costs a bounded number of bytes, and loses 
   const before = process.memoryUsage().arrayBuffers;
   release();
   await until(() => server.load().calls === 0);
-  await pause(100);
+  await quietWindow(100);
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(20_000_000);
   call.read();
   await until(() => call.messages.length === 24);
@@ -205,15 +210,17 @@ test("a stream that was refused keeps its place while its reader takes nothing",
   await call.send(LOOKUP_STREAM.encodeRequest({ id: 1, timeoutMs: 5_000, batch }));
   await until(() => batches.length === 1);
   await call.send(Buffer.from([0xff]));
-  await pause(100);
+  await quietWindow(100);
   const other = rawCall(server.address, LOOKUP_STREAM.path);
   expect(await other.end()).toBe(GRPC_STATUS.RESOURCE_EXHAUSTED);
   call.read();
   expect(await call.end()).toBe(GRPC_STATUS.INVALID_ARGUMENT);
-  await pause(100);
-  const next = rawCall(server.address, LOOKUP_STREAM.path);
-  await next.send(LOOKUP_STREAM.encodeRequest({ id: 2, timeoutMs: 5_000, batch }));
-  await until(() => next.messages.length === 1);
+  await until(async () => {
+    const next = rawCall(server.address, LOOKUP_STREAM.path);
+    void next.send(LOOKUP_STREAM.encodeRequest({ id: 2, timeoutMs: 5_000, batch }));
+    await until(() => next.messages.length === 1 || next.status() !== undefined);
+    return next.messages.length === 1;
+  });
 });
 
 test("keys that the server is to hash are a batch of their own, and get their positions", async () => {

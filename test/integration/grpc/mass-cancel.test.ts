@@ -5,7 +5,8 @@ import { expect, test } from "vitest";
 import { failed, ok } from "../../../src/common/base/result.ts";
 import type { CallContext } from "../../../src/common/wire/api-services.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { frameOf, LOOKUP, nextNumber, pause, startHarness, until, WATCH } from "./harness.ts";
+import { pace } from "../../kit/processes/waiting.ts";
+import { frameOf, LOOKUP, nextNumber, startHarness, until, WATCH } from "./harness.ts";
 
 const MANY = 1_500;
 
@@ -85,7 +86,7 @@ test("so do 2,000 calls whose deadlines pass at once", async () => {
   // In batches, because a burst would be refused for its queue delay.
   while (calls.length < 2_000) {
     calls.push(...Array.from({ length: 100 }, call));
-    await pause(0);
+    await pace(0);
   }
   // The client's timers must be due before the server's, as they are when a server is stalled.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_600);

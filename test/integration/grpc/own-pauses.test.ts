@@ -6,7 +6,8 @@ import { expect, test } from "vitest";
 import { failed } from "../../../src/common/base/result.ts";
 import type { ServerChannel } from "../../../src/library/client/channel.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { COMMIT_IMPORT, LOOKUP, onCleanup, openChannel, pause, startHarness } from "./harness.ts";
+import { pace } from "../../kit/processes/waiting.ts";
+import { COMMIT_IMPORT, LOOKUP, onCleanup, openChannel, startHarness } from "./harness.ts";
 
 const TIMEOUT_MS = 1_500;
 const ANSWER = failed(refusal("NOT_FOUND", "the server's own answer"));
@@ -62,7 +63,7 @@ test.each([
   const served = new Promise<void>((resolve) => (onServed = resolve));
   const answering = call(channel, TIMEOUT_MS);
   await served;
-  for (let turn = 0; turn < 10; turn++) await pause(2);
+  for (let turn = 0; turn < 10; turn++) await pace(2);
   // From here, the event loop comes to its timers before it comes to its sockets.
   setImmediate(() => relay.deliverAndBlock(TIMEOUT_MS + 200));
   expect(await answering).toMatchObject({ error: { reason: "NOT_FOUND" } });

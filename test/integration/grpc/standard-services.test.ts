@@ -2,7 +2,8 @@ import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { HEALTH } from "../../../src/common/wire/standard/health.ts";
 import { REFLECTION_PATHS } from "../../../src/common/wire/standard/reflection.ts";
-import { type Harness, LOOKUP, pause, startHarness, until } from "./harness.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
+import { type Harness, LOOKUP, startHarness, until } from "./harness.ts";
 import { type RawCall, rawCall } from "./raw-call.ts";
 
 const [SERVING, NOT_SERVING, UNKNOWN] = ["0801", "0802", "0803"];
@@ -75,8 +76,8 @@ test("a health watch that takes nothing costs one message, and then gets the lat
   await until(() => quick.messages.length === 102);
   expect(slow.messages).toEqual([]);
   slow.read();
-  await until(() => slow.messages.length > 0);
-  await pause(50);
+  await until(() => slow.messages.length >= 2);
+  await quietWindow(50);
   expect(slow.messages).toEqual([SERVING, NOT_SERVING]);
 });
 
@@ -109,11 +110,10 @@ test("health watches are bounded, and one that its reader leaves makes room", as
   expect(await health(harness, "watch").end()).toBe(status.RESOURCE_EXHAUSTED);
   watches[0]?.stream.close();
   let next = health(harness, "watch");
-  const endMs = Date.now() + 2_000;
-  while (next.messages.length === 0 && Date.now() < endMs) {
-    await pause(20);
+  await until(() => {
     if (next.status() !== undefined) next = health(harness, "watch");
-  }
+    return next.messages.length > 0;
+  });
   expect(next.messages).toEqual([SERVING]);
 });
 
@@ -138,7 +138,7 @@ test("a client that asks and takes no answers is not read any further, and loses
   let before = 0;
   while (taken === 0 || before !== taken) {
     before = taken;
-    await pause(200);
+    await quietWindow(200);
   }
   expect(taken, "a window, and what grpc-js reads ahead").toBeLessThan(60);
   expect(call.messages).toEqual([]);

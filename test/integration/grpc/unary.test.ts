@@ -7,15 +7,8 @@ import { METHODS, methodRows } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { record } from "../../client/support.ts";
 import { SAMPLES, samplesOf } from "../../wire/arbitraries/arbitraries.ts";
-import {
-  COMMIT_IMPORT,
-  LOOKUP,
-  openChannel,
-  pause,
-  sample,
-  startHarness,
-  until,
-} from "./harness.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
+import { COMMIT_IMPORT, LOOKUP, openChannel, sample, startHarness, until } from "./harness.ts";
 
 const CONTEXT = { timeoutMs: 5_000 };
 const lookupAnswer = sample(SAMPLES.directory.lookup.answer);
@@ -90,9 +83,9 @@ test("a request out of bounds never reaches the service, and the refusal names i
 });
 
 test("when the deadline passes the service's signal aborts; a mutation's outcome is unknown, a read's is none", async () => {
-  const aborted: string[] = [];
+  const signals = new Map<string, AbortSignal | undefined>();
   const wait = (name: string, signal: AbortSignal | undefined): Promise<never> => {
-    signal?.addEventListener("abort", () => aborted.push(name));
+    signals.set(name, signal);
     return new Promise(() => {});
   };
   const { channel } = await startHarness({
@@ -100,13 +93,17 @@ test("when the deadline passes the service's signal aborts; a mutation's outcome
     keyspaces: { commitImport: (_, { signal }) => wait("commitImport", signal) },
   });
   const { services } = channel();
-  const [read, mutation] = await Promise.all([
-    services.directory.lookup(LOOKUP, { timeoutMs: 150 }),
-    services.keyspaces.commitImport(COMMIT_IMPORT, { timeoutMs: 150 }),
-  ]);
+  const callBoth = (timeoutMs: number) =>
+    Promise.all([
+      services.directory.lookup(LOOKUP, { timeoutMs }),
+      services.keyspaces.commitImport(COMMIT_IMPORT, { timeoutMs }),
+    ]);
+  let [read, mutation] = await callBoth(150);
+  // On a busy machine, a deadline can pass before its call has reached the service.
+  for (let ms = 300; signals.size < 2; ms *= 2) [read, mutation] = await callBoth(ms);
   expect(read).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
   expect(mutation).toMatchObject({ ok: false, error: { reason: "UNCERTAIN" } });
-  await until(() => aborted.length === 2);
+  await until(() => [...signals.values()].every((signal) => signal?.aborted));
 });
 
 test("a service learns the time that its caller has left: the default without one, and never above the cap", async () => {
@@ -119,16 +116,18 @@ test("a service learns the time that its caller has left: the default without on
       },
     },
   });
-  await channel().services.directory.lookup(LOOKUP, { timeoutMs: 2_000 });
+  const startMs = Date.now();
+  await channel().services.directory.lookup(LOOKUP, { timeoutMs: 30_000 });
   await channel().services.directory.lookup(LOOKUP, { timeoutMs: 10 ** 9 });
   const client = rawClient(server.address);
   const bytes = METHODS.directory.lookup.encodeRequest(LOOKUP);
   await rawCall(client, bytes);
   await rawCall(client, bytes, Date.now() + 10 ** 7);
   client.close();
-  expect(seen[0]).toBeGreaterThan(1_000);
-  expect(seen[0]).toBeLessThanOrEqual(2_000);
-  expect(seen[1]).toBeGreaterThan(59_000);
+  const spentMs = Date.now() - startMs;
+  expect(seen[0]).toBeGreaterThanOrEqual(30_000 - spentMs);
+  expect(seen[0]).toBeLessThanOrEqual(30_000);
+  expect(seen[1]).toBeGreaterThanOrEqual(60_000 - spentMs);
   expect(seen[1]).toBeLessThanOrEqual(60_000);
   expect(seen.slice(1)).toEqual([seen[1], 5_000, 60_000]);
 });
@@ -168,7 +167,7 @@ test("an answered call aborts nothing", async () => {
   });
   const { services } = channel();
   for (let i = 0; i < 3; i++) await services.directory.lookup(LOOKUP, CONTEXT);
-  await pause(20);
+  await quietWindow(20);
   expect(signals.map((signal) => signal.aborted)).toEqual([false, false, false]);
 });
 

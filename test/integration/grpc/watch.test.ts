@@ -5,7 +5,8 @@ import type { Refusal, WatchFrame } from "../../../src/common/wire/api.ts";
 import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { frameOf, nextNumber, numberOf, pause, startHarness, until, WATCH } from "./harness.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
+import { frameOf, nextNumber, numberOf, startHarness, until, WATCH } from "./harness.ts";
 import { rawCall } from "./raw-call.ts";
 
 type Frames = AsyncGenerator<Result<WatchFrame, Refusal>, void>;
@@ -81,17 +82,20 @@ test("a bad filter is refused with its field, before the service is asked", asyn
   expect(source.pulls).toBe(0);
 });
 
+async function untilStalled(source: Source): Promise<void> {
+  for (let before = -1; before !== source.pulls;) {
+    before = source.pulls;
+    await quietWindow(150);
+  }
+}
+
 test("a reader that stops reading stops the server's pulls after a bounded number of frames", async () => {
   const source = new Source();
   const frameBytes = 60_000;
   const { channel } = await startHarness({ directory: { watch: () => source.frames(frameBytes) } });
   const iterator = channel().services.directory.watch(WATCH, {})[Symbol.asyncIterator]();
   expect(await nextNumber(iterator)).toBe(1);
-  let before = -1;
-  while (before !== source.pulls) {
-    before = source.pulls;
-    await pause(150);
-  }
+  await untilStalled(source);
   expect(source.pulls * frameBytes).toBeLessThan(4 * 1024 * 1024);
   for (let number = 2; number <= 200; number++) {
     expect(await nextNumber(iterator)).toBe(number);
@@ -166,7 +170,7 @@ test("closing the server is not held up by a reader that does not read", async (
   });
   const iterator = channel().services.directory.watch(WATCH, {})[Symbol.asyncIterator]();
   await iterator.next();
-  await pause(200);
+  await untilStalled(source);
   await server.close(100);
   await until(() => source.isClosed);
 });
@@ -230,7 +234,7 @@ test("a stream that was ended keeps its place while its reader takes nothing", a
   void call.send(encodeRequest(WATCH));
   call.stream.end();
   await until(() => server.load().watches === 1);
-  await pause(200);
+  await quietWindow(200);
   expect(server.load().watches).toBe(1);
   call.read();
   expect(await call.end()).toBe(GRPC_STATUS.UNAVAILABLE);

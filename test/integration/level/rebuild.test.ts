@@ -2,7 +2,6 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
 import type { StorageNode } from "../../../src/index.ts";
@@ -11,6 +10,7 @@ import { createTestCluster, VirtualClock } from "../../../src/testing/index.ts";
 import { there } from "../../there.ts";
 import { ALL } from "../../level/stores.ts";
 import { testFolder as freshFolder } from "../../kit/folders.ts";
+import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, key) => `k${key}`);
 const PATIENT = { deadlineMs: 600_000 };
@@ -44,7 +44,7 @@ test.each(Object.entries(HARMS))(
     const cluster = createTestCluster({ clock });
     const [cadastre, running] = [cluster.connect(), { isOn: true }];
     const ticking = (async () => {
-      while (running.isOn) await Promise.all([clock.advance(20), delay(2)]);
+      while (running.isOn) await Promise.all([clock.advance(20), pace(2)]);
     })();
     const nodes = new Map<string, { node: StorageNode; store: LevelStore }>();
     onTestFinished(async () => {
@@ -69,7 +69,7 @@ test.each(Object.entries(HARMS))(
       [...nodes.values()].every(({ store }) => store.damage.in(ALL) === undefined);
     await cadastre.ensureKeyspace("kv", { kind: "range", replicas: 3, minInSync: 2 });
     for (const id of "abc") await start(id);
-    while (!(await isWhole())) await delay(20);
+    await until(isWhole, WAIT_MS);
     const routes = await cadastre.routes("kv");
     for (const key of KEYS)
       await routes.fetch(key, { method: "PUT", body: valueOf(key), ...PATIENT });

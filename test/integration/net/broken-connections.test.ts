@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
 import {
   closeAll,
   closeWithin,
@@ -70,7 +71,7 @@ test("a listener that accepts and says nothing is dialled anew and costs nothing
   const two = await startServer({ self: 2, peers: { 1: "127.0.0.1:1" } });
   one.network.setPeers(peerList({ 2: two.network.address }));
   await connected(one, two);
-  await until("its connections are gone", () => blackhole.connections() === 0, 3_000);
+  await until("its connections are gone", () => blackhole.connections() === 0);
 });
 
 test("a refused connection for a command is not tried again without a call", async () => {
@@ -126,8 +127,7 @@ test("a connection that goes silent without closing is torn down and made anew",
 
 test("an idle stream stays up for longer than the bound on silence", async () => {
   const { one, two } = await startPair();
-  const startMs = performance.now();
-  await until("three seconds pass", () => performance.now() - startMs > 3_000);
+  await quietWindow(3_000);
   expect([...one.told, ...two.told]).toEqual(["reachable 2", "reachable 1"]);
 });
 
@@ -169,7 +169,7 @@ test("closing takes less than a second and leaves no socket and no timer", async
   expect(count()).toBeGreaterThan(before);
   await closeWithin(1_000, clock, one, two);
   expect(clock.pendingCount).toBe(0);
-  await until("all handles are gone", () => count() <= before + 1, 2_000);
+  await until("all handles are gone", () => count() <= before + 1);
 });
 
 test("closing in front of a peer that does not read takes less than a second, too", async () => {

@@ -1,11 +1,11 @@
 // Connections that the network has forgotten, and slow ones, on real sockets with TLS (law 43).
-import { setTimeout as wait } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { openTransfer } from "../../../src/library/replication/grpc/transfer.ts";
 import { Revocations } from "../../../src/common/tls/revocations.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { Trust } from "../../../src/common/tls/trust.ts";
 import { Pki } from "../../tls/pki.ts";
+import { holdFor } from "../../kit/processes/waiting.ts";
 import { startRelay } from "./relay.ts";
 import { append, closeAll, connected, id, NOT_LEADER, startServer, until } from "./support.ts";
 
@@ -64,14 +64,13 @@ test("a forgotten connection between storage nodes is replaced", async () => {
   const { relay, send } = await nodes(0, async () => {});
   await send();
   relay.forget();
-  const startMs = performance.now();
   await expect(send()).rejects.toThrow(relay.address);
-  // Pings alone would need 5 s or more.
-  expect(performance.now() - startMs).toBeLessThan(4_800);
+  // If the timeout of a ping had ended the call, only the next call would dial again.
+  expect(relay.accepted()).toBe(2);
   expect([await send(), relay.accepted()]).toEqual([FRAME, 2]);
 });
 
 test("a slow storage node behind a slow link keeps its one connection", async () => {
-  const { relay, send } = await nodes(500, () => wait(4_000));
+  const { relay, send } = await nodes(500, () => holdFor(4_000));
   expect([await send(), relay.accepted()]).toEqual([FRAME, 1]);
 });

@@ -4,7 +4,7 @@ import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { pace, quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 const METRIC = "cadastre_patience_seconds";
 
@@ -22,7 +22,7 @@ test("a client and the metric hear of a crowded server, until it is quiet again"
   const scraping = Array.from({ length: 8 }, async () => {
     for (; isBusy;) await (await cluster.get(1, "/metrics"))?.text();
   });
-  await delay(2_000);
+  await quietWindow(2_000);
   expect(await heardMs()).toBe(0);
 
   const others = Array.from({ length: 200 }, () => connect(`http://${cluster.endpoints[0]}`));
@@ -33,8 +33,5 @@ test("a client and the metric hear of a crowded server, until it is quiet again"
 
   isBusy = false;
   await Promise.all(scraping);
-  await until(
-    () => delay(1_000).then(async () => (await cluster.metric(1, METRIC)) === 0),
-    WAIT_MS,
-  );
+  await until(() => pace(1_000).then(async () => (await cluster.metric(1, METRIC)) === 0), WAIT_MS);
 });

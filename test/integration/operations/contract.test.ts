@@ -1,7 +1,6 @@
 // The contract of docs/reference/nodes.md, as one table of cases for every path.
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { until } from "../../kit/processes/waiting.ts";
+import { quietWindow, until } from "../../kit/processes/waiting.ts";
 import { latch } from "../../kit/virtual/time.ts";
 import { type Path, PATHS, type Request } from "./paths.ts";
 
@@ -29,7 +28,7 @@ class Shop {
     const answers = [first()];
     await until(() => this.runs > 0, "the first request runs");
     answers.push(...meanwhile());
-    await sleep(OVERLAP_MS);
+    await quietWindow(OVERLAP_MS);
     const { runs } = this;
     held.open();
     expect(runs, "runs at the same time").toBe(1);

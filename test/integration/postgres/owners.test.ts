@@ -1,6 +1,5 @@
 // Counters stay exact while real owner processes are frozen and killed around their transactions.
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import { connect } from "../../../src/index.ts";
 import { AGED_FENCE_SQL } from "../../postgres/aged-fence.ts";
@@ -9,7 +8,7 @@ import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
-import { until } from "../../kit/processes/waiting.ts";
+import { pace, until } from "../../kit/processes/waiting.ts";
 import { admin, countOf, server } from "./database.ts";
 
 const PATIENCE_MS = 60_000;
@@ -93,7 +92,7 @@ test("every routed request counts exactly once", async () => {
     while (!done.signal.aborted) {
       const response = await routes.fetch(key, { method: "POST", deadlineMs: PATIENCE_MS });
       expect(await response.text()).toBe(`${++count}`);
-      await sleep(30);
+      await pace(30);
     }
     return { key, count };
   });

@@ -1,13 +1,12 @@
 // A real server with TLS behind a NAT that forgets its connections (law 43).
 import path from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
 import { Pki } from "../../tls/pki.ts";
 import { startRelay } from "../net/relay.ts";
 import { moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
-import { until } from "../../kit/processes/waiting.ts";
+import { quietWindow, until } from "../../kit/processes/waiting.ts";
 
 // The built library, because a renewal thread cannot load TypeScript.
 const { connect } = moduleOf<typeof library>(TODAY, "index.js");
@@ -42,7 +41,7 @@ test("a node with a renewal thread keeps its leases, and calls go on", async () 
   const [before, dials] = [await routes(), relay.accepted()];
   relay.forget();
   expect(await routes()).toEqual(before);
-  await wait(LEASE_MS + 2_000);
+  await quietWindow(LEASE_MS + 2_000);
   expect(await routes()).toEqual(before);
   expect(node.ranges()).toHaveLength(2);
   expect(relay.accepted()).toBeGreaterThan(dials);

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { cleanUp } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { memoryMbOf } from "../../kit/processes/usage.ts";
-import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { pace, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { answerOf, call, type Load, openStreams, responseOf, type Streams } from "./callers.ts";
 import { ProxiedKeyspace, type Pod } from "./proxied-keyspace.ts";
 
@@ -184,7 +184,7 @@ test("a gibibyte goes up and down through a gateway and a sidecar in bounded mem
   const [received, slowUntilMs] = [createHash("sha1"), performance.now() + SLOW_MS];
   for await (const chunk of download) {
     received.update(chunk as Buffer);
-    if (performance.now() < slowUntilMs) await delay(100);
+    if (performance.now() < slowUntilMs) await pace(100);
   }
   expect(received.digest("hex")).toBe(digest);
   const growthsMb = before.map(({ pid, mb }) => memoryMbOf(pid, "VmHWM") - mb);

@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import http2 from "node:http2";
 import { createServer } from "node:net";
-import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { checkPort } from "../../../src/cli/sidecar/check-port.ts";
@@ -11,6 +10,7 @@ import { fleet, OPTIONS, send, webSocket } from "../../api/proxy/fleet.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually } from "../../sidecar/support.ts";
 import { there } from "../../there.ts";
+import { holdFor, pace } from "../../kit/processes/waiting.ts";
 
 async function setUp(options: Partial<ListenerOptions> = {}) {
   const { seen, world } = await fleet("proxy", () => {});
@@ -30,7 +30,7 @@ test("a stop waits beyond the drain time for a request that another node serves"
   const sent = send(port);
   await eventually(() => expect(seen).toHaveLength(1));
   const drained = drain();
-  await delay(2_400);
+  await holdFor(2_400);
   there(seen[0]).response.end("news");
   expect([(await sent).body, await drained]).toEqual(["news", 0]);
 });
@@ -70,7 +70,7 @@ test("the check of the port at a start accepts no connection, which it could onl
   onTestFinished(async () => void (await caller.terminate()));
   const endings: string[] = [];
   caller.on("message", (how: string) => endings.push(how));
-  while (endings.length < 5_000) await checkPort(address).then(() => delay(0));
+  while (endings.length < 5_000) await checkPort(address).then(() => pace(0));
   expect(new Set(endings)).toEqual(new Set(["ECONNREFUSED"]));
 });
 

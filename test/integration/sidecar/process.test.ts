@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { StorageNode } from "../../../src/index.ts";
@@ -18,6 +17,7 @@ import { Pki } from "../../tls/pki.ts";
 import { Publisher } from "../../tls/published.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
+import { holdFor } from "../../kit/processes/waiting.ts";
 
 async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
   const [cluster, stop] = [createTestCluster(), new AbortController()];
@@ -122,7 +122,7 @@ test("a flush that keeps the service from its health checks is waited for", asyn
   const left = node.leave();
   await eventually(() => expect(service.heard).toContain("releasing"));
   const thaw = service.freeze();
-  await delay(3_000);
+  await holdFor(3_000);
   const owned = node.ranges();
   thawHook();
   thaw();

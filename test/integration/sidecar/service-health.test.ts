@@ -2,7 +2,6 @@
 
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
-import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import {
   ServiceHealth,
@@ -11,6 +10,7 @@ import {
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
 
 function watch(upstream: { address: string }, options: Partial<ServiceHealthOptions> = {}) {
   const stop = new AbortController();
@@ -60,7 +60,7 @@ test("a health check may wait for as long as the service answers other requests"
   service.freeze();
   const { health, states } = watch(service, { healthPath: "/healthz", healthTimeoutMs: 100 });
   const answers = setInterval(health.onAnswer, 1);
-  await delay(400);
+  await quietWindow(400);
   clearInterval(answers);
   expect(states).toEqual([]);
   expect(await once(health, "change")).toEqual(["silent"]);

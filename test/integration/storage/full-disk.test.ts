@@ -24,6 +24,7 @@ import {
 import { realClient } from "../../kit/processes/clients.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { until } from "../../kit/processes/waiting.ts";
+import { latch } from "../../kit/virtual/time.ts";
 import { type SmallDisk, withSmallDisk } from "./small-disk.ts";
 
 const MIB = 2 ** 20;
@@ -32,7 +33,11 @@ test("a disk that runs full ends the store, and after it was freed all that was 
   await withSmallDisk(true, async ({ dir, failure, grow }) => {
     await createStore(dir, [replicaOf(0)]);
     const fatal: StorageError[] = [];
-    const onFatal = (error: StorageError): void => void fatal.push(error);
+    const failed = latch();
+    const onFatal = (error: StorageError): void => {
+      fatal.push(error);
+      failed.open();
+    };
     const { store } = await openLogStore({ dir, expect: EXPECTED, timers: NO_TIMERS, onFatal });
     await submitAndWait(store, stepOf({ hardState: hardStateOf(1) }));
     let told = 0;
@@ -41,7 +46,7 @@ test("a disk that runs full ends the store, and after it was freed all that was 
       submitAndWait(store, stepOf({ entries: [megabyte(++index)] })).then(() => {
         told = index;
       });
-    while (fatal.length === 0) await Promise.race([submit(), someTurns()]);
+    while (fatal.length === 0) await Promise.race([submit(), failed.opened]);
     expect(fatal.map(({ code }) => code)).toEqual([failure]);
     expect(told).toBeGreaterThan(2);
     const toldBefore = told;
@@ -166,11 +171,4 @@ function megabyte(index: number): DurableStep["entries"][number] {
 
 function refuse(): never {
   return expect.unreachable("told after a failure");
-}
-
-/** Lets a write that fails, and is never told, be noticed. */
-async function someTurns(): Promise<void> {
-  await new Promise((resolve) => {
-    setTimeout(resolve, 1_000);
-  });
 }
