@@ -172,8 +172,18 @@ describe("tests run as written and never wait", () => {
   });
 
   test("an integration test may wait for a condition, but is not skipped either", () => {
-    expect(found(checkTests, "test/integration/a.test.ts", "setTimeout(f, 5);")).toBe(0);
+    expect(found(checkTests, "test/integration/a.test.ts", "await until(f);")).toBe(0);
     expect(found(checkTests, "test/integration/a.test.ts", "test.skip(f);")).toBe(1);
+  });
+
+  test.each([
+    ["a.test.ts", "await delay(5);", 1],
+    ["a.test.ts", "setTimeout(f, 5);", 1],
+    ["a.test.ts", 'import { setTimeout as wait } from "node:timers/promises";', 1],
+    ["a.test.ts", "await quietWindow(5); socket.pause(); socket.setTimeout(5);", 0],
+    ["relay.ts", "setTimeout(f, 5);", 0],
+  ])("an integration test says why it sleeps: %s with %s", (file, text, count) => {
+    expect(found(checkTests, `test/integration/${file}`, text)).toBe(count);
   });
 
   test("a test that is about skipping or waiting is left alone", () => {

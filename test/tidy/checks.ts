@@ -212,8 +212,13 @@ export function checkTests(sources: readonly Source[]): string[] {
     ...source.imports
       .filter((line) => line.specifier.includes("timers/promises") && !mayWait(source.path))
       .map((line) => `${source.path}:${line.line}: a unit test never waits`),
+    ...(/^test\/integration\/.*\.test\.ts$/.test(source.path)
+      ? findAll(source, BARE_SLEEP, "wait for an event, or use holdFor, pace or quietWindow")
+      : []),
   ]);
 }
+
+const BARE_SLEEP = /(?<![.\w])(setTimeout\b|(delay|sleep|pause)\()/g;
 
 function mayWait(filePath: string): boolean {
   return /^test\/(integration|chaos|bench|disk|kit\/processes)\//.test(filePath);
