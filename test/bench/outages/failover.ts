@@ -2,7 +2,8 @@
  * How long nobody is served after the leader is gone: killed outright, or paused, as by a stall
  * that does not end. From the signal to the answer of the next grant, which the public client
  * library makes; for the peer, of the next Put, tried at one surviving member after the other.
- * And how long it takes to have another lead on purpose, the next grant included.
+ * And how long it takes to have another lead on purpose, the next grant included, and how long
+ * writes pause while the leader stops gracefully or a dead server is replaced.
  */
 
 import { ITEMS_MAX } from "../../../src/common/wire/limits.ts";
@@ -14,6 +15,7 @@ import { SHARD } from "../clusters/our-cluster.ts";
 import { delay } from "../../kit/processes/waiting.ts";
 import { atMost, type RowHead, type Measured } from "../report/results.ts";
 import { median, percentile, spreadOf } from "../statistics.ts";
+import { maintenancePauses } from "./maintenance.ts";
 
 const RANGES = 1_000;
 const LEASES = 2 * ITEMS_MAX;
@@ -64,6 +66,18 @@ const ROWS: readonly RowHead[] = [
     unit: "s",
     floor: atMost(0.5),
   },
+  {
+    name: "failover-stopped",
+    what: "leader stopped with SIGTERM: longest pause of a writer, p50",
+    unit: "s",
+    floor: atMost(0.4),
+  },
+  {
+    name: "failover-replaced",
+    what: "a dead server is replaced by a new one: longest pause of a writer",
+    unit: "s",
+    floor: atMost(1.5),
+  },
 ];
 
 export const failover: Scenario = {
@@ -101,6 +115,9 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   for (let turn = 1; turn <= kills; turn++) leased.ours.push(await ourOutage(bench, "SIGKILL"));
   findings.push(outageFinding(leased, `${kills} times`, (seconds) => Math.min(...seconds)));
   await pool.refill();
+  const { stopped, replaced } = await maintenancePauses(bench);
+  findings.push(outageFinding({ ours: stopped, peer: [] }, `${kills} times`, median));
+  findings.push(outageFinding({ ours: [replaced], peer: [] }, "once", median));
   return findings;
 }
 
