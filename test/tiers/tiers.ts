@@ -27,8 +27,9 @@ export const LISTS = {
     integration/storage/real-disks integration/watchers`,
   /** In a worker that has run other tests V8 has seen too many shapes, and is slower by half. */
   cores: "sim/raft/raft-network",
-  /** The demo runs the main job: storage nodes fail, join and drain under load. */
-  alwaysQuick: "integration/demo/tour integration/grpc/unary integration/grpc/watch",
+  /** The main job on real processes, and what is most likely to differ on another Node. */
+  alwaysQuick: `integration/demo/tour integration/grpc/unary integration/grpc/watch
+    private-members`,
   /** These need more than Node and npm. */
   neverQuick: `chaos/host/instruments cli/bootstrap cli/ci-run fence/stores/node-data samples
     tiers/selection`,
