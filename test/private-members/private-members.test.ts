@@ -290,6 +290,18 @@ member("V8: --heap-growing-percent", async () => {
   expect(await text(spawn(process.execPath, ["-e", script], { env: {} }).stderr)).toBe("");
 });
 
+member("Module: _compile", async () => {
+  const script = `const { prototype } = require("node:module");
+    const isOwn = String(prototype._compile).includes("wrapSafe(");
+    const file = require.resolve("./src/cli/node-version.cjs");
+    prototype._compile = function (source, name, format = "commonjs") {
+      this.exports = [isOwn, source === fs.readFileSync(file, "utf8"), name === file, format];
+    };
+    require(file).join()`;
+  const { stdout } = spawn(process.execPath, ["-p", script], { cwd: ROOT, env: {} });
+  expect(await text(stdout)).toBe("true,true,true,commonjs\n");
+});
+
 // ---- grpc-js.
 
 function http2Of(server: grpc.Server): Http2Server {
