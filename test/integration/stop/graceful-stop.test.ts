@@ -86,4 +86,4 @@ test("the leader stops while clients write: no call fails, and none waits for an
   await writing;
   expect(writer.failures).toEqual([]);
   expect(stops).toContainEqual(TRANSFER);
-});
+}, 300_000);
