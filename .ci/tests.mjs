@@ -4,21 +4,22 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { compile, install, readJson, runTool, testProgram } from "./checkout.mjs";
-import { run } from "./child-processes.mjs";
+import { run, StepFailed } from "./child-processes.mjs";
 import { say } from "./progress.mjs";
 
 const SEEDS = { quick: "4", gate: "30", verify: "200" };
 /** The second is the released name. */
 const GATE_FLAGS = ["--gate", "--all"];
 
-/** Arguments other than --gate go to vitest, and select among the tests of every tier. */
+/** Other arguments go to vitest. Without --gate, they select among the tests of every tier. */
 export async function test(args) {
+  refuseSwallowed("npm test", ["gate"]);
   await install();
   await compile();
   const forVitest = args.filter((arg) => !GATE_FLAGS.includes(arg));
   const isGate = forVitest.length < args.length;
-  if (forVitest.length > 0) return printCount([await runTests(forVitest)]);
-  const tests = await runTests([isGate ? "--project=!verify-*" : "--project=quick-*"]);
+  if (forVitest.length > 0 && !isGate) return printCount([await runTests(forVitest)]);
+  const tests = await runTests([...forVitest, `--project=${isGate ? "!verify" : "quick"}-*`]);
   const seeds = await runSeeds(["--seeds", isGate ? SEEDS.gate : SEEDS.quick]);
   if (!isGate) {
     say("not run: the slower tests that a change must pass (npm test -- --gate)");
@@ -31,6 +32,7 @@ export async function test(args) {
 
 /** The release tier, or the part of it that some paths or the changes since a commit concern. */
 export async function verify(args) {
+  refuseSwallowed("npm run verify", ["since", "list"]);
   await install();
   const { exitCode, report: plan } = await withReport((file) =>
     run(process.execPath, [...testProgram("tiers"), "--plan", file, ...args]),
@@ -66,6 +68,13 @@ export async function runSeeds(args) {
   );
   const failed = report?.failed.length ?? 0;
   return { passed: report?.passed ?? 0, failed: exitCode === 0 ? failed : Math.max(1, failed) };
+}
+
+/** Without `--`, npm takes a flag for its own, and other tests would run than the user meant. */
+function refuseSwallowed(command, flags) {
+  const flag = flags.find((name) => process.env[`npm_config_${name}`] !== undefined);
+  if (flag === undefined) return;
+  throw new StepFailed(`cadastre: npm took --${flag} for itself; write ${command} -- --${flag}`);
 }
 
 /** Where install-tools puts the programs that it does not install for the whole system. */

@@ -160,6 +160,17 @@ describe("whoever ends npm ends what it runs", () => {
     expect((await ended).exitCode).not.toBe(0);
   });
 
+  test.each([
+    ["test", "--gate"],
+    ["verify", "--list"],
+  ])("npm run %s %s names the missing dashes, and runs nothing", async (script, flag) => {
+    clone.write("package.json", JSON.stringify({ type: "module", scripts }));
+    const words = ["run", script, flag, "--no-update-notifier"];
+    const { exitCode, stderr } = await endOf(spawn("npm", words, { cwd: clone.root }));
+    expect(stderr).toContain(`${script} -- ${flag}\n`);
+    expect([exitCode, clone.calls()]).toEqual([1, []]);
+  });
+
   test("every script is one plain command", () => {
     for (const [name, script] of Object.entries(scripts)) {
       expect(script.replace(" 1>&2", "")).toBe(`node .ci/bootstrap.mjs ${name}`);
@@ -211,7 +222,7 @@ describe("a test run ends with its count, from the report and not from the text"
   test.each(["--gate", "--all"])("%s leaves out only what verify runs", async (flag) => {
     clone.write("prepared.json", JSON.stringify(fiveTests));
     clone.write("prepared-seeds.json", JSON.stringify({ report: { passed: 200, failed: [] } }));
-    const { stdout, stderr } = await clone.run("bootstrap.mjs", "test", flag);
+    const { stdout, stderr } = await clone.run("bootstrap.mjs", "test", flag, "--bail=1");
     expect(stdout).toBe("205 passed, 0 failed\n");
     expect(clone.calls().slice(2)).toEqual(["vitest --project=!verify-*", "sim --seeds 30"]);
     expect(stderr).toMatch(/not run: .*\(npm run verify\)/);

@@ -62,6 +62,7 @@ export function changedSince(commit: string, cwd: string = ROOT): string[] {
     "diff",
     "--name-only",
     "--no-renames",
+    "--merge-base",
     "-z",
     "--end-of-options",
     commit,

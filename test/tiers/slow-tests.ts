@@ -11,7 +11,8 @@ export interface SlowTests {
 }
 
 /** A change to one of these concerns every row. */
-export const SHARED_SOURCES = "src/common/base src/common/wire proto package-lock.json test/kit";
+export const SHARED_SOURCES = `src/common/base src/common/wire proto package-lock.json test/kit
+  test/vitest.config.ts test/typescript.mjs`;
 
 export const SLOW_TESTS: readonly SlowTests[] = [
   {
@@ -29,7 +30,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: `src/directory/raft src/directory/replica src/directory/net src/directory/server
-      src/common/channel test/chaos test/history`,
+      src/common/channel src/library/client src/library/fence test/chaos test/history`,
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
       integration/chaos/turnover integration/members/operators-path`,
   },
@@ -42,8 +43,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/backup/drill integration/backup/placed",
   },
   {
-    sources:
-      "src/directory/machine src/directory/storage src/directory/net src/library/replication",
+    sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
+      src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
       integration/upgrade/rollback`,
   },
@@ -78,11 +79,13 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       integration/foreign/python-node docs/commands/simulations`,
   },
   {
-    sources: "package.json .ci docs/build src/index.ts src/library src/common/code-cache",
+    sources: `package.json .ci docs/build src/index.ts src/library src/cli/cadastre.cjs
+      src/common/code-cache src/common/package-root.ts`,
     tests: "integration/api/install",
   },
   {
-    sources: "deploy docker-compose.yml src/directory/server/config src/directory/admin",
+    sources: `deploy docker-compose.yml src/directory/server/config src/directory/admin
+      src/cli/cadastre.cjs`,
     tests: "integration/deploy",
   },
   { sources: "test/bench", tests: "integration/bench" },

@@ -81,16 +81,14 @@ function privateFolder(): string | undefined {
   // Windows has no owner and mode to check.
   if (process.geteuid === undefined) return undefined;
   const given = process.env["XDG_CACHE_HOME"] ?? "";
-  const caches = path.isAbsolute(given) ? given : path.join(homedir(), ".cache");
-  if (!path.isAbsolute(caches)) return undefined;
-  const folder = path.join(caches, "cadastre");
-  for (const one of [caches, folder]) {
-    if (fs.existsSync(one)) continue;
-    // Under sudo, root must not take these names in the home of another user.
-    const { uid } = fs.statSync(path.dirname(one));
-    if (process.geteuid() === 0 && uid !== 0) return undefined;
-    fs.mkdirSync(one, { recursive: true, mode: 0o700 });
-  }
+  const isGiven = path.isAbsolute(given);
+  if (!isGiven && !fs.existsSync(homedir())) return undefined;
+  const folder = path.resolve(isGiven ? given : path.join(homedir(), ".cache"), "cadastre");
+  let existing = folder;
+  while (!fs.existsSync(existing) && existing !== "/") existing = path.dirname(existing);
+  // Under sudo, root must not create folders in the home of another user.
+  if (process.geteuid() === 0 && fs.statSync(existing).uid !== 0) return undefined;
+  if (existing !== folder) fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
   return isPrivate(fs.statSync(folder)) ? folder : undefined;
 }
 

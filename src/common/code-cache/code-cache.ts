@@ -12,6 +12,7 @@ import { CompiledModules } from "./compiled-modules.ts";
 
 /** A start is over by then, even on a busy machine. */
 const OPEN_MS = 8_000;
+const NODE_WRAPPER = "(function (exports, require, module, __filename, __dirname) { \n});";
 
 /** Node has no public way to give a CommonJS module its compiled code. */
 interface Loader {
@@ -78,7 +79,8 @@ function isWanted(): boolean {
   if (env["NODE_V8_COVERAGE"] || process.sourceMapsEnabled) return false;
   if (`${execArgv.join()} ${env["NODE_OPTIONS"]}`.includes("--experimental-policy")) return false;
   const compile = Object.getOwnPropertyDescriptor(Module.prototype, "_compile");
-  // A tool that rewrites modules has replaced the method, and must see every one of them.
+  // A tool that rewrites modules replaces one of these methods, and must see every module.
+  if (Module.wrap("") !== NODE_WRAPPER) return false;
   return compile?.writable === true && String(compile.value).includes("wrapSafe(");
 }
 
@@ -87,9 +89,10 @@ function intercepting<Exports>(load: () => Exports): Exports {
   if (cache === undefined || isIntercepting || !isWanted()) return load();
   const loader = Module.prototype as unknown as Loader;
   const original = loader._compile;
-  loader._compile = function compileCached(source, file, ...rest) {
+  const compileCached: Loader["_compile"] = function (source, file, ...rest) {
     const [format = "commonjs"] = rest;
-    const body = format === "commonjs" ? cache?.modules.compile({ source, file }) : undefined;
+    const isOurs = isIntercepting && format === "commonjs";
+    const body = isOurs ? cache?.modules.compile({ source, file }) : undefined;
     if (body === undefined) return original.call(this, source, file, ...rest);
     const require = Object.assign(
       (id: string): unknown => intercepting((): unknown => this.require(id)),
@@ -97,11 +100,13 @@ function intercepting<Exports>(load: () => Exports): Exports {
     );
     return body.call(this.exports, this.exports, require, this, file, path.dirname(file));
   };
+  loader._compile = compileCached;
   isIntercepting = true;
   try {
     return load();
   } finally {
     isIntercepting = false;
-    loader._compile = original;
+    // A hook that a tool has installed meanwhile stays, and calls through ours.
+    if (loader._compile === compileCached) loader._compile = original;
   }
 }

@@ -88,7 +88,7 @@ test("a server saves its code before it changes V8's flags, and a kill does not 
 });
 
 test("the cache is private, names Node's version, and follows XDG_CACHE_HOME", async () => {
-  folder = path.join(home, "elsewhere/cadastre");
+  folder = path.join(home, "some/where/cadastre");
   await run({ env: { XDG_CACHE_HOME: path.dirname(folder) } });
   expect([folder, cacheFile()].map((one) => fs.statSync(one).mode & 0o777)).toEqual([0o700, 0o600]);
   expect(cacheFile()).toContain(process.version);
@@ -168,6 +168,20 @@ test("a tool that has replaced Module.prototype._compile sees every module", asy
       return compile.call(this, source.replace('"one"', '"two"'), ...rest);
     };`;
   expect(await runAfter(tool)).toEqual({ ...UNUSED, said: "two" });
+});
+
+test("a tool that has changed Module.wrap wraps every module", async () => {
+  exportFunction("added");
+  const tool = `const Module = require("node:module");
+    const { wrap } = Module;
+    Module.wrap = (source) => wrap('const added = "two";' + source);`;
+  expect((await runAfter(tool)).said).toBe("two");
+});
+
+test("a hook that a tool installs during our load stays", async () => {
+  write("tool.js", "globalThis.hook = module.constructor.prototype._compile = () => {}");
+  exportFunction("(require('./tool.js'), module._compile === hook)");
+  expect((await run()).said).toBe("true");
 });
 
 test("Node's loader is as it was after a load, even one that throws", async () => {

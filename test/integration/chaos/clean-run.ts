@@ -8,8 +8,9 @@ import { BOOTSTRAP } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 
+export const RUNS_MAX = 4;
 /** Starting, healing, and the judge's work, on a machine that has other work as well. */
-export const TIMEOUT_MS = 300_000;
+export const TIMEOUT_MS = RUNS_MAX * 300_000;
 
 const Counts = z.strictObject({ applied: z.number(), notApplied: z.number(), unknown: z.number() });
 const Report = z.strictObject({
@@ -31,7 +32,10 @@ const Report = z.strictObject({
 export async function expectCleanRun(minutes: number): Promise<z.infer<typeof Report>> {
   const report = await checkedRun(minutes);
   let { operations } = report;
-  while (operations <= 1_000 * minutes) operations += (await checkedRun(minutes)).operations;
+  for (let run = 1; run < RUNS_MAX && operations <= 1_000 * minutes; run++) {
+    operations += (await checkedRun(minutes)).operations;
+  }
+  expect(operations).toBeGreaterThan(1_000 * minutes);
   return report;
 }
 

@@ -6,7 +6,7 @@ import type { RoutedReport } from "../../chaos/routed/run.ts";
 import { BOOTSTRAP } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
-import { there } from "../../there.ts";
+import { RUNS_MAX, TIMEOUT_MS } from "../chaos/clean-run.ts";
 
 /** Resolves with the number of acknowledged writes. */
 async function checkedRun(): Promise<number> {
@@ -24,10 +24,16 @@ async function checkedRun(): Promise<number> {
   expect(report.pins).toBeGreaterThan(0);
   expect(chaos.output()).toMatch(/misroutes\n +demand +\d+/);
   expect(readdirSync(temporary)).toEqual([]);
-  return there(report.outcomes["put done"]);
+  return report.outcomes["put done"] ?? 0;
 }
 
-test("no write is lost or taken twice, and nobody stays with a dead owner", async () => {
-  // A slow machine makes further runs, until enough writes have been judged.
-  for (let writes = 0; writes <= 20;) writes += await checkedRun();
-});
+test(
+  "no write is lost or taken twice, and nobody stays with a dead owner",
+  async () => {
+    // A slow machine makes further runs, until enough writes have been judged.
+    let writes = 0;
+    for (let run = 0; run < RUNS_MAX && writes <= 20; run++) writes += await checkedRun();
+    expect(writes).toBeGreaterThan(20);
+  },
+  TIMEOUT_MS,
+);

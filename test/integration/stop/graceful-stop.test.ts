@@ -77,6 +77,7 @@ test("the leader stops while clients write: no call fails, and none waits for an
     expect(await cluster.terminate(leader)).toBe(0);
     await untilMore(WRITES, "writes", () => writer.writes);
     const events = leadershipEvents(cluster.output);
+    expect(events).toContain("transferStarted");
     stops.push(events);
     if (events.join() === TRANSFER.join()) break;
     await cluster.startServer(leader);
