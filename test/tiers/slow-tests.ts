@@ -32,7 +32,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/directory/raft src/directory/replica src/directory/net src/directory/server
       src/common/channel src/library/client src/library/fence test/chaos test/history`,
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
-      integration/chaos/turnover integration/members/operators-path`,
+      integration/chaos/turnover integration/chaos/partial-partition
+      integration/members/operators-path integration/demo/routing`,
   },
   {
     sources: "src/directory/storage src/common/disk test/disk",
@@ -46,15 +47,17 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
       src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
-      integration/upgrade/rollback`,
+      integration/upgrade/rollback compat/split-cluster`,
   },
   {
     sources: "src/directory/fanout src/directory/router src/directory/server/features/watch",
     tests: "integration/watchers/crowd",
   },
   {
-    sources: "src/directory/balancer src/library/replication src/library/level src/cli/demo",
-    tests: "integration/demo/balance integration/demo/large-move integration/counters",
+    sources: `src/directory/balancer src/library/node src/library/replication src/library/level
+      src/cli/demo`,
+    tests: `integration/demo/balance integration/demo/hot-keys integration/demo/large-move
+      integration/counters integration/placement integration/api/rolling-restart`,
   },
   {
     sources: "src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar",
@@ -67,11 +70,15 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "src/cli/importers src/cli/verbs/import src/common/keys",
-    tests: "integration/import/large-import",
+    tests: "integration/import/large-import integration/import/limits integration/placement",
   },
   {
     sources: "src/directory/console src/directory/admin src/directory/verdict",
     tests: "integration/console integration/http/event-source integration/http/documented",
+  },
+  {
+    sources: "src/cli src/directory/admin src/directory/server/process src/directory/verdict",
+    tests: "compat/released-output integration/cli/bad-circumstances integration/cli/dev-cluster",
   },
   {
     sources: "README.md docs src/cli test/docs",

@@ -9,7 +9,7 @@ import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
-import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { comesTrue, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 
 test("after a skewed `demo load`, `top keys` names the hottest key through any server", async () => {
   const cluster = await RealCluster.start(3);
@@ -29,17 +29,21 @@ test("after a skewed `demo load`, `top keys` names the hottest key through any s
     new Verbs(BINARY, [endpoint]).must(line, "--timeout", "60s");
   const hottest = new RegExp(`^KEY .*\\n${keyOfRank(0)} `, "m");
 
-  // An election empties the windows, so the load is repeated until every server has answered.
-  const unanswered = new Set(endpoints);
-  await until(async () => {
+  // A change of leader empties the windows, so the load is repeated until each verb has answered.
+  const unanswered = new Set<readonly [string, RegExp, string?]>([
+    ...endpoints.map((endpoint) => ["top keys", hottest, endpoint] as const),
+    ["top ranges", /^RANGE +SPAN +OWNER +REQ\/S +SHARE +SPLIT AT$/m],
+    ["top tenants --separator=-", /^TENANT .*\naa /m],
+    ["top nodes", /Headroom is unknown/],
+  ]);
+  await comesTrue(async () => {
     expect(await run("demo load --skew 1.2 --duration 6s")).toContain(" 0 failed, 0 uncertain");
-    for (const endpoint of unanswered) {
-      if (hottest.test(await run("top keys", endpoint))) unanswered.delete(endpoint);
+    for (const question of unanswered) {
+      const [line, answer, endpoint] = question;
+      if (answer.test(await run(line, endpoint))) unanswered.delete(question);
     }
     return unanswered.size === 0;
   }, 2 * WAIT_MS);
-  expect(await run("top ranges")).toMatch(/^RANGE +SPAN +OWNER +REQ\/S +SHARE +SPLIT AT$/m);
-  expect(await run("top tenants --separator=-")).toMatch(/^TENANT .*\naa /m);
-  expect(await run("top nodes")).toContain("Headroom is unknown");
+  expect([...unanswered]).toEqual([]);
   expect(JSON.parse(await run("top keys --limit 1 -o json"))).toMatchObject({ keyspace: "kv" });
 }, 300_000);
