@@ -8,7 +8,7 @@ import { run } from "./run-cli.ts";
 const sink = { write: (): void => undefined, columns: undefined };
 const world = { stdout: sink, stderr: sink, env: {}, cwd: "/", commands: COMMANDS };
 
-function program(): Command {
+function program(argv: readonly string[] = []): Command {
   const options = { output: "table", endpoints: undefined, timeoutMs: 1, color: false } as const;
   const print = {
     print: () => undefined,
@@ -16,7 +16,7 @@ function program(): Command {
     showProgress: () => {},
     setExitCode: () => undefined,
   };
-  return createProgram({ ...world, ...print, options, argv: [] }, world);
+  return createProgram({ ...world, ...print, options, argv }, world);
 }
 
 function pathsOf(command: Command, path: readonly string[] = []): string[][] {
@@ -48,7 +48,7 @@ async function problemOf(example: string): Promise<string | undefined> {
     }
     command.commands.forEach(stub);
   };
-  const parsed = program();
+  const parsed = program(words);
   stub(parsed);
   try {
     await parsed.parseAsync(words, { from: "user" });

@@ -58,8 +58,12 @@ test("every export of cadastre, and each of its methods, has TSDoc for the refer
 });
 
 test("the testing page names every Debian package that CI installs", () => {
-  const packages = /python3-grpcio( [a-z][\w-]+)+/.exec(read(".ci/run"))?.[0];
-  expect(read("docs/internals/testing.md")).toContain(`\`${packages}\``);
+  const lists =
+    read(".ci/install-tools").match(/(?<=provide (from_\w+|without_cluster) ).+/g) ?? [];
+  const packages = lists.flatMap((list) => list.split(" "));
+  const named = read("docs/internals/testing.md").split(/[\s`]/);
+  expect(packages).toContain("python3-grpcio");
+  expect(packages.filter((name) => !named.includes(name))).toEqual([]);
 });
 
 test("the guarantees call a law partly built exactly if it says what is not built", () => {
