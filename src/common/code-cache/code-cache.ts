@@ -80,7 +80,7 @@ function isWanted(): boolean {
   if (`${execArgv.join()} ${env["NODE_OPTIONS"]}`.includes("--experimental-policy")) return false;
   const compile = Object.getOwnPropertyDescriptor(Module.prototype, "_compile");
   // A tool that rewrites modules replaces one of these methods, and must see every module.
-  if (Module.wrap("") !== NODE_WRAPPER) return false;
+  if (typeof Module.wrap !== "function" || Module.wrap("") !== NODE_WRAPPER) return false;
   return compile?.writable === true && String(compile.value).includes("wrapSafe(");
 }
 

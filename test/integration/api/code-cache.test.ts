@@ -178,6 +178,14 @@ test("a tool that has changed Module.wrap wraps every module", async () => {
   expect((await runAfter(tool)).said).toBe("two");
 });
 
+test("a Node without Module.wrap starts without the cache", async () => {
+  const prelude = `const Module = require("node:module");
+    const load = Module._load;
+    const without = Object.assign(function () {}, { prototype: Module.prototype });
+    Module._load = (id, ...rest) => (id === "node:module" ? without : load(id, ...rest));`;
+  expect(await runAfter(prelude)).toEqual(UNUSED);
+});
+
 test("a hook that a tool installs during our load stays", async () => {
   write("tool.js", "globalThis.hook = module.constructor.prototype._compile = () => {}");
   exportFunction("(require('./tool.js'), module._compile === hook)");
