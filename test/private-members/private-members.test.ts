@@ -302,6 +302,14 @@ member("Module: _compile", async () => {
   expect(await text(stdout)).toBe("true,true,true,commonjs\n");
 });
 
+member("Module: wrap", async () => {
+  const script = 'require("node:module").wrap("")';
+  const { stdout } = spawn(process.execPath, ["-p", script], { env: {} });
+  expect(await text(stdout)).toBe(
+    "(function (exports, require, module, __filename, __dirname) { \n});\n",
+  );
+});
+
 // ---- grpc-js.
 
 function http2Of(server: grpc.Server): Http2Server {
