@@ -33,7 +33,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/common/channel src/library/client src/library/fence test/chaos test/history`,
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
       integration/chaos/turnover integration/chaos/partial-partition
-      integration/members/operators-path integration/demo/routing`,
+      integration/members/operators-path integration/members/placed-shards integration/demo/routing`,
   },
   {
     sources: "src/directory/storage src/common/disk test/disk",
@@ -62,11 +62,13 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: "src/library/proxy src/library/http src/cli/sidecar src/cli/verbs/sidecar",
     tests: `integration/sidecar-load integration/counters integration/sidecar-software/mcp
-      integration/sidecar-software/socket-io integration/sidecar-software/y-websocket`,
+      integration/sidecar-software/socket-io integration/sidecar-software/y-websocket
+      integration/sidecar/verbs`,
   },
   {
     sources: "src/library/postgres test/postgres docs",
-    tests: "integration/postgres/documented integration/postgres/owners",
+    tests: `integration/postgres/builders integration/postgres/documented
+      integration/postgres/fronts integration/postgres/owners`,
   },
   {
     sources: "src/cli/importers src/cli/verbs/import src/common/keys",
@@ -78,7 +80,13 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "src/cli src/directory/admin src/directory/server/process src/directory/verdict",
-    tests: "compat/released-output integration/cli/bad-circumstances integration/cli/dev-cluster",
+    tests: `compat/released-output integration/cli/bad-circumstances integration/cli/dev
+      integration/cli/dev-cluster integration/cli/failed-output`,
+  },
+  {
+    sources: `src/directory/server/transport src/directory/router src/common/channel
+      src/library/client`,
+    tests: "integration/cli/greedy-clients integration/grpc/mass-cancel",
   },
   {
     sources: "README.md docs src/cli test/docs",
@@ -94,6 +102,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `deploy docker-compose.yml src/directory/server/config src/directory/admin
       src/cli/cadastre.cjs`,
     tests: "integration/deploy",
+  },
+  {
+    sources: `package.json .ci src/cli/cadastre.cjs src/cli/node-version.cjs
+      src/cli/npm-parent.cjs`,
+    tests: "cli/bootstrap",
   },
   { sources: "test/bench", tests: "integration/bench" },
 ];

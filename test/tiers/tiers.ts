@@ -31,8 +31,7 @@ export const LISTS = {
   alwaysQuick: `integration/demo/tour integration/grpc/unary integration/grpc/watch
     private-members`,
   /** These need more than Node and npm. */
-  neverQuick: `chaos/host/instruments cli/bootstrap cli/ci-run fence/stores/node-data samples
-    tiers/selection`,
+  neverQuick: "chaos/host/instruments cli/ci-run fence/stores/node-data samples tiers/selection",
 } as const;
 
 export function testFiles(): string[] {
