@@ -33,7 +33,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/common/channel src/library/client src/library/fence test/chaos test/history`,
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
       integration/chaos/turnover integration/chaos/partial-partition
-      integration/members/operators-path integration/members/placed-shards integration/demo/routing`,
+      integration/members/operators-path integration/members/placed-shards
+      integration/demo/routing`,
   },
   {
     sources: "src/directory/storage src/common/disk test/disk",
