@@ -9,6 +9,10 @@ import { bytesEqual } from "../../src/common/base/bytes.ts";
 import { flawOfMemory, lossOfMemory, type MemoryPicture, pictureOfMemory } from "./requests.ts";
 import { claimTimesOf } from "../../src/directory/machine/root/registry/address-claims.ts";
 import type { RootResult } from "../../src/directory/machine/root/commands.ts";
+import {
+  FORGOTTEN_NODES_MAX,
+  forgottenNodesOf,
+} from "../../src/directory/machine/root/registry/forgotten-nodes.ts";
 import { keyRulesOf } from "../../src/directory/machine/root/registry/key-rules.ts";
 import { registryBytesOf } from "../../src/directory/machine/root/nodes.ts";
 import { rebindingsOf } from "../../src/directory/machine/root/rebinding.ts";
@@ -76,6 +80,9 @@ export function checkRoot(state: RootState): void {
   for (const nodeId of keyRulesOf(state).keys()) {
     assert(state.nodes.has(nodeId), "MR3: only a registered node has key rules");
   }
+  const forgottenIds = [...forgottenNodesOf(state).keys()];
+  assert(forgottenIds.length <= FORGOTTEN_NODES_MAX, "MR3: the forgotten nodes are limited");
+  assert(!forgottenIds.some((id) => state.nodes.has(id)), "MR3: no forgotten node is registered");
   checkShards(state);
   let bytes = 0;
   for (const node of state.nodes.values()) {

@@ -9,6 +9,7 @@
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
+ *   6  the ids of forgotten nodes, the problem of ranges at a node of other keyspaces
  */
 
 export const FIRST_VERSION = 1;
@@ -16,8 +17,9 @@ export const PLACEMENT_VERSION = 2;
 export const MOVES_VERSION = 3;
 export const COPIES_VERSION = 4;
 export const GROWTH_VERSION = 5;
+export const NODE_NAMES_VERSION = 6;
 /** The highest that this program supports. */
-export const SUPPORTED_VERSION: number = GROWTH_VERSION;
+export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;

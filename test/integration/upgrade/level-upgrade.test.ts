@@ -134,9 +134,9 @@ test("the last node catches up on the operations that it missed before its upgra
   });
 });
 
-test("the last release's CLI and library accept cluster version 5", async () => {
+test("the last release's CLI and library accept cluster version 6", async () => {
   const { stdout } = await new Verbs(released.binary, cluster.endpoints).run("status");
-  expect(stdout).toMatch(/, cluster version 5$/m);
+  expect(stdout).toMatch(/, cluster version 6$/m);
   expect(await old.ensureKeyspace(KEYSPACE, { replicas: 3 })).toMatchObject({ minInSync: 2 });
 });
 

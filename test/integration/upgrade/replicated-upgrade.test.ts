@@ -113,7 +113,7 @@ test("the cluster version rises only after the last server", async () => {
   await rotateOwners();
   expect(await cli.must("status")).toContain("cluster version 3 (the next waits for server 3)");
   await upgradeServer(3);
-  await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 5, WAIT_MS);
+  await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 6, WAIT_MS);
 });
 
 test("on new servers, old and new nodes feed each other, and an old node blocks a minimum", async () => {

@@ -130,7 +130,7 @@ test(
     await restart(2, 3);
     expect(await newCli.must("status")).toContain("4 (held by maxClusterVersion on server 1)");
     await restart(1);
-    await untilVersion(5);
+    await untilVersion(6);
     await newCli.must("keyspace update padding --replicas 1");
   },
 );

@@ -97,7 +97,7 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
     await restart(1, "current");
     const status = await newCli.must("status");
     expect(status).toContain("cluster version 1 (the next waits for server 3)");
-    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["5", "5", "1"]);
+    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["6", "6", "1"]);
     const features = [
       ["keyspace update kv --placement auto", "automatic placement"],
       ["keyspace create other --placement auto", "automatic placement"],
@@ -124,8 +124,8 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
 
   test("after the last server, the version rises and an old node's ranges fail over", async () => {
     await restart(3, "current");
-    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 5, WAIT_MS);
-    expect(await newCli.must("status")).toMatch(/, cluster version 5$/m);
+    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 6, WAIT_MS);
+    expect(await newCli.must("status")).toMatch(/, cluster version 6$/m);
     await newCli.must("keyspace update kv --placement auto");
     await newCli.must("keyspace delete padding --yes");
     const owners = async (): Promise<string> => {

@@ -7,8 +7,10 @@ import type { Client } from "../../../src/library/client/client.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
 import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import type { RangeRecord } from "../../../src/common/wire/api.ts";
+import type { CliRun } from "../../cli/run-cli.ts";
 import { there } from "../../there.ts";
 import { listRequest } from "./calls.ts";
+import { startCommand, type Terminal } from "./cli.ts";
 import { cadastreOf, VirtualClients } from "./clients.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "./cluster.ts";
 
@@ -25,6 +27,7 @@ export class VirtualNodes {
   readonly events: string[] = [];
 
   readonly #directories: MemoryNodeData;
+  #commandCount = 0;
 
   /** With `earlier`: its cluster and its nodes' disks, and a client that has seen nothing yet. */
   constructor(options: VirtualClusterOptions | VirtualCluster = {}, earlier?: VirtualNodes) {
@@ -62,6 +65,22 @@ export class VirtualNodes {
     const outcome = await this.run(call.catch((error: unknown) => error));
     if (outcome instanceof CoordinationError) return outcome;
     throw new Error(`the call was not rejected: ${JSON.stringify(outcome)}`);
+  }
+
+  /** Runs a command line, which is split at spaces. */
+  async cli(line: string, terminal: Partial<Terminal> = {}): Promise<CliRun> {
+    const clients = new VirtualClients(this.cluster);
+    const running = startCommand(line.split(" "), {
+      clock: this.cluster.clock,
+      connect: () => ({
+        client: clients.client(`cli-${++this.#commandCount}`),
+        endpoints: this.cluster.ids.map((id) => `server-${id}:1`),
+        channels: (address) => clients.channel(address),
+      }),
+      ...terminal,
+    });
+    await running.loaded;
+    return this.run(running);
   }
 
   async create(options: KeyspaceOptions = {}, name = "kv"): Promise<void> {

@@ -9,6 +9,8 @@ import {
   FORGET_LEFT_AFTER_MS,
   isFull,
 } from "../../../src/directory/server/features/nodes/forgetting.ts";
+import { asCoordinationError } from "../../../src/library/client/errors.ts";
+import { backupOf, restore } from "../../backup/support.ts";
 import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
@@ -133,6 +135,56 @@ test.each([
   expect(await nodeIds(placed)).toEqual(all);
   await placed.pass(35_000);
   expect(await nodeIds(placed)).toEqual(all.filter((id) => !forgotten.some((one) => one === id)));
+});
+
+async function withForgotten(options: VirtualClusterOptions = {}): Promise<VirtualNodes> {
+  const { placed, skip } = skipping(options);
+  await placed.join("left");
+  await leave(placed, "left");
+  await skip(FORGET_LEFT_AFTER_MS);
+  await placed.pass(25_000);
+  expect(await nodeIds(placed)).toEqual([]);
+  return placed;
+}
+
+function removal(placed: VirtualNodes, nodeId: string): Promise<string> {
+  const call = placed.client.ownership.removeNode({ nodeId });
+  return placed.run(
+    call.then(
+      () => "removed",
+      (error: unknown) => asCoordinationError(error).reason,
+    ),
+  );
+}
+
+test.each([
+  [5, "NOT_FOUND"],
+  [6, "removed"],
+])("at cluster version %i, a forgotten node is %s, and then unknown", async (version, first) => {
+  const placed = await withForgotten({ versionOf: () => version });
+  expect(await removal(placed, "never")).toBe("NOT_FOUND");
+  expect(await removal(placed, "left")).toBe(first);
+  expect(await removal(placed, "left")).toBe("NOT_FOUND");
+});
+
+test("a forgotten node can be removed after a restore", async () => {
+  const placed = await withForgotten();
+  await restore(placed.cluster, await backupOf(placed.cluster));
+  expect(await removal(new VirtualNodes({}, placed), "left")).toBe("removed");
+});
+
+test("`node remove` takes a forgotten node once, as it does a registered one", async () => {
+  const placed = await withForgotten();
+  const removed = await placed.cli("node remove left -o json");
+  expect([removed.exitCode, JSON.parse(removed.stdout)]).toEqual([
+    0,
+    { nodeId: "left", removed: true },
+  ]);
+  const again = await placed.cli("node remove left");
+  expect([again.exitCode, again.stderr]).toEqual([
+    3,
+    expect.stringContaining('no storage node "left"'),
+  ]);
 });
 
 test("the registry counts as full from 99% of its nodes or its bytes", () => {

@@ -56,11 +56,15 @@ export async function nodeStates(
 export function nodeNamed(nodes: readonly NodeRecord[], nodeId: string): NodeRecord {
   const found = nodes.find((node) => node.nodeId === nodeId);
   if (found !== undefined) return found;
+  throw unknownNodeError(nodes, nodeId);
+}
+
+export function unknownNodeError(nodes: readonly NodeRecord[], nodeId: string): CliError {
   const meant = nearMiss(
     nodeId,
     nodes.map((node) => node.nodeId),
   );
-  throw new CliError({
+  return new CliError({
     message: `there is no storage node "${nodeId}"`,
     remedy:
       meant === undefined

@@ -2,9 +2,10 @@
 // for good.
 import type { Command } from "commander";
 import type { DescribeNodeAnswer } from "../../../common/wire/api.ts";
+import { asCoordinationError } from "../../../library/client/errors.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
-import { listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { listAllNodes, nodeNamed, unknownNodeError } from "../directory/nodes.ts";
 import { parseName } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
 import { CliError } from "../../messages/failure.ts";
@@ -167,8 +168,17 @@ async function removeNode(
     });
   }
   await withConnection(world, context, async ({ client }, call) => {
-    const { incarnation } = nodeNamed((await listAllNodes(client, call)).nodes, nodeId);
-    await client.ownership.removeNode({ nodeId, incarnation, acceptDataLoss }, call);
+    const { nodes } = await listAllNodes(client, call);
+    const incarnation = nodes.find((node) => node.nodeId === nodeId)?.incarnation;
+    if (incarnation === undefined) {
+      // A forgotten node is not listed, but the cluster may still know its id.
+      await client.ownership.removeNode({ nodeId }, call).catch((error: unknown) => {
+        const { reason } = asCoordinationError(error);
+        throw reason === "NOT_FOUND" || reason === "DENIED"
+          ? unknownNodeError(nodes, nodeId)
+          : error;
+      });
+    } else await client.ownership.removeNode({ nodeId, incarnation, acceptDataLoss }, call);
     context.print({
       json: () => ({ nodeId, removed: true }),
       text: () => `Removed ${nodeId}. Its id is free.`,

@@ -24,6 +24,7 @@ import {
   noteClaim,
   startingHolder,
 } from "./registry/address-claims.ts";
+import { forgottenNodesOf } from "./registry/forgotten-nodes.ts";
 import {
   keyRulesOf,
   keyRulesTable,
@@ -215,6 +216,7 @@ function registerNode(state: RootState, events: RootEvent[], stated: RegisterNod
   const node: NodeRecord = { ...facts, incarnation, predecessor, provenSince };
   state.registryBytes += registrationBytes(command) - storedBytes(state, nodeId);
   state.nodes.set(nodeId, node);
+  forgottenNodesOf(state).delete(nodeId);
   putProfile(state, nodeId, { ...nodeProfile(state, nodeId), keyspaces, isLeaving: false });
   state.addressSequences.delete(nodeId);
   rebindingsOf(state).delete(nodeId);
@@ -321,6 +323,7 @@ function removeNode(
   _events: RootEvent[],
   { incarnation, nodeId }: RemoveNode,
 ): RootResult {
+  forgottenNodesOf(state).delete(nodeId);
   const node = state.nodes.get(nodeId);
   if (node === undefined) return { kind: "done" };
   if (node.incarnation !== incarnation) return refuse("nodeRestarted", nodeId);

@@ -8,6 +8,7 @@ import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { brandedUint, list, struct, text } from "../../../../common/base/codec.ts";
 import { hasOperatorSetting, NODES, type RemoveNode } from "../nodes.ts";
 import type { RootFeature } from "../state.ts";
+import { forgottenNodesTable, noteForgotten } from "./forgotten-nodes.ts";
 
 declare module "../commands.ts" {
   interface RootFeatures {
@@ -30,12 +31,16 @@ export const UNUSED_NODES: RootFeature<"unusedNodes"> = {
         nodes: list(struct({ nodeId: text, incarnation: brandedUint<Incarnation>() })),
       }),
       apply(state, events, { nodes }) {
+        const removedIds: string[] = [];
         for (const node of nodes) {
-          if (hasOperatorSetting(state, node.nodeId)) continue;
+          if (!state.nodes.has(node.nodeId) || hasOperatorSetting(state, node.nodeId)) continue;
           NODES.commands.removeNode.apply(state, events, { kind: "removeNode", ...node });
+          if (!state.nodes.has(node.nodeId)) removedIds.push(node.nodeId);
         }
+        noteForgotten(state, removedIds);
         return { kind: "done" };
       },
     },
   },
+  tables: [forgottenNodesTable],
 };

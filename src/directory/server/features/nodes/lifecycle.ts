@@ -3,11 +3,13 @@
  * removal. The draining itself is the planner's work.
  */
 
+import type { Incarnation } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { noEligibleNodeText } from "../../../balancer/explain.ts";
 import { obstacleOf } from "../../../balancer/rules.ts";
 import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
 import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { forgottenNodesOf } from "../../../machine/root/registry/forgotten-nodes.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -163,14 +165,15 @@ function countByKeyspace(state: ShardState, nodeId: string): Map<string, number>
  */
 export const removeNode: Handler<"removeNode"> = async (groups, request, context) => {
   const { nodeId } = request;
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return failed(unread);
+  if (!groups.rootState.nodes.has(nodeId))
+    return await removeUnregistered(groups, request, context);
   // No shard gives the node's data up while another one is known not to answer.
   const answering = await queryShards(groups, DRAIN_COUNTS, nodeId, context);
   if (!answering.ok) return answering;
   const node = groups.rootState.nodes.get(nodeId);
-  if (node === undefined) {
-    const header = headerOf(groups, groups.root.group);
-    return request.incarnation === undefined ? failed(noSuchNode(groups, nodeId)) : ok({ header });
-  }
+  if (node === undefined) return await removeUnregistered(groups, request, context);
   const { dataUuid, incarnation } = node;
   if ((request.incarnation ?? incarnation) !== incarnation) {
     const restarted = { kind: "refused", reason: "nodeRestarted", subject: nodeId } as const;
@@ -182,6 +185,18 @@ export const removeNode: Handler<"removeNode"> = async (groups, request, context
   if (unfenced !== undefined) return failed(unfenced.error);
   const removal = { kind: "removeNode", nodeId, incarnation } as const;
   return await changeRoot(groups, { requestId: undefined, command: removal }, context);
+};
+
+/** The shards have fenced a forgotten node already, so only its id is left to remove. */
+const removeUnregistered: Handler<"removeNode"> = async (groups, request, context) => {
+  const { nodeId } = request;
+  if (forgottenNodesOf(groups.rootState).has(nodeId)) {
+    // No process has incarnation 0, so the root refuses this if the node registers first.
+    const command = { kind: "removeNode", nodeId, incarnation: 0 as Incarnation } as const;
+    return await changeRoot(groups, { requestId: undefined, command }, context);
+  }
+  const header = headerOf(groups, groups.root.group);
+  return request.incarnation === undefined ? failed(noSuchNode(groups, nodeId)) : ok({ header });
 };
 
 export function noSuchNode(groups: Serving, nodeId: string): api.Refusal {
