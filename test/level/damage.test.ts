@@ -5,6 +5,7 @@ import path from "node:path";
 import { Level } from "level";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
+import { inspectLogs } from "../../src/common/disk/level/torn-logs.ts";
 import { Database } from "../../src/library/level/database.ts";
 import { inspectFiles } from "../../src/library/level/integrity/files.ts";
 import { acceptLoss, type LevelStore, openLevelStore } from "../../src/library/level/index.ts";
@@ -118,7 +119,9 @@ test.each(Object.entries(HARMS))(
         const refused = await refusedKeys(store, model);
         if (store.damage.in(ALL) !== undefined) noticed++;
         await store.close();
-        expect((await inspectFiles(copy, Infinity)).damage).toBeUndefined();
+        expect(
+          (await inspectFiles(copy, Infinity, (await inspectLogs(copy)).damaged)).damage,
+        ).toBeUndefined();
         // LevelDB has rewritten the files by now, and only the store's own record tells.
         const again = await openLevelStore(copy);
         const later = await Promise.all(KEYS.map((key) => read(again, key)));

@@ -110,7 +110,7 @@ test("data that LevelDB dropped at an earlier open stay damage at every start", 
   }
 });
 
-test("a write that lost its first part is noted by LevelDB alone, and found at every start", async () => {
+test("a write that lost its first part is found at every start", async () => {
   const dir = await usedStore();
   const { store } = await openStore(dir);
   const entry = { ...entryOf(3, 1), payload: new Uint8Array(3 * WAL_BLOCK_BYTES) };
@@ -120,7 +120,7 @@ test("a write that lost its first part is noted by LevelDB alone, and found at e
   writeFileSync(wal, readFileSync(wal).subarray(WAL_BLOCK_BYTES));
   for (let start = 0; start < 3; start++) {
     const error = await storageErrorOf(openStore(dir), "damaged");
-    expect(error.message).toMatch(/LevelDB dropped data, says LOG: .*missing start/);
+    expect(error.message).toMatch(/a missing block at byte 0 of \d+\.log/);
   }
 });
 
@@ -143,7 +143,7 @@ test("rot in a table, which LevelDB does not look for, is found", async () => {
   const ofBlock = await storageErrorOf(openStore(dir), "damaged");
   expect(ofBlock.message).toMatch(/a block with a wrong checksum at byte 0 of \d+\.ldb/);
   // A compaction copies the rot under a new checksum: then only the record's own can tell.
-  const db = await openLevelDb(join(dir, "raft"), "openExisting");
+  const db = await openLevelDb(join(dir, "raft"), "openUnchecked");
   await db.compact(ENTRY_1, ENTRY_3);
   await db.close();
   const error = await storageErrorOf(openStore(dir), "damaged");

@@ -69,7 +69,7 @@ export function resealed(value: Bytes): Bytes {
 
 /** The records of a closed store, as LevelDB has them. */
 export async function readRecords(raftDir: string): Promise<KeyValue[]> {
-  const db = await openLevelDb(raftDir, "openExisting");
+  const db = await openLevelDb(raftDir, "openUnchecked");
   const records: KeyValue[] = [];
   for await (const portion of db.scan()) records.push(...portion);
   await db.close();
@@ -81,7 +81,7 @@ export async function writeRecords(
   raftDir: string,
   changes: readonly { readonly key: Uint8Array; readonly value?: Uint8Array }[],
 ): Promise<void> {
-  const db = await openLevelDb(raftDir, "openExisting");
+  const db = await openLevelDb(raftDir, "openUnchecked");
   const batch = db.openBatch();
   for (const { key, value } of changes) {
     if (value === undefined) batch.delete(key);

@@ -216,6 +216,11 @@ export function codeOf(error: unknown): string | undefined {
   return typeof error.code === "string" ? error.code : undefined;
 }
 
+/** LevelDB's reason stands in the cause of the error that `level` throws. */
+export function hasCode(error: unknown, code: string): boolean {
+  return isError(error) && (codeOf(error) === code || hasCode(error.cause, code));
+}
+
 function causeOf(error: unknown): unknown {
   return isError(error) ? error.cause : undefined;
 }

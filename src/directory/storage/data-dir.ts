@@ -66,7 +66,7 @@ export async function inspectDataDir(dataDir: string): Promise<DataDirState> {
 /** Whether a store without a marker holds more than its creation wrote. */
 async function isUsedStore(raftDir: string): Promise<boolean> {
   if ((await readIfPresent(join(raftDir, "CURRENT"))) === undefined) return false;
-  const opened = await openLevelDb(raftDir, "openExisting").catch((error: unknown) => {
+  const opened = await openLevelDb(raftDir, "openUnchecked").catch((error: unknown) => {
     const failure = fromLevelError(error, raftDir);
     if (failure.code === "damaged" || failure.code === "ioError") return undefined;
     throw failure;

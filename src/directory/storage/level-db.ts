@@ -11,11 +11,12 @@
  * finds it. So it is given one write at a time, and none after one that it rejected.
  */
 
-import { mkdir, stat } from "node:fs/promises";
 import type { Level } from "level";
 import type { Bytes } from "../../common/base/bytes.ts";
-import { fromLevelError, StorageError } from "../../common/disk/errors.ts";
-import { loadLevel } from "../../common/disk/level/load-level.ts";
+import { damaged, fromLevelError } from "../../common/disk/errors.ts";
+import { checkFilesBeforeOpen } from "../../common/disk/level/level-files.ts";
+import { LockedLevel } from "../../common/disk/level/locked-level.ts";
+import type { DamagedLogs } from "../../common/disk/level/torn-logs.ts";
 
 export interface KeyValue {
   readonly key: Bytes;
@@ -56,71 +57,56 @@ const WRITE_BUFFER_BYTES = 8 * 2 ** 20;
 const SCAN_PORTION_ENTRIES = 1000;
 const SCAN_PORTION_BYTES = 2 ** 20;
 
-/**
- * The folders (device and inode) that this process has open. LevelDB's lock is the kernel's, per
- * process: a second open of a held folder fails, but in failing it closes the lock file, and that
- * silently gives the first one's lock away (env_posix.cc). So it must not get that far.
- */
-const openFolders = new Set<string>();
-
 /** `level` is typed for browsers as well; under Node it is classic-level, which has this method. */
 type NativeLevel = Level<Bytes, Bytes> & {
   compactRange(start: Bytes, end: Bytes): Promise<void>;
 };
 
-/** Opens LevelDB in a folder. Rejects with a StorageError. */
+/**
+ * Opens LevelDB in a folder. "openUnchecked" is for the remains of a creation, whose files need
+ * not be complete. Rejects with a StorageError.
+ */
 export async function openLevelDb(
   location: string,
-  mode: "createNew" | "openExisting",
+  mode: "createNew" | "openExisting" | "openUnchecked",
+  onTorn?: (warning: string) => void,
 ): Promise<KeyValueStore> {
-  const Store = await loadLevel();
-  const folder = await identifyFolder(location, mode);
-  if (openFolders.has(folder)) {
-    const what = `${location} is in use by this process`;
-    throw new StorageError("dataDirInUse", { dir: location, what });
-  }
-  openFolders.add(folder);
-  const db = new Store<Bytes, Bytes>(location, {
-    keyEncoding: "view",
-    valueEncoding: "view",
-    compression: false,
-    writeBufferSize: WRITE_BUFFER_BYTES,
-    createIfMissing: mode === "createNew",
-    errorIfExists: mode === "createNew",
-  }) as NativeLevel;
+  const mayCreate = mode === "createNew";
+  const check = async (damagedLogs: DamagedLogs): Promise<void> => {
+    if (mode !== "openExisting") return;
+    await checkFilesBeforeOpen(location);
+    const [found] = damagedLogs.values();
+    if (found !== undefined) throw damaged(location, found);
+  };
+  let level: LockedLevel<Bytes, Bytes> | undefined;
   try {
-    await db.open();
+    level = await LockedLevel.lock<Bytes, Bytes>(location, {
+      keyEncoding: "view",
+      valueEncoding: "view",
+      compression: false,
+      writeBufferSize: WRITE_BUFFER_BYTES,
+      createIfMissing: mayCreate,
+      errorIfExists: mayCreate,
+    });
+    await level.open({ mayCreate, hasUnsyncedWrites: true, check, onTorn });
+    return new LevelKeyValueStore(level);
   } catch (error) {
-    openFolders.delete(folder);
-    throw fromLevelError(error, location);
-  }
-  return new LevelKeyValueStore(db, () => openFolders.delete(folder));
-}
-
-async function identifyFolder(
-  location: string,
-  mode: "createNew" | "openExisting",
-): Promise<string> {
-  try {
-    if (mode === "createNew") await mkdir(location, { recursive: true });
-    const { dev, ino } = await stat(location, { bigint: true });
-    return `${dev}:${ino}`;
-  } catch (error) {
+    await level?.close();
     throw fromLevelError(error, location);
   }
 }
 
 class LevelKeyValueStore implements KeyValueStore {
   readonly #db: NativeLevel;
-  readonly #onClosed: () => void;
+  readonly #level: LockedLevel<Bytes, Bytes>;
   /** Once rejected, so is every later one. */
   #lastWrite = Promise.resolve();
   /** Writes that wait, are under way, or were rejected. */
   #unwrittenCount = 0;
 
-  constructor(db: NativeLevel, onClosed: () => void) {
-    this.#db = db;
-    this.#onClosed = onClosed;
+  constructor(level: LockedLevel<Bytes, Bytes>) {
+    this.#db = level.db as NativeLevel;
+    this.#level = level;
   }
 
   openBatch(): SyncedBatch {
@@ -160,8 +146,7 @@ class LevelKeyValueStore implements KeyValueStore {
 
   async close(): Promise<void> {
     await Promise.allSettled([this.#lastWrite]);
-    await this.#db.close();
-    this.#onClosed();
+    await this.#level.close();
   }
 
   /** Begins at once if it can: the disk then works while the caller goes on. */

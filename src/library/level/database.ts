@@ -8,7 +8,8 @@
 
 import { readdir, stat, statfs } from "node:fs/promises";
 import path from "node:path";
-import { Level } from "level";
+import { hasCode } from "../../common/disk/errors.ts";
+import { LockedLevel } from "../../common/disk/level/locked-level.ts";
 import { toError } from "../errors.ts";
 import { Rejection } from "../node/request.ts";
 import { defined } from "../../common/base/assert.ts";
@@ -28,7 +29,7 @@ import {
   unseal,
   witnessName,
 } from "./layout.ts";
-import { type Db, hasCode, openChecked, type Opened, visitRows } from "./opening.ts";
+import { type Db, openChecked, type Opened, visitRows } from "./opening.ts";
 import { scrubRegularly } from "./integrity/scrubber.ts";
 import type { UncheckedTables } from "./integrity/unchecked.ts";
 import { isWitnessed, visitPairs } from "./integrity/witnesses.ts";
@@ -53,6 +54,7 @@ class RottenRow extends Error {}
 export class Database {
   readonly #dir: string;
   readonly #logBytes: number;
+  readonly #level: LockedLevel<string, Buffer>;
   readonly #db: Db;
   readonly #closing = new AbortController();
   #opened: Opened | undefined;
@@ -67,11 +69,12 @@ export class Database {
   #reopenAtMs = 0;
   #isReadable = false;
 
-  private constructor(dir: string, logBytes: number) {
-    this.#dir = dir;
+  private constructor(level: LockedLevel<string, Buffer>, logBytes: number) {
+    this.#dir = level.folder;
     this.#logBytes = logBytes;
-    this.#buffer = new WriteBuffer(dir, WRITE_BUFFER_BYTES);
-    this.#db = new Level(dir, { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES });
+    this.#buffer = new WriteBuffer(level.folder, WRITE_BUFFER_BYTES);
+    this.#level = level;
+    this.#db = level.db;
   }
 
   static async open(
@@ -79,22 +82,14 @@ export class Database {
     logBytes: number,
     eagerBytes: number = EAGER_BYTES,
   ): Promise<Database> {
-    const database = new Database(path.resolve(dir), logBytes);
+    const options = { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES };
+    let database: Database | undefined;
     try {
-      await database.#load(eagerBytes);
-      database.#written = await WrittenFile.open(database.#dir);
-      const onDamage = (what: string): void => {
-        database.#fail(new RottenRow(what));
-        database.recover().catch(() => {});
-      };
-      const [{ unchecked }, { signal }] = [database.#state, database.#closing];
-      unchecked.onDamage = (what) => {
-        if (database.#state.unchecked === unchecked) onDamage(what);
-      };
-      void unchecked.checkAll(signal).then(() => scrubRegularly(database.#dir, onDamage, signal));
+      database = new Database(await LockedLevel.lock(path.resolve(dir), options), logBytes);
+      await database.#start(eagerBytes);
       return database;
     } catch (cause) {
-      await database.close();
+      await database?.close();
       const remedy = "give it a writable directory that no other store has open";
       throw new Error(`cannot open the store in ${dir}: ${reasonOf(cause)}; ${remedy}`, { cause });
     }
@@ -242,6 +237,21 @@ export class Database {
     this.#isReadable = false;
     await this.#db.close();
     await this.#written?.close();
+    await this.#level.close();
+  }
+
+  async #start(eagerBytes: number): Promise<void> {
+    await this.#load(eagerBytes);
+    this.#written = await WrittenFile.open(this.#dir, this.#state.batchCount);
+    const onDamage = (what: string): void => {
+      this.#fail(new RottenRow(what));
+      this.recover().catch(() => {});
+    };
+    const [{ unchecked }, { signal }] = [this.#state, this.#closing];
+    unchecked.onDamage = (what) => {
+      if (this.#state.unchecked === unchecked) onDamage(what);
+    };
+    void unchecked.checkAll(signal).then(() => scrubRegularly(this.#dir, onDamage, signal));
   }
 
   get #state(): Opened {
@@ -295,21 +305,15 @@ export class Database {
   }
 
   async #load(eagerBytes = Infinity): Promise<void> {
-    const [db, dir, logBytes] = [this.#db, this.#dir, this.#logBytes];
-    // A new database would begin to open by itself, before its files have been checked.
-    await db.close();
-    const found = {
+    await this.#db.close();
+    this.#opened = await openChecked({
+      level: this.#level,
+      logBytes: this.#logBytes,
+      eagerBytes,
+      before: this.#opened,
       checksFiles: this.#checksFiles,
       rottenNames: [...this.#rottenNames],
       disputedNames: [...this.#disputedNames],
-    };
-    this.#opened = await openChecked({
-      db,
-      dir,
-      logBytes,
-      eagerBytes,
-      before: this.#opened,
-      ...found,
     });
     this.#rottenNames.clear();
     this.#disputedNames.clear();

@@ -6,7 +6,8 @@
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { Level } from "level";
-import { isError } from "../../common/base/result.ts";
+import type { LockedLevel } from "../../common/disk/level/locked-level.ts";
+import { type DamagedLogs, discardTornBytes } from "../../common/disk/level/torn-logs.ts";
 import { ChangeLog, emptyRecord } from "../replication/change-log.ts";
 import { DamageRecord } from "./integrity/damage.ts";
 import { type FileDamage, inspectFiles, mendFiles, UNCHECKED_FOLDER } from "./integrity/files.ts";
@@ -27,7 +28,7 @@ import {
   WITNESS_BOUNDS,
 } from "./layout.ts";
 import { UncheckedTables } from "./integrity/unchecked.ts";
-import { WrittenFile } from "./written.ts";
+import { isCounted, WrittenFile } from "./written.ts";
 
 export const READ_ROWS = 1_000;
 export const READ_BYTES: number = 256 * 1024;
@@ -40,8 +41,7 @@ export type Db = Level<string, Buffer> & {
 const Repairable = Level as unknown as { repair(dir: string): Promise<void> };
 
 export interface Opening {
-  readonly db: Db;
-  readonly dir: string;
+  readonly level: LockedLevel<string, Buffer>;
   readonly logBytes: number;
   /** undefined: this is the first opening. Only that may create the store. */
   readonly before: Opened | undefined;
@@ -61,40 +61,35 @@ export interface Opened {
   batchCount: number;
 }
 
-/** `db` must be closed. */
+interface CheckedFiles {
+  readonly found?: FileDamage | undefined;
+  readonly unchecked: UncheckedTables;
+}
+
+/** The database must be closed. */
 export async function openChecked(opening: Opening): Promise<Opened> {
-  const { before, checksFiles, db, dir, logBytes, rottenNames } = opening;
-  const checked = checksFiles ? await checkFiles(opening) : undefined;
-  const unchecked = checked?.unchecked ?? before?.unchecked ?? new UncheckedTables(dir);
-  const found = checked?.found;
-  let damage = before?.damage;
-  if (found !== undefined) {
-    damage ??= await DamageRecord.load(dir);
-    damage.add(found.what, found.lost);
-    await damage.save();
-    await mendFiles(dir, found);
-    if (found.needsManifest) await Repairable.repair(dir);
-  }
-  await db.open({ createIfMissing: before === undefined });
+  const { before, level, logBytes, rottenNames } = opening;
+  const { db, folder: dir } = level;
+  const damage = before?.damage ?? (await DamageRecord.load(dir));
+  const written = await WrittenFile.read(dir);
+  const { found, unchecked } = await openFiles(opening, damage, written);
   if (unchecked.isDone)
     await rm(path.join(dir, UNCHECKED_FOLDER), { recursive: true, force: true });
-  damage ??= await DamageRecord.load(dir);
   const { serial } = damage;
   for (const name of rottenNames) await recordRotten(db, damage, name);
   // If the files show damage, they tell better whether the value or its witness is wrong.
   for (const gte of found === undefined ? opening.disputedNames : []) {
     damage.add("a value that is missing or out of date", [{ gte, lt: `${gte}\0` }]);
   }
-  const [writtenCount, storedCount] = await Promise.all([
-    WrittenFile.read(dir),
-    db.get(BATCH_COUNT).then((stored) => stored && unseal(BATCH_COUNT, stored)),
-  ]);
+  const writtenCount = written ?? 0;
+  const storedCount = await db.get(BATCH_COUNT).then((row) => row && unseal(BATCH_COUNT, row));
   const isExplained = damage.isLogDamaged;
   const isShort = writtenCount > rowToCount(storedCount);
   if (isShort && !isExplained) damage.add("newest writes that are missing", [ALL_BOUNDS]);
   const loaded = isExplained ? undefined : await loadLog(db, damage, logBytes);
   const batchCount = Math.max(writtenCount, rowToCount(storedCount));
   if (damage.serial !== serial || damage.isLogDamaged) await damage.save();
+  if (damage.isEmpty) await discardTornBytes(dir);
   if (loaded !== undefined && !damage.isLogDamaged)
     return { log: loaded, damage, unchecked, batchCount };
   const batch = db.batch();
@@ -138,33 +133,43 @@ export async function visitRows(
   }
 }
 
-/** LevelDB's reason stands in the cause of the error that `level` throws. */
-export function hasCode(error: unknown, code: string): boolean {
-  if (!isError(error)) return false;
-  return ("code" in error && error.code === code) || hasCode(error.cause, code);
+async function openFiles(
+  opening: Opening,
+  damage: DamageRecord,
+  written: number | undefined,
+): Promise<CheckedFiles> {
+  const { before, checksFiles, level } = opening;
+  let checked: CheckedFiles = { unchecked: before?.unchecked ?? new UncheckedTables(level.folder) };
+  const check = async (damagedLogs: DamagedLogs): Promise<void> => {
+    if (!checksFiles && damagedLogs.size === 0) return;
+    checked = await checkFiles(opening, damagedLogs);
+    const { found } = checked;
+    if (found === undefined) return;
+    damage.add(found.what, found.lost);
+    await damage.save();
+    await mendFiles(level.folder, found);
+    if (found.needsManifest) await Repairable.repair(level.folder);
+  };
+  const mayCreate = before === undefined;
+  await level.open({ mayCreate, check, isSynced: (write) => isCounted(write, written) });
+  return checked;
 }
 
-async function checkFiles({ db, dir, eagerBytes }: Opening): Promise<{
-  readonly found?: FileDamage | undefined;
-  readonly unchecked: UncheckedTables;
-}> {
-  const { damage, deferred } = await inspectFiles(dir, eagerBytes);
+async function checkFiles(
+  { eagerBytes, level }: Opening,
+  logs: DamagedLogs,
+): Promise<CheckedFiles> {
+  const dir = level.folder;
+  const { damage, deferred } = await inspectFiles(dir, eagerBytes, logs);
   const none = new UncheckedTables(dir);
   if (damage === undefined && deferred.length === 0) return { unchecked: none };
   // The files of a store that another process has open look damaged, and must not be touched.
-  await checkUnlocked(db);
+  await level.checkUnused();
   const kept = damage
     ? undefined
     : await UncheckedTables.keep(dir, deferred).catch(() => undefined);
   if (kept !== undefined) return { unchecked: kept };
-  return { found: (await inspectFiles(dir, Infinity)).damage, unchecked: none };
-}
-
-/** LevelDB takes its lock first. With these options it then fails, before it reads any file. */
-async function checkUnlocked(db: Db): Promise<void> {
-  await db.open({ createIfMissing: false, errorIfExists: true }).catch((error: unknown) => {
-    if (hasCode(error, "LEVEL_LOCKED")) throw error;
-  });
+  return { found: (await inspectFiles(dir, Infinity, logs)).damage, unchecked: none };
 }
 
 /** The row's name may be what is rotten, so everything between its sound neighbours is lost. */

@@ -1,14 +1,16 @@
 /**
- * The file WRITTEN, which counts a store's batches a moment after each is durable. It is never
- * synced, so it can only lag behind. If it is ahead, LevelDB has lost its newest writes, which a
- * file that was cut short would not show otherwise.
+ * The file WRITTEN, the store's second record (law 46). It counts the batches that are durable, and
+ * is itself durable within a second. No write waits for it. If it is ahead of LevelDB, synced writes
+ * are lost, and what looks like a torn or shortened log is damage.
  */
 
 import { constants, type FileHandle, open } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import type { Bytes } from "../../common/base/bytes.ts";
+import { entriesOf } from "../../common/disk/level/wal-check.ts";
 import { readBytesIfPresent } from "../../common/disk/paths.ts";
-import { countToRow, rowToCount, seal, unseal } from "./layout.ts";
+import { BATCH_COUNT, countToRow, rowToCount, seal, unseal } from "./layout.ts";
 
 const FILE = "WRITTEN";
 const REST_MS = 250;
@@ -23,14 +25,18 @@ export class WrittenFile {
     this.#file = file;
   }
 
-  static async open(dir: string): Promise<WrittenFile> {
-    return new WrittenFile(await open(path.join(dir, FILE), constants.O_CREAT | constants.O_RDWR));
+  static async open(dir: string, count: number): Promise<WrittenFile> {
+    const file = await open(path.join(dir, FILE), constants.O_CREAT | constants.O_RDWR);
+    const written = new WrittenFile(file);
+    await written.#write(count);
+    return written;
   }
 
-  /** 0: the file is missing or torn, and proves nothing. */
-  static async read(dir: string): Promise<number> {
+  /** undefined: the file is missing or unreadable, as in a store of release 0.3.0. */
+  static async read(dir: string): Promise<number | undefined> {
     const stored = await readBytesIfPresent(path.join(dir, FILE));
-    return rowToCount(stored && unseal(FILE, stored));
+    const row = stored && unseal(FILE, stored);
+    return row === undefined || row === stored ? undefined : rowToCount(row);
   }
 
   note(count: number): void {
@@ -48,11 +54,29 @@ export class WrittenFile {
     // The first round always runs, so `#noting` is set before it is cleared.
     for (let noted = -1; noted !== this.#count;) {
       noted = this.#count;
-      const bytes = seal(FILE, countToRow(noted));
-      // A failure only makes the file lag further.
-      await this.#file.write(bytes, 0, bytes.length, 0).catch(() => {});
+      await this.#write(noted);
       await delay(REST_MS, undefined, { signal: this.#closing.signal }).catch(() => {});
     }
     this.#noting = undefined;
   }
+
+  async #write(count: number): Promise<void> {
+    const bytes = seal(FILE, countToRow(count));
+    try {
+      await this.#file.write(bytes, 0, bytes.length, 0);
+      await this.#file.datasync();
+    } catch {
+      // A failure only makes the file lag further.
+    }
+  }
+}
+
+/**
+ * Whether a write in LevelDB's log is among the first `count` batches. Without a count in the file
+ * or the write, it is taken to be, so that no whole write is cut off unchecked.
+ */
+export function isCounted(write: Bytes, count: number = Infinity): boolean {
+  const name = Buffer.from(BATCH_COUNT);
+  const [, stored] = [...entriesOf(write)].findLast(([key]) => name.equals(key)) ?? [];
+  return rowToCount(stored && unseal(BATCH_COUNT, Buffer.from(stored))) <= count;
 }

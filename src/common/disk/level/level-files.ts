@@ -12,18 +12,18 @@ import { access, constants, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { codeOf, damaged, fromLevelError } from "../errors.ts";
-import { liveFilesOf } from "./manifest.ts";
+import { type LiveFiles, liveFilesOf } from "./manifest.ts";
 import { readBytesIfPresent, readIfPresent, syncPath } from "../paths.ts";
 import { findTableDamage } from "./table-check.ts";
-import { findWalDamage } from "./wal-check.ts";
 
 const TEXT_LOGS = ["LOG", "LOG.old"];
 /** What db_impl.cc notes: "(ignoring error) F: dropping N bytes; ..." and "Ignoring error ...". */
 const DROP_NOTE = /: dropping \d+ bytes; |Ignoring error /;
 export const WAL_NAME: RegExp = /^\d+\.log$/;
+export const TABLE_NAME: RegExp = /^\d+\.ldb$/;
 
 /**
- * Everything that can be said of a store's files without opening it. Throws StorageError. LOCK is
+ * Checks the files of a closed log store, apart from its logs' records. Throws StorageError. LOCK is
  * asked about and never opened: closing it would drop a lock that this process holds (law 13).
  */
 export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
@@ -32,10 +32,6 @@ export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {
   await checkTextLogs(raftDir);
   for (const name of await readdir(raftDir)) {
     await assertUsable(join(raftDir, name), constants.R_OK | constants.W_OK);
-    if (!WAL_NAME.test(name)) continue;
-    const file = await readBytesIfPresent(join(raftDir, name));
-    const found = file === undefined ? undefined : findWalDamage(file);
-    if (found !== undefined) throw damaged(raftDir, `${found} of ${name}`);
   }
 }
 
@@ -79,15 +75,32 @@ export function tableName(number: number): string {
   return `${String(number).padStart(6, "0")}.ldb`;
 }
 
+/** The write-ahead files from a number on, oldest first. */
+export function walsAmong(names: readonly string[], firstWal = 0): string[] {
+  const wals = names.filter((name) => WAL_NAME.test(name) && numberOf(name) >= firstWal);
+  return wals.toSorted((a, b) => numberOf(a) - numberOf(b));
+}
+
+export function numberOf(name: string): number {
+  return Number.parseInt(name, 10);
+}
+
+/** Names a file that the manifest needs and the folder lacks; undefined: there is none. */
+export function findMissingFile(live: LiveFiles, names: readonly string[]): string | undefined {
+  // Until the one before it is deleted, a crash may take the name of a new and empty one.
+  const hasWal = walsAmong(names).some((name) => numberOf(name) <= live.firstWal);
+  if (!hasWal) return `no write-ahead file number ${live.firstWal}`;
+  const present = new Set(names);
+  const table = [...live.tables.keys()].map(tableName).find((name) => !present.has(name));
+  return table && `no table ${table}`;
+}
+
 /** What is wrong with the files that a manifest names; undefined when nothing is. */
 async function findLiveDamage(raftDir: string, manifest: Buffer): Promise<string | undefined> {
   const live = liveFilesOf(manifest);
   if (live === undefined) return "a manifest that cannot be read";
-  // Until the one before it is deleted, a crash may take the name of a new and empty one.
-  const hasWal = (await readdir(raftDir)).some(
-    (name) => WAL_NAME.test(name) && Number.parseInt(name, 10) <= live.firstWal,
-  );
-  if (!hasWal) return `no write-ahead file number ${live.firstWal}`;
+  const missing = findMissingFile(live, await readdir(raftDir));
+  if (missing !== undefined) return missing;
   for (const number of live.tables.keys()) {
     const name = tableName(number);
     const table = await readBytesIfPresent(join(raftDir, name));

@@ -7,7 +7,7 @@
 
 import type { Bytes } from "../../base/bytes.ts";
 import { LevelReader, userKeyOf } from "./level-format.ts";
-import { wholeWritesOf } from "./wal-check.ts";
+import { writesOf } from "./wal-check.ts";
 
 export interface LiveTable {
   readonly sizeBytes: number;
@@ -40,8 +40,9 @@ const FIELDS: Readonly<Record<number, { readonly numbers: number; readonly strin
 export function liveFilesOf(manifest: Bytes): LiveFiles | undefined {
   let firstWal: number | undefined;
   const tables = new Map<number, LiveTable>();
-  for (const write of wholeWritesOf(manifest)) {
-    const reader = new LevelReader(write);
+  for (const write of writesOf(manifest)) {
+    if (write.kind !== "write") break;
+    const reader = new LevelReader(write.bytes);
     while (reader.remaining > 0) {
       const tag = reader.varint();
       const field = FIELDS[tag];

@@ -1,10 +1,7 @@
 /**
- * A look at LevelDB's write-ahead files before LevelDB opens and rewrites them.
- *
- * LevelDB drops what it cannot read and opens all the same: a bad checksum is noted in its text
- * log, a zeroed header or a length field that points behind the end of the file is not, and one
- * flipped bit there silently takes every write behind it. Only a write that a crash cut off may
- * be unreadable: it ends the file. A whole record with a wrong checksum is damage as well.
+ * Reads LevelDB's log files, which are its write-ahead files and its manifest, and tells a torn
+ * write from damage (law 46). LevelDB itself drops what it cannot read, often without a note, and
+ * resumes at the next block.
  *
  * Format (LevelDB 1.20, log_format.h): blocks of 32 KiB; records of masked CRC-32C of type and
  * payload (4, little endian), length (2), type (1), payload; less than a header ends a block.
@@ -22,132 +19,118 @@ const [ONLY_PART, FIRST_PART, LAST_PART] = [1, 2, 4];
 /** A write is a sequence number (8), a count (4), and entries: type, key and perhaps value. */
 const WRITE_HEADER_BYTES = 12;
 const PUT = 1;
+/** The smallest unit that a disk writes whole. */
+const SECTOR_BYTES = 512;
+/** The C library hands a record to the kernel in pieces that are multiples of this. */
+const PIECE_BYTES = 4096;
 
-/** What is wrong with the contents of a write-ahead file; undefined when nothing is. */
-export function findWalDamage(file: Bytes): string | undefined {
-  for (let blockStart = 0; blockStart < file.length; blockStart += BLOCK_BYTES) {
-    const block = file.subarray(blockStart, blockStart + BLOCK_BYTES);
-    let at = 0;
-    while (at + HEADER_BYTES <= block.length) {
-      const record = recordAt(block, at);
-      if (record.kind !== "intact") {
-        return explain(file, { blockStart, at, kind: record.kind });
-      }
-      at = record.end;
-    }
-  }
-  return undefined;
+export interface WholeWrite {
+  readonly kind: "write";
+  readonly bytes: Bytes;
 }
 
-/** What was written to such a file, write by write, up to the first record that is not intact. */
-export function* wholeWritesOf(file: Bytes): Generator<Bytes> {
-  const parts: Bytes[] = [];
-  for (let blockStart = 0; blockStart < file.length; blockStart += BLOCK_BYTES) {
-    const block = file.subarray(blockStart, blockStart + BLOCK_BYTES);
-    for (let at = 0; at + HEADER_BYTES <= block.length;) {
-      const record = recordAt(block, at);
-      if (record.kind !== "intact") return;
-      parts.push(block.subarray(at + HEADER_BYTES, record.end));
-      const type = byteAt(block, at + TYPE_AT);
-      if (type === ONLY_PART || type === LAST_PART) yield Buffer.concat(parts.splice(0));
-      at = record.end;
-    }
-  }
+export interface BrokenWrite {
+  /** "tear": missing or zeroed sectors explain it, so it is harmless if it was never synced. */
+  readonly kind: "tear" | "damage";
+  readonly what: string;
+  /** Where the last whole write before it ends. */
+  readonly soundBytes: number;
 }
 
-/** The keys of the writes that follow the file's last damage. LevelDB resumes at the next block. */
-export function keysAfterDamage(file: Bytes): Bytes[] {
-  let [keys, parts]: [Bytes[], Bytes[] | undefined] = [[], undefined];
+/** The file's writes as LevelDB reads them: after a broken one, it resumes at the next block. */
+export function* writesOf(file: Bytes): Generator<WholeWrite | BrokenWrite> {
+  let parts: Bytes[] | undefined;
+  let [soundBytes, recordEnd, hasBroken] = [0, 0, false];
   for (let blockStart = 0; blockStart < file.length; blockStart += BLOCK_BYTES) {
     const block = file.subarray(blockStart, blockStart + BLOCK_BYTES);
-    for (let at = 0; at + HEADER_BYTES <= block.length;) {
-      const record = recordAt(block, at);
-      if (record.kind !== "intact") {
-        if (explain(file, { blockStart, at, kind: record.kind }) !== undefined) keys = [];
-        parts = undefined;
+    for (let at = 0; at + HEADER_BYTES <= block.length; at = endOf(block, at)) {
+      if (!isIntact(block, at)) {
+        const isTorn = hasLostSector(block, at, recordEnd - blockStart) || isCutOff(block, at);
+        const what = `${describe(block, at)} at byte ${blockStart + at}`;
+        yield { kind: isTorn ? "tear" : "damage", what, soundBytes };
+        [parts, hasBroken] = [undefined, true];
         break;
       }
       const type = byteAt(block, at + TYPE_AT);
-      if (type === ONLY_PART || type === FIRST_PART) parts = [];
-      parts?.push(block.subarray(at + HEADER_BYTES, record.end));
-      at = record.end;
-      if (parts === undefined || (type !== ONLY_PART && type !== LAST_PART)) continue;
-      const write = new LevelReader(Buffer.concat(parts).subarray(WRITE_HEADER_BYTES));
-      while (write.remaining > 0) {
-        const hasValue = write.varint() === PUT;
-        keys.push(write.take(write.varint()));
-        if (hasValue) write.take(write.varint());
+      const isStart = type === ONLY_PART || type === FIRST_PART;
+      if (isStart ? parts !== undefined : parts === undefined && !hasBroken) {
+        yield { kind: "damage", what: `a missing block at byte ${blockStart + at}`, soundBytes };
+        hasBroken = true;
       }
+      if (isStart) parts = [];
+      const payload = block.subarray(at + HEADER_BYTES, endOf(block, at));
+      parts?.push(payload);
+      recordEnd = blockStart + endOf(block, at);
+      if (parts === undefined || (type !== ONLY_PART && type !== LAST_PART)) continue;
+      yield { kind: "write", bytes: type === ONLY_PART ? payload : Buffer.concat(parts) };
+      [parts, soundBytes] = [undefined, recordEnd];
     }
   }
-  return keys;
+  if (soundBytes === file.length) return;
+  yield { kind: "tear", what: `an unfinished write at byte ${soundBytes}`, soundBytes };
 }
 
-type RecordAt =
-  | { readonly kind: "intact"; readonly end: number }
-  | { readonly kind: "blank" | "cut" | "rotten" };
-
-function recordAt(block: Bytes, at: number): RecordAt {
-  const payloadBytes = lengthAt(block, at);
-  const end = at + HEADER_BYTES + payloadBytes;
-  const type = byteAt(block, at + TYPE_AT);
-  if (end > block.length) return { kind: "cut" };
-  if (type === 0 && payloadBytes === 0) return { kind: "blank" };
-  const expected = checksumAt(block, at);
-  if (crc32c(block.subarray(at + TYPE_AT, end)) !== expected) {
-    return { kind: "rotten" };
-  }
-  return { kind: "intact", end };
+export function firstBrokenWrite(file: Bytes): BrokenWrite | undefined {
+  for (const write of writesOf(file)) if (write.kind !== "write") return write;
+  return undefined;
 }
 
-function explain(
-  file: Bytes,
-  bad: { readonly blockStart: number; readonly at: number; readonly kind: RecordAt["kind"] },
-): string | undefined {
-  const where = `byte ${bad.blockStart + bad.at}`;
-  switch (bad.kind) {
-    case "rotten":
-      return `a record with a wrong checksum at ${where}`;
-    case "blank": {
-      const rest = file.subarray(bad.blockStart + bad.at);
-      return rest.some((byte) => byte !== 0) ? `a gap at ${where}` : undefined;
-    }
-    case "cut": {
-      const isLastBlock = bad.blockStart + BLOCK_BYTES >= file.length;
-      const block = file.subarray(bad.blockStart, bad.blockStart + BLOCK_BYTES);
-      const isAtEnd = isLastBlock && !holdsRecord(block, bad.at + 1);
-      return isAtEnd && mayBeCutOff(block, bad.at)
-        ? undefined
-        : `a record of impossible length at ${where}`;
-    }
-    case "intact":
-      return undefined;
+/** The entries of one write to a write-ahead file. A deletion has no value. */
+export function* entriesOf(write: Bytes): Generator<[key: Bytes, value: Bytes | undefined]> {
+  const reader = new LevelReader(write.subarray(WRITE_HEADER_BYTES));
+  while (reader.remaining > 0) {
+    const hasValue = reader.varint() === PUT;
+    const key = reader.take(reader.varint());
+    yield [key, hasValue ? reader.take(reader.varint()) : undefined];
   }
 }
 
-/** Whether an intact record starts anywhere from a place of a block on. */
-function holdsRecord(block: Bytes, from: number): boolean {
-  for (let at = from; at + HEADER_BYTES <= block.length; at++) {
-    if (recordAt(block, at).kind === "intact") return true;
+function isIntact(block: Bytes, at: number): boolean {
+  if (at + HEADER_BYTES > block.length || endOf(block, at) > block.length) return false;
+  return crc32c(block.subarray(at + TYPE_AT, endOf(block, at))) === checksumAt(block, at);
+}
+
+/**
+ * Whether a sector of the record is as it was before some piece of the record reached it: zeros
+ * from the start of that piece on. `previousEnd` is where the first piece starts.
+ */
+function hasLostSector(block: Bytes, at: number, previousEnd: number): boolean {
+  const end = Math.min(endOf(block, at), block.length);
+  for (let start = at - (at % SECTOR_BYTES); start < end; start += SECTOR_BYTES) {
+    const last = Math.min(start + SECTOR_BYTES, end) - 1;
+    const pieceStart = last - ((last - previousEnd) % PIECE_BYTES);
+    const rest = block.subarray(Math.max(start, pieceStart), start + SECTOR_BYTES);
+    if (rest.every((byte) => byte === 0)) return true;
   }
   return false;
 }
 
-/** Not with a header that LevelDB never writes, nor if it is whole but for a bit of its length. */
-function mayBeCutOff(block: Bytes, at: number): boolean {
-  const payloadBytes = lengthAt(block, at);
-  if (at + HEADER_BYTES + payloadBytes > BLOCK_BYTES) return false;
-  if (byteAt(block, at + TYPE_AT) > LAST_PART) return false;
+/**
+ * Whether the file ends inside the record. A damaged length looks alike, but then the record's own
+ * checksum fits a shorter payload. Records inside the payload prove nothing: a value may be a log.
+ */
+function isCutOff(block: Bytes, at: number): boolean {
+  const [statedEnd, type] = [endOf(block, at), byteAt(block, at + TYPE_AT)];
+  if (statedEnd <= block.length || statedEnd > BLOCK_BYTES || type > LAST_PART) return false;
   const expected = checksumAt(block, at);
-  for (let bit = 1; bit <= payloadBytes; bit *= 2) {
-    const end = at + HEADER_BYTES + (payloadBytes & ~bit);
-    if (crc32c(block.subarray(at + TYPE_AT, end)) === expected) return false;
+  for (let end = at + HEADER_BYTES, crc = 0; end <= block.length; end++) {
+    crc = crc32c(block.subarray(end - 1, end), crc);
+    if (crc !== expected) continue;
+    // Among thousands of lengths, one may fit by chance.
+    const isOneBit = Number.isInteger(Math.log2(statedEnd - end));
+    if (isOneBit || end === block.length || isIntact(block, end)) return false;
   }
   return true;
 }
 
-function lengthAt(block: Bytes, at: number): number {
-  return byteAt(block, at + 4) | (byteAt(block, at + 5) << 8);
+function describe(block: Bytes, at: number): string {
+  if (endOf(block, at) > block.length) return "a record of impossible length";
+  const isBlank = endOf(block, at) === at + HEADER_BYTES && byteAt(block, at + TYPE_AT) === 0;
+  return isBlank ? "a gap" : "a record with a wrong checksum";
+}
+
+function endOf(block: Bytes, at: number): number {
+  return at + HEADER_BYTES + (byteAt(block, at + 4) | (byteAt(block, at + 5) << 8));
 }
 
 function byteAt(block: Bytes, at: number): number {

@@ -53,7 +53,14 @@ export async function openDataStore(
     await createLogStore({ dir: dataDir, identity, replicas });
     logger.info("storeCreated", { dir: dataDir, clusterId: config.cluster.id });
   }
-  const opened = await openLogStore({ dir: dataDir, expect, timers: systemTimers, onFatal });
+  const onTorn = (what: string): void => logger.warn("tornLogCut", { what });
+  const opened = await openLogStore({
+    dir: dataDir,
+    expect,
+    timers: systemTimers,
+    onFatal,
+    onTorn,
+  });
   const files = new NodeFileStore(dataDir);
   const snapshots = new SnapshotFiles({ files, dir: dataDir, clusterId: config.cluster.id });
   try {

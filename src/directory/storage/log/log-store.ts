@@ -6,7 +6,7 @@
  * configurations and empty hard states; the second record; the store's folder synced; the marker,
  * synced and renamed into place; the data directory synced.
  *
- * Opening checks LevelDB's files, takes LevelDB's lock, checks its text log, then reads and
+ * Opening takes the lock, checks LevelDB's files, cuts off a torn write, then reads and
  * verifies every record, and judges the logs by the second one. Any doubt is a StorageError.
  */
 
@@ -31,7 +31,8 @@ import { LevelLogStore, type StoreMemory } from "./group-commit.ts";
 import { emptyHardStateRecord, GroupLog } from "./group-log.ts";
 import { configurationKey, hardStateKey, IDENTITY_KEY, STORE_HEAD_KEY } from "./keys.ts";
 import { type KeyValueStore, openLevelDb } from "../level-db.ts";
-import { checkFilesBeforeOpen, checkTextLogs } from "../../../common/disk/level/level-files.ts";
+import { checkTextLogs } from "../../../common/disk/level/level-files.ts";
+import { discardTornBytes } from "../../../common/disk/level/torn-logs.ts";
 import { NodeFileStore } from "../../../common/disk/node-files.ts";
 import { createDirectory, isUsableDirectory, syncPath } from "../../../common/disk/paths.ts";
 import {
@@ -71,6 +72,8 @@ export interface OpenOptions {
   readonly timers: Pick<Timers, "after">;
   /** Called at most once, when a write was rejected: the process must end then. */
   readonly onFatal: (error: StorageError) => void;
+  /** Receives a line for each log from which an unfinished write was cut off. */
+  readonly onTorn?: (warning: string) => void;
   /** Bytes of deleted entries from which on LevelDB is asked for their space. */
   readonly compactedBytesMin?: number;
 }
@@ -103,12 +106,11 @@ export async function openLogStore(
     await checkNotDisowned(files, dir);
     const storeUuid = await readMarker(files, dir);
     if (!(await isUsableDirectory(raftDir))) throw missing(dir, "its log store");
-    await checkFilesBeforeOpen(raftDir);
-    const db = await disk.openDb(raftDir, "openExisting");
+    const db = await disk.openDb(raftDir, "openExisting", options.onTorn);
     return await closeOnFailure(db, async () => {
-      await syncPath(raftDir);
       await checkTextLogs(raftDir);
       const opened = await attachLogStore(db, files, options);
+      await discardTornBytes(raftDir);
       if (opened.identity.storeUuid === storeUuid) return opened;
       const what = `${dir} holds the log store ${opened.identity.storeUuid}, not its ${storeUuid}`;
       throw new StorageError("foreign", { dir, what });

@@ -5,21 +5,26 @@
  *
  * The directory is locked for the life of the process (disk/directory-lock.ts), so a second
  * process is refused by name. Every record carries a CRC-32C of its key and value; a damaged one
- * stops the opening, because an epoch that is forgotten fences nothing.
+ * stops the opening, because an epoch that is forgotten fences nothing. A torn write is cut off.
+ * If it had been synced after all, the next grant asks for its epoch and is refused (law 46).
  */
 
 import { randomUUID } from "node:crypto";
-import { mkdir, readdir, stat } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import path from "node:path";
 import type { Level } from "level";
 import { isError } from "../../../common/base/result.ts";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
-import { type DirectoryLock, lockDirectory } from "../../../common/disk/directory-lock.ts";
+import {
+  type DirectoryLock,
+  FolderInUseError,
+  mayRunFlock,
+} from "../../../common/disk/directory-lock.ts";
 import { findManifestDamage } from "../../../common/disk/level/level-files.ts";
 import { loadLevel } from "../../../common/disk/level/load-level.ts";
-import { readBytesIfPresent } from "../../../common/disk/paths.ts";
-import { findWalDamage } from "../../../common/disk/level/wal-check.ts";
+import { LockedLevel } from "../../../common/disk/level/locked-level.ts";
+import type { DamagedLogs } from "../../../common/disk/level/torn-logs.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
 import { foreignKeyspaces, withOrigin, withoutOrigins } from "../epochs/epoch-origins.ts";
 import { epochToText, textToEpoch } from "../epochs/epoch-text.ts";
@@ -36,6 +41,9 @@ const START_KEY = "start";
 const EPOCH_PREFIX = "epoch/";
 /** Records are loaded a page at a time: a restart must not outlast the leases. */
 const PAGE = { records: 2_000, bytes: 512 * 1024 };
+const NO_CHILD_WARNING =
+  "Node's permission model does not let this process run `flock`, so a restarted node waits for " +
+  "its old leases to end; start it with --allow-child-process to avoid that";
 
 /** An open data directory. */
 export interface NodeData extends EpochMemory {
@@ -71,29 +79,12 @@ export interface NodeData extends EpochMemory {
  * "unusable" if it cannot be opened at all (permissions, disk).
  */
 export async function openNodeData(dataDir: string): Promise<NodeData> {
-  const Store = await loadLevel();
+  // A missing addon is no fault of the directory, so its error passes as it is.
+  await loadLevel();
   const folder = path.join(dataDir, STORE_FOLDER);
-  const claim = await claimFolder(folder);
-  let store: Level<string, string>;
-  let lock: DirectoryLock | undefined;
-  try {
-    const attempt = await lockDirectory(folder);
-    if (attempt.kind === "busy") throw locked(folder, "another process");
-    if (attempt.kind === "held") lock = attempt;
-    await checkFiles(folder);
-    // It begins to open by itself once it is made. A compressed table could not be verified.
-    store = new Store(folder, { keyEncoding: "utf8", valueEncoding: "utf8", compression: false });
-    await store.open();
-  } catch (error) {
-    lock?.release();
-    openFolders.delete(claim);
-    throw error instanceof NodeDataError ? error : fromOpenError(error, folder);
-  }
-  const closeStore = async (): Promise<void> => {
-    await store.close();
-    lock?.release();
-    openFolders.delete(claim);
-  };
+  const level = await openFolder(folder);
+  const { db: store, lock } = level;
+  const closeStore = (): Promise<void> => level.close();
   try {
     const loaded = await load(store, folder);
     const start = await noteStart(store, lock, loaded.startCount);
@@ -105,59 +96,48 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   }
 }
 
-/**
- * Folders that this process has open, by device and inode. LevelDB would refuse a second opening,
- * too, but by opening its lock file once more and closing it, and that drops the kernel's lock of
- * the whole process: another process could then open the store beside us.
- */
-const openFolders = new Set<string>();
-
-async function claimFolder(folder: string): Promise<string> {
-  let claim: string;
+async function openFolder(folder: string): Promise<LockedLevel<string, string>> {
+  let level: LockedLevel<string, string> | undefined;
   try {
-    await mkdir(folder, { recursive: true });
-    const { dev, ino } = await stat(folder);
-    claim = `${dev}:${ino}`;
+    // A compressed table could not be verified.
+    level = await LockedLevel.lock(folder, { compression: false });
+    await level.open({ mayCreate: true, check: (logs) => checkFiles(folder, logs) });
+    return level;
   } catch (error) {
-    throw fromOpenError(error, folder);
+    await level?.close();
+    throw error instanceof NodeDataError ? error : fromOpenError(error, folder);
   }
-  if (openFolders.has(claim)) throw locked(folder, "this process already");
-  openFolders.add(claim);
-  return claim;
 }
 
 /**
  * LevelDB drops those of its newest writes that it can't read, and opens all the same; so it does
  * when their file is gone. Once it has written tables, it never is without such a file.
  */
-async function checkFiles(folder: string): Promise<void> {
+async function checkFiles(folder: string, damagedLogs: DamagedLogs): Promise<void> {
   const names = await readdir(folder);
   const logs = names.filter((name) => name.endsWith(".log"));
   const hasTables = names.some((name) => name.endsWith(".ldb"));
   if (logs.length === 0 && hasTables) {
     throw untrusted("missing", `${folder}: the file of its newest writes is gone`);
   }
-  for (const name of logs) {
-    const file = await readBytesIfPresent(path.join(folder, name));
-    const found = file === undefined ? undefined : findWalDamage(file);
-    if (found !== undefined) throw damaged(folder, `${found} of ${name}`);
-  }
+  const [inLog] = damagedLogs.values();
   // Nor does it look at the checksums of its tables.
-  const found = hasTables ? await findManifestDamage(folder) : undefined;
+  const found = inLog ?? (hasTables ? await findManifestDamage(folder) : undefined);
   if (found !== undefined) throw damaged(folder, found);
 }
 
 /** Counts this start, durably, before anything is done with the data. */
 async function noteStart(
   store: Level<string, string>,
-  lock: DirectoryLock | undefined,
+  { fileId }: DirectoryLock,
   before: number,
 ): Promise<ProcessStart | undefined> {
   const startCount = before + 1;
   await putStartCount(store, startCount);
+  if (!mayRunFlock()) process.emitWarning(NO_CHILD_WARNING, { code: "CADASTRE_NO_RESTART_PROOF" });
   const bootId = await readBootId();
-  if (bootId === undefined || lock === undefined) return undefined;
-  return { bootId, lockFile: lock.fileId, startCount, lockSurvivesClose: true };
+  if (bootId === undefined || fileId === undefined) return undefined;
+  return { bootId, lockFile: fileId, startCount, lockSurvivesClose: true };
 }
 
 async function putStartCount(store: Level<string, string>, count: number): Promise<void> {
@@ -358,13 +338,16 @@ function damaged(folder: string, what: string): NodeDataError {
 function fromOpenError(error: unknown, folder: string): NodeDataError {
   const code = codeOf(error);
   const cause = { cause: error };
+  const isOurs = error instanceof FolderInUseError && error.holder === "this process";
+  if (isOurs) return locked(folder, "this process already");
   if (code === "LEVEL_LOCKED") return locked(folder, "another process", cause);
   if (code === "LEVEL_CORRUPTION") return untrusted("damaged", `${folder} is corrupt`, cause);
-  return new NodeDataError(
-    "unusable",
-    `${folder} can't be opened (${String(code ?? error)}); check the directory and its permissions`,
-    cause,
-  );
+  const remedy =
+    code === "ERR_ACCESS_DENIED"
+      ? "name it in Node's --allow-fs-read and --allow-fs-write"
+      : "check the directory and its permissions";
+  const message = `${folder} can't be opened (${String(code ?? error)}); ${remedy}`;
+  return new NodeDataError("unusable", message, cause);
 }
 
 function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError {

@@ -6,7 +6,13 @@
 import { copyFile, mkdir, open, readdir, rename } from "node:fs/promises";
 import path from "node:path";
 import type { Bytes } from "../../../common/base/bytes.ts";
-import { readManifest, tableName, WAL_NAME } from "../../../common/disk/level/level-files.ts";
+import {
+  numberOf,
+  readManifest,
+  TABLE_NAME,
+  tableName,
+  walsAmong,
+} from "../../../common/disk/level/level-files.ts";
 import {
   type LiveFiles,
   type LiveTable,
@@ -17,14 +23,14 @@ import {
   type KeyStretch,
   mendTable,
 } from "../../../common/disk/level/table-check.ts";
-import { findWalDamage, keysAfterDamage } from "../../../common/disk/level/wal-check.ts";
+import type { DamagedLogs } from "../../../common/disk/level/torn-logs.ts";
+import { entriesOf, writesOf } from "../../../common/disk/level/wal-check.ts";
 import { readBytesIfPresent, syncPath } from "../../../common/disk/paths.ts";
 import { ALL_BOUNDS, type Bounds, USER_BOUNDS } from "../layout.ts";
 
 /** The originals of damaged files stay here until a person deletes them. */
 const KEPT_FOLDER = "damaged";
 export const UNCHECKED_FOLDER = "unchecked";
-const TABLE_NAME = /^\d+\.ldb$/;
 /** Less than any table that LevelDB writes, and enough for an empty one. */
 const TABLE_BYTES_MIN = 64;
 
@@ -53,15 +59,20 @@ export interface Inspection {
 }
 
 /** Reads the files. Beyond `eagerBytes` of tables, it defers those that have only users' values. */
-export async function inspectFiles(dir: string, eagerBytes: number): Promise<Inspection> {
+export async function inspectFiles(
+  dir: string,
+  eagerBytes: number,
+  damagedLogs: DamagedLogs,
+): Promise<Inspection> {
   const [names, left] = await Promise.all([namesIn(dir), namesIn(dir, UNCHECKED_FOLDER)]);
-  const wals = names.filter((name) => WAL_NAME.test(name));
-  wals.sort((a, b) => numberOf(a) - numberOf(b));
+  const wals = walsAmong(names);
   const present = names.filter((name) => TABLE_NAME.test(name));
   const deferred: DeferredTable[] = [];
   if (wals.length + present.length === 0) return { damage: undefined, deferred };
   const live = await readLiveFiles(dir);
-  const needsManifest = live === undefined || !fitsFiles(live, wals, present);
+  const damagedWals = walsAmong([...damagedLogs.keys()]);
+  const isManifestDamaged = damagedLogs.size > damagedWals.length;
+  const needsManifest = live === undefined || isManifestDamaged || !fitsFiles(live, wals, present);
   const whats = needsManifest ? ["a manifest that is damaged or does not match the files"] : [];
   const lost = needsManifest ? [ALL_BOUNDS] : [];
   const files = new Map<string, number | undefined>();
@@ -93,21 +104,12 @@ export async function inspectFiles(dir: string, eagerBytes: number): Promise<Ins
     whats.push(`${found} of ${name}`);
     lost.push(USER_BOUNDS);
   }
-  const mayVouch = lost.length === 0;
-  let laterNames: string[] | undefined;
-  for (const name of wals.filter((one) => needsManifest || numberOf(one) >= live.firstWal)) {
-    const file = await bytesOf(dir, name);
-    const found = findWalDamage(file);
-    if (found !== undefined) {
-      whats.push(`${found} of ${name}`);
-      files.set(name, undefined);
-      lost.push(ALL_BOUNDS);
-      laterNames = [];
-    }
-    if (mayVouch) laterNames = laterNames?.concat(keysAfterDamage(file).map(toName));
-  }
-  const [what] = whats;
-  const rest = { lost, laterNames: laterNames ?? [], files, needsManifest };
+  const mayVouch = lost.length === 0 && damagedWals.length > 0;
+  const laterNames = mayVouch ? await namesAfterDamage(dir, walsAmong(names, live?.firstWal)) : [];
+  for (const name of damagedWals) files.set(name, undefined);
+  if (damagedWals.length > 0) lost.push(ALL_BOUNDS);
+  const [what] = [...whats, ...damagedLogs.values()];
+  const rest = { lost, laterNames, files, needsManifest };
   return { damage: what === undefined ? undefined : { what, ...rest }, deferred };
 }
 
@@ -122,13 +124,13 @@ export async function mendFiles(dir: string, { files }: FileDamage): Promise<voi
   }
 }
 
-/** undefined: the manifest is missing or damaged. */
+/** undefined: the manifest is missing, or cannot be read. */
 export async function readLiveFiles(dir: string): Promise<LiveFiles | undefined> {
   const { bytes, name } = await readManifest(dir);
   // LevelDB insists on the exact line.
   if (bytes === undefined || String(await bytesOf(dir, "CURRENT")) !== `${name}\n`)
     return undefined;
-  return findWalDamage(bytes) === undefined ? liveFilesOf(bytes) : undefined;
+  return liveFilesOf(bytes);
 }
 
 /** Durably, and all or nothing. */
@@ -143,6 +145,20 @@ export async function replaceFile(dir: string, name: string, bytes: Bytes): Prom
   }
   await rename(draft, path.join(dir, name));
   await syncPath(dir);
+}
+
+/** The rows that were written after the last broken write, unless that is only a torn end. */
+async function namesAfterDamage(dir: string, wals: readonly string[]): Promise<string[]> {
+  let [names, isAfterTear]: [string[], boolean] = [[], false];
+  for (const wal of wals) {
+    for (const write of writesOf(await bytesOf(dir, wal))) {
+      if (write.kind === "damage" || (write.kind === "write" && isAfterTear)) names = [];
+      isAfterTear = write.kind === "tear";
+      if (write.kind === "write")
+        for (const [key] of entriesOf(write.bytes)) names.push(toName(key));
+    }
+  }
+  return names;
 }
 
 /** A manifest that has lost its end names files that are gone, and not those that replaced them. */
@@ -168,10 +184,6 @@ function namesIn(...parts: string[]): Promise<string[]> {
 
 async function bytesOf(dir: string, name: string): Promise<Buffer> {
   return (await readBytesIfPresent(path.join(dir, name))) ?? Buffer.alloc(0);
-}
-
-function numberOf(name: string): number {
-  return Number.parseInt(name, 10);
 }
 
 function toName(key: Bytes): string {
