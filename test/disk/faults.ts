@@ -45,8 +45,15 @@ export const CRASHES: Record<string, Fault> = {
     duty: "open",
   }),
   "unsynced sectors lost": ({ disk, prng }) => ({
-    image: disk.image({ ...ALL, writes: (unsynced) => unsynced.flatMap(someSectors(prng)) }),
-    duty: "notice",
+    image: disk.image({ ...ALL, writes: (unsynced) => someSectors(unsynced, prng) }),
+    duty: "open",
+  }),
+  "unsynced sectors, tails and names lost": ({ disk, prng }) => ({
+    image: disk.image({
+      names: (count) => prng.nextInteger(0, count),
+      writes: (unsynced) => someSectors(cutAnywhere(unsynced, prng), prng),
+    }),
+    duty: "open",
   }),
 };
 
@@ -111,7 +118,7 @@ function harm(
       isWal(path) &&
       (after === undefined
         ? [...image.keys()].some((other) => isWal(other) && other < path)
-        : isBeginning(after, before));
+        : isBeginning(after, before) || hasLostSector(after, before));
     return { image, path, duty: looksEarlier ? "keepPromises" : "notice" };
   };
 }
@@ -120,6 +127,12 @@ function harm(
 function isBeginning(part: Buffer, whole: Buffer): boolean {
   const end = part.findLastIndex((byte) => byte !== 0) + 1;
   return part.subarray(0, end).equals(whole.subarray(0, end));
+}
+
+/** Whether the first change is a zeroed sector, which law 46 lets pass as a tear. */
+function hasLostSector(after: Buffer, before: Buffer): boolean {
+  const start = floorTo(after.findIndex((byte, at) => byte !== before[at]), SECTOR_BYTES);
+  return after.subarray(start, start + SECTOR_BYTES).every((byte) => byte === 0);
 }
 
 function isWal(path: string): boolean {
@@ -143,19 +156,21 @@ function cutAnywhere(writes: readonly Write[], prng: Prng): Write[] {
   }));
 }
 
-/** The file has its new size, whichever sectors arrived. */
-function someSectors(prng: Prng): (write: Write) => Write[] {
-  return ({ offset, bytes }) => {
+/** The file has its new size, and each sector is as it was after any number of the writes. */
+function someSectors(writes: readonly Write[], prng: Prng): Write[] {
+  const [lostSectors, lossShare] = [new Set<number>(), prng.pick([0.03, 0.5])];
+  return writes.flatMap(({ offset, bytes }) => {
     const end = offset + bytes.length;
     const kept: Write[] = [{ offset: end, bytes: Buffer.alloc(0) }];
     for (let at = offset; at < end;) {
       const next = floorTo(at, SECTOR_BYTES) + SECTOR_BYTES;
-      if (prng.chance(0.5))
+      if (prng.chance(lossShare)) lostSectors.add(next);
+      if (!lostSectors.has(next))
         kept.push({ offset: at, bytes: bytes.subarray(at - offset, next - offset) });
       at = next;
     }
     return kept;
-  };
+  });
 }
 
 function lastHeaderOf(file: Buffer): number {

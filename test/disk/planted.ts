@@ -67,11 +67,19 @@ export const PLANTED: readonly Planted[] = [
   },
   {
     name: "write-ahead files are not checked",
-    file: "src/common/disk/level/level-files.ts",
-    from: "findWalDamage(file)",
+    file: "src/common/disk/level/torn-logs.ts",
+    from: "firstBrokenWrite(file)",
     to: "undefined",
     fault: "bit of a last header flipped",
     accusation: SHORT,
+  },
+  {
+    name: "a torn log is not cut",
+    file: "src/common/disk/level/torn-logs.ts",
+    from: "await truncate(path, soundBytes);",
+    to: "",
+    fault: "unsynced sectors lost",
+    accusation: REFUSED,
   },
   {
     name: "a lost write-ahead file is not missed",

@@ -172,7 +172,7 @@ function* casesOf(calls: readonly Call[], prng: Prng, options: TrialOptions): Ge
 }
 
 /** LevelDB's text logs are left out: their times would make states of what differs in nothing. */
-function hashOf(image: Image): string {
+export function hashOf(image: Image): string {
   const hash = createHash("sha256");
   for (const [path, content] of [...image].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
     if (!/\/LOG(\.old)?$/.test(path)) hash.update(`${path} ${content.length} `).update(content);

@@ -56,6 +56,7 @@ export function openStore(
     expect: { ...EXPECTED, ...expected },
     timers: NO_TIMERS,
     onFatal: failTest,
+    onTorn: () => {},
   });
 }
 

@@ -9,7 +9,8 @@
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
- *   6  the ids of forgotten nodes, the problem of ranges at a node of other keyspaces
+ *   6  the ids of forgotten nodes, the problem of ranges at a node of other keyspaces,
+ *      accepting a replaced store
  */
 
 export const FIRST_VERSION = 1;
@@ -57,3 +58,5 @@ export const COPIES_PROTOCOL = 2;
 export const LOST_DATA = "it has lost data from the only copy of";
 /** It begins so if the node works, but much more slowly than its peers. */
 export const SLOW_NODE = "it is slow";
+/** It begins so if the store is another node's, whose id follows. */
+export const FOREIGN_STORE = "it belongs to the data directory of node";

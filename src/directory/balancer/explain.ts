@@ -10,6 +10,7 @@ import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
   allowsBalance,
   eligibleNodes,
+  forNewRanges,
   isMassLoss,
   mayTakeForBalance,
   type Obstacle,
@@ -39,6 +40,7 @@ export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   down: "has no session",
   silent: "has stopped renewing",
   storeFails: "has a failing store or is slow",
+  newStore: "has a replaced store that `cadastre node re-onboard` has not accepted",
   tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
 };
 
@@ -149,12 +151,13 @@ function explainUnowned(
           `the loss with \`${commandLine("node re-onboard", [verdict.nodeId])}\``,
       );
     case "anywhere": {
-      const eligible = eligibleNodes(cluster, keyspace);
+      const rules = forNewRanges(keyspace);
+      const eligible = eligibleNodes(cluster, rules);
       if (eligible.some(({ nodeId }) => nodeId !== range.untrustedNodeId)) {
         return say("assigning", `it is about to be assigned${turn}`);
       }
       const only = eligible[0]?.nodeId;
-      if (only === undefined) return say("noEligibleNode", noEligibleNodeText(cluster, keyspace));
+      if (only === undefined) return say("noEligibleNode", noEligibleNodeText(cluster, rules));
       return say("noEligibleNode", `the only eligible node, ${only}, gave it up; start another`);
     }
   }
@@ -177,6 +180,7 @@ function awaitDataText(
       `\`${commandLine("node remove", [nodeId], { "accept-data-loss": true, yes: true })}\``,
     silent: "check that it runs",
     storeFails: "free or replace its disk",
+    newStore: "mount its volume and restart it",
     tooOld: "upgrade it, or lower --min-in-sync",
   };
   return `${waits} ${OBSTACLES[obstacle]}; ${remedies[obstacle]}`;

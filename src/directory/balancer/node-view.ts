@@ -93,6 +93,7 @@ function moverView({ logTimeMs, shard }: NodeSource, session: Session): Partial<
     hasMover: true,
     enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
     storeError: mover.storeError,
+    hasNewStore: shard.moves.newStores.has(session.nodeId),
     unreachableIds: mover.unreachable,
     hasSteppedDown: steppedDownMs < TUNING.stepDownMs,
   };

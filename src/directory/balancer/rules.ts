@@ -20,11 +20,15 @@ export type Obstacle =
   | "down"
   | "silent"
   | "storeFails"
+  | "newStore"
   | "tooOld";
 
 export type Rules = Pick<KeyspaceView, "name" | "policy"> &
   Partial<
-    Pick<KeyspaceView, "hasLocalData" | "hasWorkers" | "minInSync" | "fitnessOf" | "gatheringMs">
+    Pick<
+      KeyspaceView,
+      "hasLocalData" | "hasWorkers" | "isReplicated" | "minInSync" | "fitnessOf" | "gatheringMs"
+    >
   >;
 
 /** Why the node may not keep ranges of the keyspace; undefined: it may. */
@@ -47,7 +51,15 @@ export function obstacleOf(node: NodeView, keyspace: Rules): Obstacle | undefine
   if (rule !== undefined) return rule;
   if (node.health !== "up") return node.health;
   if (isTooOld(node, keyspace)) return "tooOld";
-  return keyspace.hasLocalData === true && node.storeError !== undefined ? "storeFails" : undefined;
+  if (keyspace.hasLocalData !== true) return undefined;
+  if (node.storeError !== undefined) return "storeFails";
+  return node.hasNewStore === true && keyspace.isReplicated !== true ? "newStore" : undefined;
+}
+
+/** The rules for a range without data. It starts as a sole copy, unless its writes wait for more. */
+export function forNewRanges(keyspace: KeyspaceView): KeyspaceView {
+  const isSoleAtFirst = keyspace.isReplicated === true && (keyspace.minInSync ?? 1) < 2;
+  return isSoleAtFirst ? { ...keyspace, isReplicated: false } : keyspace;
 }
 
 /** Whether the node would acknowledge writes with fewer copies than the keyspace demands. */

@@ -38,6 +38,8 @@ export interface NodeView {
   readonly enforcesMinInSync?: boolean;
   /** The error with which its store fails. */
   readonly storeError?: string | undefined;
+  /** Its store has replaced its own, and no operator has accepted that. */
+  readonly hasNewStore?: boolean;
   /** The nodes that its mover does not reach. */
   readonly unreachableIds?: readonly string[] | undefined;
   /** It has given a range up to another copy within `stepDownMs`. */
@@ -77,6 +79,8 @@ export interface KeyspaceView {
    * A live node without an address names it. Nodes that name no keyspace would not do that work.
    */
   readonly hasWorkers?: boolean;
+  /** Each range is meant to have more than one copy. */
+  readonly isReplicated?: boolean;
   /** In-sync copies that a write needs. Default: 1. */
   readonly minInSync?: number;
   /** This is set if other shards hold parts of the keyspace, which the counts leave out. */

@@ -9,7 +9,7 @@ import { spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
 import { type Bytes, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { compareStrings } from "../../common/base/collections/ordered-map.ts";
 import { balancingOf, pausedUntilMs } from "../machine/root/balancing.ts";
-import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
+import { keyspaceProfile, replicaCount, type RootState } from "../machine/root/state.ts";
 import type { NodeRecord } from "../machine/root/types.ts";
 import { isLost, minInSyncOf } from "../machine/shard/moves/in-sync.ts";
 import { movesOwner } from "../machine/shard/moves/records.ts";
@@ -197,6 +197,7 @@ function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): Key
     heldBy: source.ignoresHolds === true ? undefined : heldBy,
     policy: keyspaceProfile(source.root, keyspaceId).policy,
     hasLocalData: dataKind === "local",
+    isReplicated: replicaCount(source.root, keyspaceId) > 1,
     minInSync: minInSyncOf(source.shard, keyspaceId),
     counts: tally.counts,
     unownedCount: keyspace.unownedCount,

@@ -72,7 +72,7 @@ function sentence(text: string): string {
 }
 
 function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): string {
-  if (kind.startsWith("node") || kind === "storeFails")
+  if (kind.startsWith("node") || kind.startsWith("store"))
     return linkTo({ page: "node", id: subject });
   if (kind === "moveStuck" || kind === "copiesMissing") return linkTo({ page: "moves" });
   return linkTo(keyspace === undefined ? { page: "servers" } : { page: "map", keyspace });

@@ -39,6 +39,7 @@ export type ProblemKind =
   | "nodeUnready"
   | "nodeSilent"
   | "storeFails"
+  | "storeReplaced"
   | "copiesMissing"
   | "moveStuck"
   | "serverDown"
@@ -134,6 +135,12 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `the store of ${subject} fails`,
     "free or replace its disk",
+  ],
+  storeReplaced: ({ subject }) => [
+    "notice",
+    `the store of ${subject} was replaced`,
+    "mount its volume and restart it; if the old store is gone for good, accept the new one " +
+      `with \`${commandLine("node re-onboard", [subject])}\``,
   ],
   nodeSilent: ({ count, subject }) => [
     "warning",

@@ -23,6 +23,7 @@ import type { ReplicationParticipant } from "./owner/participant.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { ignoreRefusal, type Peer } from "./ports.ts";
+import type { StoreAcceptance } from "./store/acceptance.ts";
 import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
 import { StoreError } from "./store/watched-store.ts";
@@ -36,6 +37,7 @@ export interface CheckInParts extends DeletionParts, OwnerContext {
   readonly owned: ReplicationParticipant;
   /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
   readonly loss: () => string | undefined;
+  readonly acceptance: StoreAcceptance;
   readonly refreshKeyspaces: () => void;
 }
 
@@ -79,7 +81,7 @@ export class CheckIns {
 
   /** Resolves when the shard knows that this process has a mover. Throws a CoordinationError. */
   async announce(): Promise<void> {
-    if (!this.isAnnounced) await this.#call([]);
+    if (!this.isAnnounced) await this.call();
   }
 
   /** Runs until the node stops. */
@@ -88,7 +90,7 @@ export class CheckIns {
     const retry = new Retry(DELAYS.directory, { timers }, stopped, this.#waker);
     while (!stopped.aborted) {
       const reported = [...this.#deleted];
-      const answer = await this.#call(reported).catch(ignoreRefusal);
+      const answer = await this.call(reported).catch(ignoreRefusal);
       if (answer !== undefined) {
         for (const one of this.#deleted.splice(0, reported.length))
           this.#deleting.delete(nameOf(one));
@@ -99,8 +101,10 @@ export class CheckIns {
     }
   }
 
-  async #call(deleted: readonly DeletionRef[]): Promise<CheckInAnswer> {
+  /** One check-in, whose orders are left to `run`. Throws a CoordinationError. */
+  async call(deleted: readonly DeletionRef[] = []): Promise<CheckInAnswer> {
     const {
+      acceptance,
       client,
       endpoint,
       links,
@@ -111,11 +115,13 @@ export class CheckIns {
     } = this.#with;
     const group = this.#group;
     const reached = links.probe(this.#probes);
-    const trouble = this.#with.storeError() ?? this.#with.loss() ?? links.slowness.why;
+    const trouble =
+      acceptance.foreignError ?? this.#with.storeError() ?? this.#with.loss() ?? links.slowness.why;
     const storeError = trouble?.slice(0, WHY_CHARS_MAX);
     const health = {
       protocol: COPIES_PROTOCOL,
       storeError,
+      unacceptedStoreId: acceptance.unacceptedStoreId,
       unreachable: links.unreachable(),
       reached,
     };
@@ -135,11 +141,14 @@ export class CheckIns {
     this.#last = answer;
     this.#probes = answer.probes ?? [];
     if (links.probe(this.#probes).join() !== reached.join()) this.wake();
+    if (answer.isStoreAccepted === true) await acceptance.accept();
     return answer;
   }
 
   async #delete(deletion: Deletion): Promise<void> {
     const { deletionId, rangeId } = deletion;
+    // The data is in the node's own store, so the order has to wait for that.
+    if (this.#with.acceptance.foreignError !== undefined) return;
     if (this.#deleting.has(nameOf(deletion))) return;
     this.#deleting.add(nameOf(deletion));
     const isDone = await deleteData(this.#with, deletion).catch((error: unknown) =>

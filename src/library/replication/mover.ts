@@ -39,7 +39,7 @@ import { Receiver } from "./replica/receiver.ts";
 import { serveFrame, type Serving } from "./serving.ts";
 import { RangeSizes } from "./sizes.ts";
 import { Delays } from "./slow/delays.ts";
-import { swappedWarning } from "./store/emptied.ts";
+import { StoreAcceptance } from "./store/acceptance.ts";
 import { probeRegularly } from "./store/health.ts";
 import type { OpenStore } from "./store/open-store.ts";
 import { Trails } from "./store/trail.ts";
@@ -110,6 +110,11 @@ export class Mover implements RangeCopies {
     this.owned = owned;
     this.#sizes = measures && new RangeSizes(measures, { ...parts, owned, store: ownStore });
     this.#parts = parts;
+    const acceptance = new StoreAcceptance({
+      ...context,
+      checkIn: (group) => this.#checkInsOf(group).call(),
+      onAccepted: () => this.#tellShards(),
+    });
     this.#context = {
       ...context,
       pace,
@@ -119,6 +124,7 @@ export class Mover implements RangeCopies {
       minInSync: (keyspace) => keyspaces.get(keyspace)?.minInSync ?? 1,
       storeError: () => this.#storeError,
       loss: () => this.#damage.loss,
+      acceptance,
       owned,
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
@@ -133,7 +139,7 @@ export class Mover implements RangeCopies {
     this.#owners = new Owners(context);
     /** The keyspaces of received copies, whose records a read from such a copy needs. */
     const received = new Map<string, true>();
-    this.#receiver = new Receiver(context, (range, epoch) => {
+    this.#receiver = new Receiver(this.#context, (range, epoch) => {
       owned.endBefore(range, epoch);
       if (received.has(range.namespace)) return;
       keyspaces.refresh();
@@ -147,10 +153,11 @@ export class Mover implements RangeCopies {
 
   /** Runs until the node stops. */
   start(groups: readonly GroupId[]): void {
-    const { isSwapped, probes, seat, stopped, timers, warn } = this.#parts;
+    const { probes, stopped, timers, warn } = this.#parts;
     // The application adds its listener when `join` has resolved.
     void sleep(timers, 0, stopped).then(() => {
-      if (isSwapped) warn(swappedWarning(seat.nodeId));
+      const { warning } = this.#context.acceptance;
+      if (warning !== undefined) warn(new Error(warning));
       this.#damage.warn();
     });
     for (const group of groups) this.#checkInsOf(group);
@@ -182,6 +189,15 @@ export class Mover implements RangeCopies {
       ({ descriptor }) => (keyspaces.get(descriptor.keyspace)?.replicas ?? 1) > 1,
     );
     if (hasReplicas) await this.announce(group);
+  }
+
+  objectTo(
+    group: GroupId,
+    records: readonly RangeRecord[],
+  ): Promise<ReadonlyMap<string, string>> | undefined {
+    const { acceptance } = this.#context;
+    if (acceptance.isOwn || records.length === 0) return undefined;
+    return acceptance.objectToGrants(group, records);
   }
 
   sayLeaving(): Promise<void> {

@@ -22,6 +22,7 @@ interface Directory {
   startCount: number;
   isOpen: boolean;
   storeSerial?: number;
+  storeIds?: NodeData["storeIds"];
 }
 
 export class MemoryNodeData {
@@ -73,7 +74,9 @@ export class MemoryNodeData {
         },
       },
       storeSerial: directory.storeSerial,
-      noteStore: async (serial) => void (directory.storeSerial = serial),
+      storeIds: directory.storeIds,
+      noteStore: async (storeSerial, storeIds) =>
+        void Object.assign(directory, { storeSerial, storeIds }),
       voidProof: async () => void directory.startCount++,
       close: async () => void (directory.isOpen = false),
     };

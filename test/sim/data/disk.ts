@@ -57,6 +57,8 @@ export class Disk {
   boots = 0;
   /** Ranges whose deletion a rollback has undone. The cluster cannot know that they are back. */
   readonly revived: DataRange[] = [];
+  /** What the data directory records of the store. */
+  noted: Pick<NodeData, "storeIds" | "storeSerial"> = {};
   readonly #drops: { readonly atMs: number; readonly range: DataRange }[] = [];
   readonly #id: string;
   readonly #world: Surroundings;
@@ -81,6 +83,7 @@ export class Disk {
     this.store = newStore(this.#options);
     this.#epochs = new EpochMap();
     this.#startCount = 0;
+    this.noted = {};
     for (const { redo } of this.#journal) redo();
   }
 
@@ -101,6 +104,9 @@ export class Disk {
       highWater: (keyspace, span) => this.#epochs.highWater(keyspace, span),
       lowWater: (keyspace, span) => this.#epochs.lowWater(keyspace, span),
       marks: () => this.#epochs.marks(),
+      ...this.noted,
+      noteStore: async (storeSerial, storeIds) =>
+        this.#edit("directory", () => (this.noted = { storeSerial, storeIds })),
       voidProof: async () => countStart(),
       close: async () => {},
     };

@@ -100,6 +100,10 @@ export function checkSamples({ group, header, name, span }: Words) {
   return {
     startCheck: { ...check, request: fc.record({ group, data: flag }) },
     getCheck: check,
+    acceptStore: {
+      request: fc.record({ group, nodeId: name, dryRun: flag }),
+      answer: fc.record({ header, storeId: orNone(name) }),
+    },
     canStop: {
       request: fc.record({ nodeIds: some(name) }),
       answer: fc.record({ header, obstacles: some(obstacle) }),
@@ -140,6 +144,8 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
     probes: orNone(some(mover)),
     checksData: flag,
     knowsSlowNodes: flag,
+    knowsStores: flag,
+    isStoreAccepted: flag,
   };
   const where = { span, namespace: orNone(line), isPurge: flag, keeper: orNone(mover) };
   const deletions = some(fc.record({ ...order, keyspace: name, ...where, retiredEpoch: epoch }));
@@ -153,6 +159,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         deleted: some(fc.record(order)),
         ...status,
         emptyRangeIds: nodeIds,
+        unacceptedStoreId: orNone(name),
       }),
       answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),
     },

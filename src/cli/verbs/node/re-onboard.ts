@@ -1,11 +1,14 @@
 // `cadastre node re-onboard`: a storage node that does not have the data of ranges that were served
 // before begins anew with them. What it does not have is lost, so this is an operator's word only.
+// The same word accepts a store that has replaced the node's own (law 46).
 import type { Command } from "commander";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
+import { CoordinationError } from "../../../library/client/errors.ts";
 import type { NodeRecord, RangeRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
+import { listShardGroups } from "../directory/keyspaces.ts";
 import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
@@ -26,8 +29,8 @@ export function registerReOnboard(node: Command, context: CliContext, world: Ver
   const reOnboard = node
     .command("re-onboard")
     .description(
-      "Let a storage node serve ranges whose data it does not have. That data is lost unless " +
-        "another node has a copy.",
+      "Let a storage node serve ranges whose data it does not have, and accept its store if that " +
+        "was replaced. The missing data is lost unless another node has a copy.",
     )
     .argument("<id>", "node id", parseName)
     .option(
@@ -58,6 +61,15 @@ async function reOnboardNode(
     const node = nodeNamed(listed.nodes, nodeId);
     const ranges = await rangesOf(client, { node, listed }, options, call);
     const count = countText(ranges.length, "range");
+    const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call);
+    if (hasNewStore && options.yes !== true) {
+      const lost = ranges.length > 0 ? `, and start over with ${count}` : "";
+      throw new CliError({
+        message: `${nodeId} would keep the store that has replaced its own${lost}`,
+        remedy: "mount its volume and restart it, or add --yes if the old store is gone for good",
+        exit: EXIT.conflict,
+      });
+    }
     if (ranges.length > 0 && options.yes !== true) {
       throw new CliError({
         message: `${nodeId} would start over with ${count}, without their earlier data`,
@@ -78,16 +90,42 @@ async function reOnboardNode(
         onProgress: () => {},
       },
     );
+    // A grant accepts the store by itself.
+    const storeAccepted =
+      hasNewStore &&
+      (ranges.length > 0
+        ? report.done.length > 0
+        : await acceptStore(client, { nodeId }, listed, call));
+    const where = storeAccepted ? ", and its new store is accepted" : "";
     const rangeIds = report.done.map(({ outcome }) => outcome.rangeId);
     context.print({
-      json: () => ({ nodeId, rangeIds }),
-      text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}.`,
+      json: () => ({ nodeId, rangeIds, ...(storeAccepted && { storeAccepted }) }),
+      text: () => `${nodeId} starts over with ${countText(rangeIds.length, "range")}${where}.`,
     });
     context.setExitCode(exitOfReport(report));
     if (options.range === undefined) notePartial(context, listed);
     const error = incompleteError(report);
     if (error !== undefined) throw error;
   });
+}
+
+/** Whether the node has a store to accept. It reports that to every shard, so one is enough. */
+async function acceptStore(
+  client: Client,
+  request: { readonly nodeId: string; readonly dryRun?: boolean },
+  { unavailableGroups = [] }: AllNodes,
+  call: CallOptions,
+): Promise<boolean> {
+  const groups = await listShardGroups(client, call);
+  const group = groups.find((one) => !unavailableGroups.includes(one));
+  if (group === undefined) return false;
+  try {
+    return (await client.moves.acceptStore({ ...request, group }, call)).storeId !== undefined;
+  } catch (error) {
+    // Servers before 0.5.0 lack the call.
+    if (error instanceof CoordinationError && error.reason === "INVALID") return false;
+    throw error;
+  }
 }
 
 async function rangesOf(

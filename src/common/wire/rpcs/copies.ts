@@ -106,6 +106,8 @@ export interface CheckInRequest {
   readonly reached?: readonly string[] | undefined;
   /** Its ranges that were never written and lack copies. */
   readonly emptyRangeIds?: readonly string[] | undefined;
+  /** Set while the node runs on another store than its own. */
+  readonly unacceptedStoreId?: string | undefined;
 }
 
 export interface CheckInAnswer {
@@ -123,6 +125,10 @@ export interface CheckInAnswer {
   readonly checksData?: boolean | undefined;
   /** The planner tells a slow node from one whose store fails. */
   readonly knowsSlowNodes?: boolean | undefined;
+  /** The shard has recorded the `unacceptedStoreId` of this call. */
+  readonly knowsStores?: boolean | undefined;
+  /** An operator has accepted that store. */
+  readonly isStoreAccepted?: boolean | undefined;
 }
 
 /** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
@@ -147,6 +153,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     unreachable: optional(list(name, { max: PROBES_MAX })),
     reached: optional(list(name, { max: PROBES_MAX })),
     emptyRangeIds: optional(list(name, { max: ITEMS_MAX })),
+    unacceptedStoreId: optional(name),
   }),
   answer: message({
     header,
@@ -168,6 +175,8 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     probes: optional(list(moverAddress)),
     checksData: flag,
     knowsSlowNodes: flag,
+    knowsStores: flag,
+    isStoreAccepted: flag,
   }),
 });
 

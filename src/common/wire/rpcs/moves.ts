@@ -315,3 +315,34 @@ export const getCheck: Rpc<"moves", CheckRequest, CheckAnswer, Loose<CheckReques
     complete: inDefaultShard,
   },
 );
+
+export interface AcceptStoreRequest {
+  readonly group: GroupId;
+  readonly nodeId: string;
+  readonly dryRun?: boolean | undefined;
+}
+
+export interface AcceptStoreAnswer {
+  readonly header: Header;
+  /** undefined: the node is down, or reports no unaccepted store. */
+  readonly storeId: string | undefined;
+}
+
+/**
+ * Lets a running node put sole copies into the store that has replaced its own. It needs no
+ * cluster version, because there is no such store on record before 6. Older servers answer INVALID.
+ */
+export const acceptStore: Rpc<
+  "moves",
+  AcceptStoreRequest,
+  AcceptStoreAnswer,
+  Loose<AcceptStoreRequest, "group">
+> = unary("moves", "AcceptStore", {
+  group: IN_GROUP.group,
+  role: "operator",
+  retry: "idempotent",
+  onSplit: "byCaller",
+  request: message({ group: uint32(), nodeId: name, dryRun: flag }),
+  answer: message({ header, storeId: optional(name) }),
+  complete: inDefaultShard,
+});

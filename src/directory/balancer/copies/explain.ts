@@ -105,6 +105,7 @@ function faultText({ cluster }: CopiesView, { view }: CopiedKeyspace, nodeId: st
   if (node?.health !== "up") return `${nodeId} ${OBSTACLES[node?.health ?? "down"]}`;
   if (isMerelySlow(node)) return `${nodeId} is avoided, because ${node.storeError}`;
   if (node.storeError !== undefined) return `the store of ${nodeId} fails (${node.storeError})`;
+  if (obstacleOf(node, view) === "newStore") return `${nodeId} ${OBSTACLES.newStore}`;
   if (node.isLeaving === true) return `${nodeId} is shutting down`;
   if (node.hasMover !== true) return `${nodeId} has no mover`;
   return `${nodeId} ${isTooOld(node, view) ? OBSTACLES.tooOld : "does not answer the owner"}`;
@@ -154,7 +155,7 @@ function blockedText(
   const where = zones.length === 0 ? "" : ` in a zone other than ${zones.join(", ")}`;
   const unfit = [...copies.cluster.nodes.values()].find((node) => {
     const obstacle = obstacleOf(node, keyspace.view);
-    const isUnfit = obstacle === "storeFails" || obstacle === "tooOld";
+    const isUnfit = obstacle === "storeFails" || obstacle === "newStore" || obstacle === "tooOld";
     return isUnfit && mayReceive(copies, range, node, fromNodeId);
   });
   const note = unfit === undefined ? "" : `, as ${faultText(copies, keyspace, unfit.nodeId)}`;

@@ -86,6 +86,8 @@ function leastUseful(
 ): string | undefined {
   const owner = nodes.get(record.owner?.nodeId ?? "");
   if (owner === undefined || !isSound(owner) || !isAtRest(shard, record)) return undefined;
+  // The owner keeps its copy, which must not become the sole one on a store that is not accepted.
+  if (owner.hasNewStore === true && record.replicas.length === 2) return undefined;
   if (observations.ageMs(record.epoch as number as Revision, nowMs) < OWNED_MS_MIN)
     return undefined;
   const rules = { name: terms.name, policy: keyspaceProfile(root, terms.keyspaceId).policy };

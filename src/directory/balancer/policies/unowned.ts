@@ -4,7 +4,7 @@
 
 import type { Draft } from "../draft.ts";
 import { fittest } from "../readiness/rules.ts";
-import { bestTargets, eligibleNodes, suitsAnyNode } from "../rules.ts";
+import { bestTargets, eligibleNodes, forNewRanges, suitsAnyNode } from "../rules.ts";
 import { Shares } from "../shares.ts";
 import type { Grant } from "../step.ts";
 import { hasLargeOutage, type Takers, TAKERS_MAX } from "../takers.ts";
@@ -32,7 +32,7 @@ export function placeUnowned(draft: Draft): void {
 /** With `takers`, the grants are paced. */
 function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined): void {
   const { budget, owners } = draft;
-  const eligible = eligibleNodes(draft.cluster, keyspace);
+  const eligible = eligibleNodes(draft.cluster, forNewRanges(keyspace));
   if (eligible.length === 0 && !keyspace.hasLocalData) return;
   // Reading the ranges takes long, and too few could be granted.
   if (takers?.hasPlanned === false && takers.room < NEIGHBOURS) return draft.awaitNodes(keyspace);

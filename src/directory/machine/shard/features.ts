@@ -17,6 +17,7 @@ import { IMPORTS } from "./keyspaces/imports.ts";
 import { KEYSPACES } from "./keyspaces/keyspaces.ts";
 import { LEASES } from "./leases/due.ts";
 import { MOVES } from "./moves/feature.ts";
+import { NEW_STORES } from "./moves/new-stores.ts";
 import { SURPLUS } from "./moves/surplus.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
 import { RESTORE } from "./restore/reports.ts";
@@ -53,6 +54,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   digestMark: digestMark(80),
   moves: MOVES,
   surplus: SURPLUS,
+  newStores: NEW_STORES,
   split: SPLIT,
 };
 

@@ -42,6 +42,7 @@ import { checkIn } from "./moves/check-in.ts";
 import * as copies from "./moves/copies.ts";
 import * as moves from "./moves/moves.ts";
 import * as checks from "./moves/checks.ts";
+import { acceptStore } from "./moves/stores.ts";
 import { listEvents } from "./history/recent.ts";
 import { getVerdict } from "./problems/verdict.ts";
 
@@ -77,6 +78,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   checkIn,
   ...copies,
   ...checks,
+  acceptStore,
   listEvents,
   getVerdict,
   reportUnreachable,

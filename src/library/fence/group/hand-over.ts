@@ -51,6 +51,14 @@ export interface RangeCopies {
   announce(group: GroupId): Promise<void>;
   /** Is awaited before any ranges are accepted. It may reject with a CoordinationError. */
   prepare?(group: GroupId, records: readonly RangeRecord[]): Promise<void>;
+  /**
+   * Is asked before the epochs of grants are stored. It resolves to the reasons for giving some of
+   * them up as untrusted, by range id, or rejects with a CoordinationError. undefined: there is none.
+   */
+  objectTo?(
+    group: GroupId,
+    records: readonly RangeRecord[],
+  ): Promise<ReadonlyMap<string, string>> | undefined;
   /** Takes the place of the epoch memory's `lowWater` when a grant is judged. */
   provenEpoch?(record: RangeRecord): Epoch;
   /** An owned range has a newer descriptor under the same epoch. It must not call the seat. */

@@ -52,7 +52,14 @@ export class TakeOver {
       const foreign = this.#foreignAmong(queued);
       const fresh = foreign.length === 0 ? queued : await this.#dropMarks(foreign, queued);
       if (fresh === undefined) return "failed";
-      const trusted = this.#judgeMemory(fresh);
+      const proven = this.#judge(fresh, (hold) => this.#flawOf(hold));
+      const { copies, group } = this.#with;
+      const objections = copies?.objectTo?.(
+        group,
+        proven.flatMap((hold) => (hold.isKept ? [] : hold.record)),
+      );
+      const trusted = objections ? await this.#heed(objections, proven) : proven;
+      if (trusted === undefined) return "failed";
       const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
       if (queued.length + untrusted.length === 0) return "idle";
       // A full batch is part of a large grant, whose pace the renewals after each Accept set.
@@ -90,11 +97,25 @@ export class TakeOver {
     return queued.filter(({ keyspace }) => checked.has(keyspace));
   }
 
+  /** Returns those that still wait and meet no objection. undefined: try again after a while. */
+  async #heed(
+    objections: Promise<ReadonlyMap<string, string>>,
+    holds: readonly Hold[],
+  ): Promise<readonly Hold[] | undefined> {
+    const { emit, group, stopped } = this.#with;
+    const reasons = await objections.catch(asCoordinationError);
+    if (stopped.aborted) return undefined;
+    if (reasons instanceof CoordinationError)
+      return void emit(refusedEvent("accept", reasons, group));
+    const same = holds.filter((hold) => this.#keeper.hold(hold.rangeId)?.number === hold.number);
+    return this.#judge(same, ({ rangeId }) => reasons.get(rangeId));
+  }
+
   /** Answers those that may be taken over. */
-  #judgeMemory(holds: readonly Hold[]): readonly Hold[] {
+  #judge(holds: readonly Hold[], flawOf: (hold: Hold) => string | undefined): readonly Hold[] {
     const untrusted: Hold[] = [];
     const trusted = holds.filter((hold) => {
-      const flaw = this.#flawOf(hold);
+      const flaw = flawOf(hold);
       if (flaw === undefined) return true;
       untrusted.push(hold);
       this.#refused(hold.rangeId, "UNTRUSTED", flaw);

@@ -32,7 +32,15 @@ import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
 import type { ProcessStart } from "../process/process-start.ts";
 import { readBootId } from "../process/start-facts.ts";
-import { FORMAT, type Meta, metaToText, sealed, textToMeta, unsealed } from "./node-records.ts";
+import {
+  FORMAT,
+  type Meta,
+  metaToText,
+  sealed,
+  type StoreIds,
+  textToMeta,
+  unsealed,
+} from "./node-records.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
@@ -62,8 +70,10 @@ export interface NodeData extends EpochMemory {
   voidProof(): Promise<void>;
   /** The serial of the store that the node's mover last used, as of this opening. 0: none. */
   readonly storeSerial?: number | undefined;
-  /** Durably records that serial. */
-  noteStore?(serial: number): Promise<void>;
+  /** The ids of the node's own store and of the one that it last used, as of this opening. */
+  readonly storeIds?: StoreIds | undefined;
+  /** Durably records that serial and those ids. */
+  noteStore?(serial: number, ids?: StoreIds): Promise<void>;
   /**
    * Waits for pending writes and releases the lock. Call it only after the last seat on this data
    * has closed: the next process takes the lock as proof that this one has stopped serving.
@@ -148,6 +158,7 @@ class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
   readonly storeSerial: number;
+  readonly storeIds: StoreIds | undefined;
   readonly origins: EpochMemory["origins"] = {
     note: (keyspaces, clusterId) =>
       this.#inTurn(async () => {
@@ -182,9 +193,10 @@ class LevelNodeData implements NodeData {
       readonly epochs: EpochMap;
     },
   ) {
-    const { dataUuid, origins, storeSerial } = opened;
-    this.#meta = { dataUuid, origins, storeSerial };
+    const { dataUuid, origins, storeIds, storeSerial } = opened;
+    this.#meta = { dataUuid, origins, storeIds, storeSerial };
     this.storeSerial = opened.storeSerial;
+    this.storeIds = storeIds;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;
     this.dataUuid = opened.dataUuid;
@@ -202,8 +214,8 @@ class LevelNodeData implements NodeData {
     return this.#inTurn(() => putStartCount(this.#store, startCount + 1));
   }
 
-  noteStore(storeSerial: number): Promise<void> {
-    return this.#inTurn(() => this.#putMeta({ storeSerial }));
+  noteStore(storeSerial: number, storeIds?: StoreIds): Promise<void> {
+    return this.#inTurn(() => this.#putMeta({ storeSerial, storeIds }));
   }
 
   highWater(keyspace: string, span: Span): Epoch {

@@ -9,15 +9,22 @@ import type { Origins } from "../epochs/epoch-origins.ts";
 export const FORMAT = 1;
 const SCRATCH = Buffer.alloc(4 * 1024);
 
+/** The ids of a node's stores. They differ while it runs on one that is not accepted. */
+export interface StoreIds {
+  readonly accepted: string;
+  readonly last: string;
+}
+
 export interface Meta {
   readonly dataUuid: string;
   readonly storeSerial: number;
+  readonly storeIds?: StoreIds | undefined;
   readonly origins: Origins;
 }
 
-export function metaToText({ dataUuid, origins, storeSerial }: Meta): string {
+export function metaToText({ dataUuid, origins, storeIds, storeSerial }: Meta): string {
   const more = origins.size > 0 && { origins: Object.fromEntries(origins) };
-  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, ...more });
+  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, storeIds, ...more });
 }
 
 export function textToMeta(text: string): Meta | undefined {
@@ -26,9 +33,10 @@ export function textToMeta(text: string): Meta | undefined {
   if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
   const { dataUuid } = meta;
   const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
+  const storeIds = "storeIds" in meta ? (meta.storeIds as StoreIds) : undefined;
   const stored = "origins" in meta ? (meta.origins as Record<string, readonly string[]>) : {};
   const origins = new Map(Object.entries(stored));
-  return typeof dataUuid === "string" ? { dataUuid, storeSerial, origins } : undefined;
+  return typeof dataUuid === "string" ? { dataUuid, storeSerial, storeIds, origins } : undefined;
 }
 
 /** The value with a checksum over key and value in front. */

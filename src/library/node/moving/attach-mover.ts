@@ -3,7 +3,7 @@
  * the node registers, and the mover itself needs the seat, so this happens in two steps.
  */
 
-import type { EpochMemory } from "../../fence/epochs/epochs.ts";
+import type { NodeData } from "../../fence/stores/node-data.ts";
 import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
 import { DRAIN_MS, type Seat } from "../../fence/seat.ts";
@@ -14,7 +14,6 @@ import { defined } from "../../../common/base/assert.ts";
 import { limited } from "../../client/wait.ts";
 import { REPLY, toFrame } from "../../replication/messages.ts";
 import { Mover } from "../../replication/mover.ts";
-import type { StoreWitness } from "../../replication/store/emptied.ts";
 import { openStore } from "../../replication/store/open-store.ts";
 import { provenEpoch, withCopies } from "../../replication/store/vouching.ts";
 import { TlsError } from "../../../common/tls/read-text.ts";
@@ -46,7 +45,7 @@ export interface MoverAttachment {
 
 interface Parts {
   readonly host: Host;
-  readonly data: EpochMemory & StoreWitness;
+  readonly data: NodeData;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
   readonly measures: OwnMeasures | undefined;
@@ -62,7 +61,8 @@ export async function attachMover(
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const opened = await openStore(store, options.epochs ?? data, id, clock, host.moverLimits, data);
+  const user = { nodeId: id, data, epochs: options.epochs ?? data };
+  const opened = await openStore(store, user, clock, host.moverLimits);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];
@@ -80,6 +80,7 @@ export async function attachMover(
       copies: {
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
         prepare: async (group, records) => mover?.prepare(group, records),
+        objectTo: (group, records) => mover?.objectTo(group, records),
         provenEpoch: (record) => provenEpoch(opened, record),
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {

@@ -5,13 +5,7 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../../common/base/brands.ts";
-import {
-  type Span,
-  spanContains,
-  spanCovers,
-  spansEqual,
-  spansOverlap,
-} from "../../../common/base/span.ts";
+import { type Span, spanCovers, spansEqual, spansOverlap } from "../../../common/base/span.ts";
 import type { Descriptor } from "../../../common/wire/api.ts";
 import {
   asBypassed,
@@ -32,15 +26,9 @@ import {
   type Reset,
 } from "../messages.ts";
 import { messageOf, type MoverContext } from "../ports.ts";
-import {
-  type Change,
-  isRangeMover,
-  isVoid,
-  type KeyRange,
-  namespaceOf,
-  type RangeMover,
-} from "../range-mover.ts";
+import { isRangeMover, type KeyRange, namespaceOf, type RangeMover } from "../range-mover.ts";
 import { SpanIndex } from "../holdings/span-index.ts";
+import type { StoreAcceptance } from "../store/acceptance.ts";
 import { giveUpIfDamaged } from "../store/damage.ts";
 import { keepIfPassedOver } from "../store/kept-copies.ts";
 import { isEmpty } from "../store/reading.ts";
@@ -48,6 +36,7 @@ import { ignoresVoids, StagedPatch } from "../store/staged-patch.ts";
 import { touchedBy } from "../store/trail.ts";
 import { type Fork, isSameState } from "../holdings/version.ts";
 import { answer, type QuestionedCopy } from "./answers.ts";
+import { checkInside, withAgedVoid } from "./batches.ts";
 import type { Freshness } from "./owners.ts";
 import { dropPatch, finishPatch } from "./staging.ts";
 
@@ -70,8 +59,10 @@ export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
   stagedSequence?: number;
 }
 
+type ReceiverParts = MoverContext & { readonly acceptance: StoreAcceptance };
+
 export class Receiver {
-  readonly #with: MoverContext;
+  readonly #with: ReceiverParts;
   readonly #onSuperseded: (range: HeldRange, epoch: number) => void;
   readonly #sessions = new Map<string, Inbound>();
   readonly #byKey = new SpanIndex<Inbound>();
@@ -81,7 +72,7 @@ export class Receiver {
   #readAtMs = -Infinity;
 
   /** `onSuperseded`: the directory says that another node owns the range under this epoch. */
-  constructor(context: MoverContext, onSuperseded: (range: HeldRange, epoch: number) => void) {
+  constructor(context: ReceiverParts, onSuperseded: (range: HeldRange, epoch: number) => void) {
     this.#with = context;
     this.#onSuperseded = onSuperseded;
   }
@@ -183,6 +174,8 @@ export class Receiver {
       { deadlineMs: copyTimeoutMs, signal: stopped },
     );
     const { descriptor, epochFloor } = record;
+    const { acceptance } = this.#with;
+    if (!acceptance.isOwn) await acceptance.checkCopy(record, this.#isMember(descriptor));
     const { epoch, keyspace } = descriptor;
     const namespace = namespaceOf({ keyspace, epochFloor });
     // After a split, an owner may finish its writes under the bounds that this copy has from it.
@@ -374,22 +367,6 @@ export class Receiver {
     await holdings.write(holdingOf(session, span, hasReached ? "copy" : "partial"));
     return hasReached;
   }
-}
-
-function checkInside(session: Inbound, { changes, span }: Batch): void {
-  const isInside = changes.every(({ entries, namespace, receipt }) => {
-    const keyed = receipt === undefined ? entries : [...entries, receipt];
-    return namespace === session.namespace && keyed.every(({ key }) => spanContains(span, key));
-  });
-  if (!isInside || !spanCovers(session.span, span)) {
-    throw new Error("the owner's store sent a key from outside the range");
-  }
-}
-
-/** A patch may void much of a receipt table. With an age, those voids do not flood the log. */
-function withAgedVoid(change: Change): Change {
-  const { receipt } = change;
-  return receipt && isVoid(receipt) ? { ...change, receipt: { ...receipt, ageMs: 0 } } : change;
 }
 
 function holdingOf(session: Inbound, span: Span, role: Holding["role"]): Holding {

@@ -263,6 +263,8 @@ export class LeaseModel {
       case "paceGrants":
       case "barInheritance":
       case "noteEmpty":
+      case "noteStore":
+      case "acceptStore":
       case "copyEmpty":
       case "recordFindings":
       case "dropCopies":

@@ -140,6 +140,7 @@ const ROWS: readonly Row[] = [
   ],
   ["startCheck", { group }],
   ["getCheck", { group }],
+  ["acceptStore", { group, nodeId: "a" }],
   ["reportHoldings", own({ checkId: 1, holdings: [] })],
   ["startMove", ({ left }) => ({ group, ...expected(left), toNodeId: "a" })],
   ["getMove", { group, moveId: 1 }, NOT_FOUND],

@@ -14,6 +14,7 @@ import { epochCodec, type RangeEpoch, type UntrustedMark } from "../types.ts";
 import { type GrantItem, grantItemsCodec, grantRanges } from "./grants.ts";
 import { releaseRanges, reportOf } from "./owner-reports.ts";
 import { afterUntrusted } from "../moves/hooks.ts";
+import { acceptStoreOf } from "../moves/new-stores.ts";
 
 declare module "../commands.ts" {
   interface ShardFeatures {
@@ -90,6 +91,7 @@ function reOnboard(state: ShardState, scope: EntryScope, { items }: ReOnboard): 
     }
     return result;
   }
+  for (const { nodeId } of items) acceptStoreOf(state, nodeId);
   const changes = new ChangesByKeyspace();
   const outcomes = result.outcomes.map((outcome) => {
     const slot = state.rangesById.get(outcome.range.rangeId);

@@ -114,6 +114,7 @@ export function afterNodeRemoval(state: ShardState, scope: EntryScope, nodeId: s
   for (const table of [checks, dataChecks, deletions, movers, purges, stepDowns])
     table.delete(nodeId);
   state.moves.emptyRanges.delete(nodeId);
+  state.moves.newStores.delete(nodeId);
 }
 
 /**
@@ -164,6 +165,7 @@ export function afterRestore(state: ShardState): void {
     table.clear();
   const { dataChecks, emptyMoves, emptyRanges, marks, stepDowns } = state.moves;
   for (const table of [dataChecks, emptyMoves, emptyRanges, stepDowns, ...marks]) table.clear();
+  state.moves.newStores.clear();
   for (const { ranges } of state.keyspaces.values()) {
     for (const slot of ranges.values()) {
       const { record } = slot;

@@ -30,6 +30,9 @@ export class MoveTables {
   readonly emptyMoves: OrderedMap<string, Revision> = stringMap();
   /** By node id: the ranges that it last reported as empty. It may no longer own them. */
   readonly emptyRanges: OrderedMap<string, readonly string[]> = stringMap();
+  /** By node id: the store that it last reported in place of its own. */
+  readonly newStores: OrderedMap<string, Readonly<{ storeId: string; isAccepted: boolean }>> =
+    stringMap();
   /** By move id: the latest few. */
   readonly finished: OrderedMap<Revision, MoveRecord> = numberMap();
   /** By node id. Kept until the node is removed, because its zone still counts while it is down. */

@@ -5,11 +5,16 @@
 import type { ViewSource } from "../../../balancer/view.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bytesEqual } from "../../../../common/base/bytes.ts";
-import { COPIES_PROTOCOL, GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_PROTOCOL,
+  GROWTH_VERSION,
+  NODE_NAMES_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { encode } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { NoteStore } from "../../../machine/shard/moves/new-stores.ts";
 import { type MoverStatus, moverStatusCodec } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -27,10 +32,17 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
-  const note = emptyNoteOf(read.value, request);
-  const noted = note && (await ask(groups, group, "done", { command: note }, context));
-  if (noted?.ok === false) return noted;
-  const { shard } = note === undefined ? read.value : sourceOf(groups, group);
+  const store = storeNewsOf(read.value, request);
+  // The store comes first, so that the planner never sees the mover without it.
+  const notes = [
+    storeNoteOf(read.value, request) ?? [],
+    emptyNoteOf(read.value, request) ?? [],
+  ].flat();
+  for (const note of notes) {
+    const noted = await ask(groups, group, "done", { command: note }, context);
+    if (!noted.ok) return noted;
+  }
+  const { shard } = notes.length === 0 ? read.value : sourceOf(groups, group);
   const status = hasCopiesVersion(read.value) ? statusOf(request) : undefined;
   const deleted = [...request.deleted, ...handedOnDeletions(shard, nodeId)];
   const known = liveMover(shard, nodeId);
@@ -39,7 +51,7 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
     known.address === address &&
     known.zone === groups.rootState.nodes.get(nodeId)?.zone;
   if (isKnown && deleted.length === 0 && sameStatus(known, status ?? known)) {
-    return ok({ header: headerOf(groups, group), ...ordersOf(shard, request, status) });
+    return ok({ header: headerOf(groups, group), ...ordersOf(shard, request, status), ...store });
   }
   const unread = isKnown ? undefined : await readBarrier(groups.root, context);
   if (unread !== undefined) return failed(unread);
@@ -49,8 +61,31 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const answered = await ask(groups, group, "done", { command }, context);
   if (!answered.ok) return answered;
   const orders = ordersOf(sourceOf(groups, group).shard, request, status);
-  return ok({ header: answered.value.header, ...orders });
+  return ok({ header: answered.value.header, ...orders, ...store });
 };
+
+function knowsStores({ root, shard }: ViewSource): boolean {
+  return Math.max(root.version, shard.version) >= NODE_NAMES_VERSION;
+}
+
+/** undefined: the shard knows the node's store already, or cannot record it yet. */
+function storeNoteOf(
+  source: ViewSource,
+  { owner, unacceptedStoreId: storeId }: api.CheckInRequest,
+): NoteStore | undefined {
+  const isSame = source.shard.moves.newStores.get(owner.nodeId)?.storeId === storeId;
+  return isSame || !knowsStores(source) ? undefined : { kind: "noteStore", ...owner, storeId };
+}
+
+function storeNewsOf(
+  source: ViewSource,
+  { owner, unacceptedStoreId }: api.CheckInRequest,
+): Pick<api.CheckInAnswer, "isStoreAccepted" | "knowsStores"> {
+  if (unacceptedStoreId === undefined || !knowsStores(source)) return {};
+  const known = source.shard.moves.newStores.get(owner.nodeId);
+  const isAccepted = known?.storeId === unacceptedStoreId && known.isAccepted;
+  return { knowsStores: true, isStoreAccepted: isAccepted || undefined };
+}
 
 /** undefined: the shard has this list already, or cannot store it yet. */
 function emptyNoteOf(

@@ -7,12 +7,13 @@ import { secondsText } from "../../../balancer/copies/explain.ts";
 import { nodeTroubles } from "../../../balancer/readiness/troubles.ts";
 import type { ClusterView } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
-import { LOST_DATA } from "../../../../common/base/cluster-version.ts";
+import { FOREIGN_STORE, LOST_DATA } from "../../../../common/base/cluster-version.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
 import type { NodeHealth } from "../../../../common/wire/api.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
+import { OWN_STORE_REMEDY } from "../moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
 
 const KEEP_THE_DISK = 'keep its disk, and follow "Damaged stores" in docs/reference/replication.md';
@@ -46,6 +47,7 @@ export function nodeFindings(
   const renewingIds = new Set<string>();
   const reports = standingReports(shard, source.nowMs);
   for (const {
+    hasNewStore,
     health,
     isDraining,
     isLeaving,
@@ -71,8 +73,16 @@ export function nodeFindings(
     }
     renewingIds.add(subject);
     if (storeError !== undefined) {
-      const remedy = storeError.startsWith(LOST_DATA) ? KEEP_THE_DISK : undefined;
-      findings.push({ kind: "storeFails", subject, cause: storeError, remedy });
+      findings.push({
+        kind: "storeFails",
+        subject,
+        cause: storeError,
+        remedy: remedyOf(storeError),
+      });
+    }
+    if (hasNewStore === true) {
+      const cause = "it started on a store that is empty or is not its own, and takes no sole copy";
+      findings.push({ kind: "storeReplaced", subject, cause });
     }
     const report = reports.get(subject);
     if (report === undefined || count === 0) continue;
@@ -86,6 +96,11 @@ export function nodeFindings(
       findings.push({ kind: "nodeUnready", subject, keyspace, count, cause });
   }
   return { findings, presentIds };
+}
+
+function remedyOf(storeError: string): string | undefined {
+  if (storeError.startsWith(FOREIGN_STORE)) return OWN_STORE_REMEDY;
+  return storeError.startsWith(LOST_DATA) ? KEEP_THE_DISK : undefined;
 }
 
 /**

@@ -8,6 +8,7 @@ import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
+import { refuseForeignStore } from "../moves/stores.ts";
 import type { Handler } from "../serving.ts";
 import { refuseWithoutData } from "./placement.ts";
 import { slotBytes, toRangeRecord } from "../../calls/records.ts";
@@ -38,6 +39,11 @@ export const grant: Handler<"grant"> = async (groups, request, context) => {
       (await readGroups(groups, [group], context)) ??
       refuseWithoutData(groups.rootState, found.value.state, items);
     if (lacking !== undefined) return failed(lacking);
+  }
+  if (request.reOnboard) {
+    const foreign =
+      (await readBarrier(access, context)) ?? refuseForeignStore(found.value.state, items);
+    if (foreign !== undefined) return failed(foreign);
   }
   const command = grantCommand(request);
   const answered = await ask(groups, group, "grantsDone", { requestId, command, reason }, context);

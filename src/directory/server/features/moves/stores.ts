@@ -1,0 +1,46 @@
+/**
+ * An operator's acceptance of a node's replaced store, which is refused for another node's store.
+ */
+
+import { FOREIGN_STORE } from "../../../../common/base/cluster-version.ts";
+import { failed, ok } from "../../../../common/base/result.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import { ask } from "../../calls/group-calls.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
+import type { Handler } from "../serving.ts";
+import { readShard } from "./reading.ts";
+
+export const OWN_STORE_REMEDY = "stop the node, and give it its own store or an empty one";
+
+export const acceptStore: Handler<"acceptStore"> = async (groups, request, context) => {
+  const { dryRun, group, nodeId } = request;
+  const read = await readShard(groups, group, context);
+  if (!read.ok) return read;
+  const { shard } = read.value;
+  const foreign = refuseForeignStore(shard, [request]);
+  if (foreign !== undefined) return failed(foreign);
+  // A node that is down may be having its volume mounted, so its last report does not count.
+  const storeId = liveMover(shard, nodeId) && shard.moves.newStores.get(nodeId)?.storeId;
+  if (storeId === undefined || dryRun === true)
+    return ok({ header: headerOf(groups, group), storeId });
+  const command = { kind: "acceptStore", nodeId, storeId } as const;
+  const answered = await ask(groups, group, "done", { command }, context);
+  return answered.ok ? ok({ header: answered.value.header, storeId }) : answered;
+};
+
+/** Such a node could not serve a re-onboarded range, and its data is probably not lost. */
+export function refuseForeignStore(
+  shard: ShardState,
+  items: readonly { readonly nodeId: string }[],
+): api.Refusal | undefined {
+  for (const { nodeId } of items) {
+    const error = liveMover(shard, nodeId)?.storeError;
+    if (error?.startsWith(FOREIGN_STORE) !== true) continue;
+    const message = `${nodeId} cannot start over on its store: ${error}; ${OWN_STORE_REMEDY}`;
+    return refusal("UNTRUSTED", message, { metadata: { node_id: nodeId } });
+  }
+  return undefined;
+}
