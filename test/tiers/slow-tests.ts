@@ -41,6 +41,10 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/storage/disk-use integration/storage/real-disks integration/soak/long-log",
   },
   {
+    sources: "src/library/level src/library/fence/stores src/common/disk test/disk",
+    tests: "integration/storage/node-power-cuts",
+  },
+  {
     sources: "src/directory/backup src/directory/server/features/backups src/common/tls",
     tests: "integration/backup/drill integration/backup/placed",
   },

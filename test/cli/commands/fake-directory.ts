@@ -248,7 +248,10 @@ export class FakeDirectory {
           return done(request);
         },
       },
-      moves: byMethod<ApiServices>(({ method }) => noted(method, () => NOT_HERE)).moves,
+      moves: {
+        ...byMethod<ApiServices>(({ method }) => noted(method, () => NOT_HERE)).moves,
+        acceptStore: noted("acceptStore", () => failed(refusal("INVALID", "an older server"))),
+      },
       cluster: {
         getStatus: noted("getStatus", () => ok(this.status())),
         transferLeader: noted("transferLeader", () => NOT_HERE),

@@ -1,10 +1,11 @@
-import { symlinkSync } from "node:fs";
+import { appendFileSync, cpSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openStore, storageErrorOf, withUsedStore } from "../../storage/level-harness.ts";
 import { startLoneServer } from "../cli/lone-server.ts";
+import { testFolder } from "../../kit/folders.ts";
 import { BINARY, ROOT } from "../../kit/processes/builds.ts";
-import { startProgram } from "../../kit/processes/child.ts";
+import { outputOf, startProgram } from "../../kit/processes/child.ts";
 import { cleanUp } from "../../kit/processes/cleanups.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
 import { until } from "../../kit/processes/waiting.ts";
@@ -57,8 +58,8 @@ test("a refused second open in this process does not give the lock away", async 
   });
 });
 
-// LevelDB's lock is lost if the process closes any descriptor of LOCK. A server runs nobody else's
-// code, so it is enough that its own checks, checkpoints and compactions never open that file.
+// A server of an earlier release heeds only LevelDB's lock, which is lost if this process closes
+// any descriptor of LOCK. So its checks, checkpoints and compactions must never open that file.
 test("a running server still holds its lock after its start-up checks and a checkpoint", async () => {
   onTestFinished(cleanUp);
   const env = {
@@ -73,3 +74,78 @@ test("a running server still holds its lock after its start-up checks and a chec
   await other.end();
   expect(other.answer).toBe("LEVEL_LOCKED");
 });
+
+test("the unfinished write of a process with only LevelDB's lock is not cut off", async () => {
+  await withUsedStore(async (dir) => {
+    const holder = await openElsewhere(dir);
+    const wal = join(
+      dir,
+      "raft",
+      `${readdirSync(join(dir, "raft")).find((one) => one.endsWith(".log"))}`,
+    );
+    appendFileSync(wal, "half");
+    await storageErrorOf(openStore(dir), "dataDirInUse");
+    expect(statSync(wal).size).toBe(4);
+    await holder.end();
+  });
+});
+
+test("the Raft log stays locked after its process has copied it", async () => {
+  await withUsedStore(async (dir) => {
+    const { store } = await openStore(dir);
+    cpSync(dir, testFolder(), { recursive: true });
+    const other = startProgram("flock", ["-n", join(dir, "raft", "PROCESS.lock"), "true"]);
+    expect((await other.ended).code).toBe(1);
+    await store.close();
+  });
+});
+
+/** Opens a store, reads all its files as a backup does, and holds it until its input ends. */
+const BACKER = `
+  const fs = require("node:fs");
+  const [entry, open, dir] = process.argv.slice(1);
+  require(entry)[open](dir).then((store) => {
+    for (const name of fs.readdirSync(dir, { recursive: true }))
+      if (fs.statSync(dir + "/" + name).isFile()) fs.readFileSync(dir + "/" + name);
+    console.log("held");
+    process.stdin.resume().on("end", () => store.close());
+  }, (error) => console.log(error.message));
+`;
+const PERMISSION = process.allowedNodeEnvironmentFlags.has("--permission")
+  ? "--permission"
+  : "--experimental-permission";
+const RIGHTS = [
+  PERMISSION,
+  "--allow-fs-read=*",
+  "--allow-addons",
+  ...["--allow-net"].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag)),
+];
+
+const OPENERS = [
+  ["cadastre/level", "openLevelStore"],
+  ["cadastre/fence", "openNodeData"],
+];
+const SETTINGS = ["with flock", "without flock", "without the right to start it"];
+
+test.each(OPENERS.flatMap((opener) => SETTINGS.map((setting) => [...opener, setting])))(
+  "%s %s, %s, keeps a second process out after a backup, until the first is killed",
+  async (entry, open, setting) => {
+    const parent = testFolder();
+    const isConfined = setting.includes("right");
+    const flags = isConfined ? [...RIGHTS, `--allow-fs-write=${parent}/*`] : [];
+    const args = [...flags, "-e", BACKER, entry, open, join(parent, "data")];
+    const options = { cwd: ROOT, env: setting === "without flock" ? { PATH: "" } : {} };
+    const first = startProgram(process.execPath, args, { ...options, hasInput: true });
+    await until(() => first.stdout() !== "");
+    expect(first.stdout()).toBe("held\n");
+    expect(await outputOf(startProgram(process.execPath, args, options))).toContain(
+      "by another process",
+    );
+    first.child.kill("SIGKILL");
+    await first.ended;
+    expect(first.stderr().includes("--allow-child-process")).toBe(
+      isConfined && open === "openNodeData",
+    );
+    expect(await outputOf(startProgram(process.execPath, args, options))).toMatch(/^held/);
+  },
+);

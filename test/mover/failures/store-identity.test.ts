@@ -61,6 +61,7 @@ test("swapped stores are neither served nor touched, and are whole when they are
   expect((await cli(world, "node re-onboard a --yes")).stderr).toMatch(/belongs to .* node b/);
   const items = [{ ...expectedOf(await world.rangeOf()), nodeId: "a", incarnation: undefined }];
   const grant = world.cadastre.client.ownership.grant({
+    group: 1,
     items,
     onlyUnowned: true,
     reOnboard: true,
@@ -68,7 +69,6 @@ test("swapped stores are neither served nor touched, and are whole when they are
   await expect(grant).rejects.toMatchObject({ reason: "UNTRUSTED" });
   for (const change of changes) expect(change).not.toHaveBeenCalled();
   expect(await restartOn(world, { a, b })).not.toMatch(/store/);
-  for (const id of "ab") await cli(world, `node re-onboard ${id} --yes`);
   expect([await world.append("apple", "!"), await world.append("plum", "!")]).toEqual([
     "red!",
     "blue!",
@@ -102,7 +102,6 @@ test("a drain passes a node without its volume by, so mounting it loses nothing"
   expect(moves.filter(({ toNodeId }) => toNodeId === "a")).toEqual([]);
   await restartOn(world, { a: volume });
   expect(await storeProblems(world)).toEqual([]);
-  await cli(world, "node re-onboard a --yes");
   expect([await world.append("apple", "!"), await world.append("plum", "!")]).toEqual([
     "red!",
     "blue!",
@@ -116,7 +115,7 @@ test("an operator's move waits for the acceptance too, and both states outlast a
   for (const b of [blank, blank]) expect(await restartOn(world, { b })).toMatch(/no sole copy/);
   const { reason } = await world.reached(await world.startMove("b"), "aborted");
   expect([reason, world.contents("b")]).toEqual([expect.stringMatching(/re-onboard b/), {}]);
-  expect((await cli(world, "node re-onboard b")).stderr).toMatch(/mount its volume.*--yes/);
+  expect((await cli(world, "node re-onboard b")).stderr).toMatch(/Mount its volume.*--yes/);
   await world.pass(3_000);
   expect(await storeProblems(world)).toEqual(["storeReplaced b"]);
   expect((await cli(world, "node re-onboard b --yes")).stdout).toMatch(/new store is accepted/);
@@ -160,7 +159,7 @@ test.each([
   const world = await MoverWorld.start("a");
   await world.kill("a");
   world.stores.set("a", new MemoryStore());
-  await world.start("a", { keyspaces: [] });
+  (await world.start("a", { keyspaces: [] })).on("warning", () => {});
   await world.pass(2_000);
   await world.cadastre.ensureKeyspace("new", { partitions: 2, data: "local", ...terms });
   await world.pass(10_000);
@@ -200,4 +199,40 @@ test("an image from before the store had an id is not taken for the present stor
   await world.append("apple", "!");
   await restartOn(world, { a: image });
   await expect(world.read("apple", SOON)).rejects.toThrow();
+});
+
+test("a manual keyspace waits for the operator when the volume is back", async () => {
+  const world = await MoverWorld.start("a");
+  await world.append("apple", "red");
+  for (const a of [new MemoryStore(), world.store("a")]) await restartOn(world, { a });
+  expect((await cli(world, "node re-onboard a --yes")).stdout).toMatch(/with 1 range\.$/m);
+  expect(await world.append("apple", "!")).toBe("red!");
+});
+
+test("a volume that lacks later writes is not served when it is back", async () => {
+  const world = await MoverWorld.start("ab", { replicas: 2, placement: "auto" });
+  await world.append("apple", "red");
+  const volume = world.store("a");
+  await restartOn(world, { a: new MemoryStore() });
+  await world.until(() => world.contents("a")["apple"] === "red");
+  await world.inSync(2);
+  await world.kill("b");
+  await world.append("apple", "!", { deadlineMs: 60_000 });
+  await restartOn(world, { a: volume });
+  await expect(world.read("apple", { deadlineMs: 60_000 })).rejects.toThrow();
+});
+
+test("with servers that know nothing of stores, re-onboarding still accepts one", async () => {
+  const world = await twoOwners();
+  const { moves } = world.cadastre.client;
+  const checkIn = moves.checkIn.bind(moves);
+  vi.spyOn(moves, "checkIn").mockImplementation((request, call) =>
+    checkIn({ ...request, unacceptedStoreId: undefined }, call),
+  );
+  await restartOn(world, { a: new MemoryStore() });
+  expect(await storeProblems(world)).toEqual([]);
+  await world.reached(await world.startMove("a", { key: "plum" }), "aborted");
+  await cli(world, "node re-onboard a --yes");
+  expect(await world.append("apple", "new")).toBe("new");
+  await world.move("a", "plum");
 });

@@ -184,6 +184,15 @@ export class DataWorld {
     process.node.on("stopped", (error) => {
       if (error !== undefined) this.pacer.inBackground(this.#restart(process, error));
     });
+    this.pacer.inBackground(this.#acceptStore(process));
+  }
+
+  /** The operator accepts a replaced store after a while. */
+  async #acceptStore({ clock, disk, id }: NodeProcess): Promise<void> {
+    while (disk.noted.storeIds?.accepted !== disk.noted.storeIds?.last) {
+      await clock.passing(this.between(100, 8_000));
+      await this.cadastre.client.moves.acceptStore({ nodeId: id }).catch(() => {});
+    }
   }
 
   /** Runs a fault after the earlier ones that stop the same node, or that stop servers. */

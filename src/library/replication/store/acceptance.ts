@@ -41,7 +41,9 @@ export class StoreAcceptance {
     return this.#identity.kind === "own";
   }
 
+  /** Another node's store is reported too, so that the shard notices when the right one is back. */
   get unacceptedStoreId(): string | undefined {
+    if (this.#identity.kind === "foreign") return "foreign";
     return this.#identity.kind === "unaccepted" ? this.#identity.storeId : undefined;
   }
 
@@ -63,7 +65,7 @@ export class StoreAcceptance {
     return (
       "the node's store is empty, or is not the one that it last used, so it serves no range whose " +
       "data is missing there, and takes no sole copy; if the store's volume is not mounted, mount " +
-      `it and restart the node before you run \`${this.#command}\``
+      `it and restart the node; if the old store is gone for good, run \`${this.#command}\``
     );
   }
 

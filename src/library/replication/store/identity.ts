@@ -124,7 +124,7 @@ interface FoundStore {
 function isLastStore({ holdings, label, stamp, store }: FoundStore, user: StoreUser): boolean {
   const { data, epochs } = user;
   const { storeIds: known, storeSerial: expected = 0 } = data;
-  if (stamp !== undefined && stamp.serial < expected) return false;
+  if (stamp !== undefined && expected > 0 && stamp.serial !== expected) return false;
   if (known !== undefined && stamp !== undefined && label !== undefined)
     return label.storeId === known.last && !isBorrowed(label, user);
   if (known === undefined && (stamp !== undefined || expected === 0))

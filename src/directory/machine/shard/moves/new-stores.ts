@@ -5,7 +5,7 @@
  */
 
 import { NODE_NAMES_VERSION } from "../../../../common/base/cluster-version.ts";
-import { bool, optional, struct, text } from "../../../../common/base/codec.ts";
+import { bool, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { mapTable } from "../../common/snapshot/table.ts";
 import { refused, type ShardResult } from "../answers.ts";
 import { liveSession } from "../ranges/ranges.ts";
@@ -22,6 +22,11 @@ export interface NoteStore extends Owner {
   readonly kind: "noteStore";
   /** undefined: the node has its own store. */
   readonly storeId: string | undefined;
+  /**
+   * The ranges that the node gave up in these keyspaces may be granted to it again, because its own
+   * store is back. It still has to prove that it has their data.
+   */
+  readonly retryKeyspaceIds: readonly number[];
 }
 
 /** Has no effect if the node has reported another store meanwhile. */
@@ -36,7 +41,7 @@ export const NEW_STORES: ShardFeature<"newStores"> = {
     noteStore: {
       tag: 230,
       version: NODE_NAMES_VERSION,
-      fields: struct({ ...OWNER_FIELDS, storeId: optional(text) }),
+      fields: struct({ ...OWNER_FIELDS, storeId: optional(text), retryKeyspaceIds: list(uint) }),
       apply: (state, _scope, command) => noteStore(state, command),
     },
     acceptStore: {
@@ -72,5 +77,10 @@ function noteStore(state: ShardState, command: NoteStore): ShardResult {
   if (storeId === undefined) newStores.delete(nodeId);
   else if (newStores.get(nodeId)?.storeId !== storeId)
     newStores.set(nodeId, { storeId, isAccepted: false });
+  const retried = new Set(command.retryKeyspaceIds);
+  for (const [rangeId, mark] of retried.size === 0 ? [] : Array.from(state.untrusted.entries())) {
+    const slot = mark.nodeId === nodeId ? state.rangesById.get(rangeId) : undefined;
+    if (slot !== undefined && retried.has(slot.record.keyspaceId)) state.untrusted.delete(rangeId);
+  }
   return { kind: "done" };
 }

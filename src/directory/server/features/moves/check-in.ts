@@ -5,16 +5,11 @@
 import type { ViewSource } from "../../../balancer/view.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bytesEqual } from "../../../../common/base/bytes.ts";
-import {
-  COPIES_PROTOCOL,
-  GROWTH_VERSION,
-  NODE_NAMES_VERSION,
-} from "../../../../common/base/cluster-version.ts";
+import { COPIES_PROTOCOL, GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { encode } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
-import type { NoteStore } from "../../../machine/shard/moves/new-stores.ts";
 import { type MoverStatus, moverStatusCodec } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -25,6 +20,7 @@ import { ask } from "../../calls/group-calls.ts";
 import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
 import { addressOf, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
+import { storeNewsOf, storeNoteOf } from "./stores.ts";
 
 /** Only a read, unless the node is new, has changed, or has deleted something. */
 export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
@@ -63,29 +59,6 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const orders = ordersOf(sourceOf(groups, group).shard, request, status);
   return ok({ header: answered.value.header, ...orders, ...store });
 };
-
-function knowsStores({ root, shard }: ViewSource): boolean {
-  return Math.max(root.version, shard.version) >= NODE_NAMES_VERSION;
-}
-
-/** undefined: the shard knows the node's store already, or cannot record it yet. */
-function storeNoteOf(
-  source: ViewSource,
-  { owner, unacceptedStoreId: storeId }: api.CheckInRequest,
-): NoteStore | undefined {
-  const isSame = source.shard.moves.newStores.get(owner.nodeId)?.storeId === storeId;
-  return isSame || !knowsStores(source) ? undefined : { kind: "noteStore", ...owner, storeId };
-}
-
-function storeNewsOf(
-  source: ViewSource,
-  { owner, unacceptedStoreId }: api.CheckInRequest,
-): Pick<api.CheckInAnswer, "isStoreAccepted" | "knowsStores"> {
-  if (unacceptedStoreId === undefined || !knowsStores(source)) return {};
-  const known = source.shard.moves.newStores.get(owner.nodeId);
-  const isAccepted = known?.storeId === unacceptedStoreId && known.isAccepted;
-  return { knowsStores: true, isStoreAccepted: isAccepted || undefined };
-}
 
 /** undefined: the shard has this list already, or cannot store it yet. */
 function emptyNoteOf(

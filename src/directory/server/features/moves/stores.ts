@@ -1,12 +1,15 @@
 /**
- * An operator's acceptance of a node's replaced store, which is refused for another node's store.
+ * Nodes on another store than their own (law 46): what their check-ins tell the shard, and the
+ * operator's acceptance.
  */
 
-import { FOREIGN_STORE } from "../../../../common/base/cluster-version.ts";
+import { FOREIGN_STORE, NODE_NAMES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
+import { automaticKeyspaces, type ViewSource } from "../../../balancer/view.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import type { NoteStore } from "../../../machine/shard/moves/new-stores.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { ask } from "../../calls/group-calls.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
@@ -43,4 +46,33 @@ export function refuseForeignStore(
     return refusal("UNTRUSTED", message, { metadata: { node_id: nodeId } });
   }
   return undefined;
+}
+
+/** undefined: the shard knows the node's store already, or cannot record it yet. */
+export function storeNoteOf(
+  source: ViewSource,
+  { owner, unacceptedStoreId: storeId }: api.CheckInRequest,
+): NoteStore | undefined {
+  const { root, shard } = source;
+  const known = shard.moves.newStores.get(owner.nodeId);
+  if (known?.storeId === storeId || !knowsStores(source)) return undefined;
+  const isBack = storeId === undefined && liveMover(shard, owner.nodeId) === undefined;
+  // No planner would grant the ranges of a manual keyspace, so they stay for `node re-onboard`.
+  const retried = isBack ? automaticKeyspaces(root, shard) : [];
+  const retryKeyspaceIds = retried.map(({ terms }) => terms.keyspaceId);
+  return { kind: "noteStore", ...owner, storeId, retryKeyspaceIds };
+}
+
+export function storeNewsOf(
+  source: ViewSource,
+  { owner, unacceptedStoreId }: api.CheckInRequest,
+): Pick<api.CheckInAnswer, "isStoreAccepted" | "knowsStores"> {
+  if (unacceptedStoreId === undefined || !knowsStores(source)) return {};
+  const known = source.shard.moves.newStores.get(owner.nodeId);
+  const isAccepted = known?.storeId === unacceptedStoreId && known.isAccepted;
+  return { knowsStores: true, isStoreAccepted: isAccepted || undefined };
+}
+
+function knowsStores({ root, shard }: ViewSource): boolean {
+  return Math.max(root.version, shard.version) >= NODE_NAMES_VERSION;
 }

@@ -79,8 +79,7 @@ export function nodeFindings(
         cause: storeError,
         remedy: remedyOf(storeError),
       });
-    }
-    if (hasNewStore === true) {
+    } else if (hasNewStore === true) {
       const cause = "it started on a store that is empty or is not its own, and takes no sole copy";
       findings.push({ kind: "storeReplaced", subject, cause });
     }

@@ -1,0 +1,107 @@
+// How a data directory judges a store, also one of an earlier release, a clone, or after a crash.
+import { expect, test } from "vitest";
+import type { Epoch } from "../../../src/common/base/brands.ts";
+import { openStore } from "../../../src/library/replication/store/open-store.ts";
+import { Holdings } from "../../../src/library/replication/holdings/holdings.ts";
+import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
+import { MemoryStore, VirtualClock } from "../../../src/testing/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
+
+class Machines {
+  readonly directories = new MemoryNodeData();
+
+  /** Returns the node's verdict on the store. */
+  async start(nodeId: string, store: MemoryStore, { dir = nodeId, crashes = false } = {}) {
+    const opened = await this.directories.open(dir);
+    const data = crashes ? { ...opened, noteStore: undefined } : opened;
+    const { identity } = await openStore(store, { nodeId, data, epochs: data }, new VirtualClock());
+    await data.close();
+    return identity.kind;
+  }
+
+  /** A node of that release, which has owned the keys that begin with its id. */
+  async released(id: string, release: string): Promise<MemoryStore> {
+    const [store, data] = [new MemoryStore(), await this.directories.open(id)];
+    const span = { startKey: Buffer.from(id), endKey: Buffer.from(`${id}~`) };
+    const range = { keyspace: "kv", namespace: "kv", span, epoch: 7 as Epoch };
+    await data.remember([range]);
+    await (await Holdings.load(store)).write({ ...range, role: "owner" });
+    if (release === "0.4.0") {
+      const entries = [{ key: Buffer.alloc(0), value: Buffer.of(1, 0) }];
+      await store.apply([{ namespace: "#serial", entries }]);
+      await data.noteStore?.(1);
+    }
+    await data.close();
+    return store;
+  }
+}
+
+test.each(["0.3.0", "0.4.0"])(
+  "stores of %s get their identity at the first start",
+  async (release) => {
+    const on = new Machines();
+    const [a, b] = [await on.released("a", release), await on.released("b", release)];
+    expect([await on.start("a", a), await on.start("b", a)]).toEqual(["own", "foreign"]);
+    expect([await on.start("b", b), await on.start("a", b)]).toEqual(["own", "foreign"]);
+    expect([await on.start("a", a), await on.start("b", b)]).toEqual(["own", "own"]);
+  },
+);
+
+test.each(["0.3.0", "0.4.0"])(
+  "stores of %s that are swapped at the upgrade are not claimed",
+  async (release) => {
+    const on = new Machines();
+    const [a, b] = [await on.released("a", release), await on.released("b", release)];
+    for (const [ofA, ofB] of [
+      [b, a],
+      [b, a],
+      [a, b],
+    ])
+      expect([await on.start("a", ofA), await on.start("b", ofB)]).toEqual([
+        "unaccepted",
+        "unaccepted",
+      ]);
+  },
+);
+
+test("an empty store is noticed at the upgrade from 0.4.0, and afterwards", async () => {
+  const [on, blank] = [new Machines(), new MemoryStore()];
+  await on.released("a", "0.4.0");
+  expect(await on.start("a", blank, { crashes: true })).toBe("unaccepted");
+  expect([await on.start("a", blank), await on.start("a", blank)]).toEqual([
+    "unaccepted",
+    "unaccepted",
+  ]);
+});
+
+test("a crash between the store's record and the directory's changes no verdict", async () => {
+  const [on, own, blank] = [new Machines(), new MemoryStore(), new MemoryStore()];
+  for (const [store, kind] of [
+    [own, "own"],
+    [blank, "unaccepted"],
+    [own, "own"],
+  ] as const)
+    for (const crashes of [true, false]) expect(await on.start("a", store, { crashes })).toBe(kind);
+});
+
+test("a start with a wrong id or without the data directory does not cost the store", async () => {
+  const [on, store] = [new Machines(), new MemoryStore()];
+  await on.start("a", store);
+  for (const [id, dir] of [
+    ["typo", "a"],
+    ["a", "mount point"],
+  ]) {
+    await on.start(id, store, { dir });
+    expect(await on.start("a", store)).toBe("own");
+  }
+});
+
+test("two clones of one store are told apart", async () => {
+  const [on, a, b] = [new Machines(), new MemoryStore(), new MemoryStore()];
+  await on.start("a", a);
+  const namespace = "#serial";
+  await b.apply([{ namespace, ...(await a.snapshot({ namespace, span: WHOLE_SPAN }, 1e6)) }]);
+  expect(await on.start("b", b)).toBe("own");
+  expect([await on.start("a", b), await on.start("b", a)]).toEqual(["unaccepted", "unaccepted"]);
+  expect([await on.start("a", a), await on.start("b", b)]).toEqual(["own", "own"]);
+});
