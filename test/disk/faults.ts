@@ -48,7 +48,7 @@ export const CRASHES: Record<string, Fault> = {
     image: disk.image({ ...ALL, writes: (unsynced) => someSectors(unsynced, prng) }),
     duty: "open",
   }),
-  "unsynced sectors, tails and names lost": ({ disk, prng }) => ({
+  "sectors, tails, names lost": ({ disk, prng }) => ({
     image: disk.image({
       names: (count) => prng.nextInteger(0, count),
       writes: (unsynced) => someSectors(cutAnywhere(unsynced, prng), prng),
