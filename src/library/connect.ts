@@ -30,6 +30,7 @@ const IDLE_CONNECTION_MS = 4_000;
 
 /** One for the process, because each reads the uptime four times a second while it is in use. */
 let ownerClock: OwnerClock | undefined;
+const localNodes: HandleHost["localNodes"] = new Set();
 
 /** The options of `connect`. */
 export interface ConnectOptions {
@@ -91,6 +92,7 @@ export function connect(
     tls: files,
     member: randomUUID(),
     sharesPorts: cluster.isWorker,
+    localNodes,
     loadOwners: async () => (await import("./owners.ts")).OWNERS,
     openNodeData: async (dir) => (await import("./fence/stores/node-data.ts")).openNodeData(dir),
     openTransfer: async (address, serve, bound, checkPass) => {

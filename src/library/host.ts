@@ -28,6 +28,8 @@ export interface Host {
   readonly member?: string | undefined;
   /** The process is a `node:cluster` worker, so other processes may listen on its ports. */
   readonly sharesPorts?: boolean | undefined;
+  /** The running nodes of this process, on all its connections. They may share an address. */
+  readonly localNodes?: Set<{ readonly nodeId: string }> | undefined;
   /** Throws a NodeDataError. */
   openNodeData(dataDir: string): Promise<NodeData>;
   /** Opens the port on which a node with a mover receives data. */

@@ -13,17 +13,29 @@ const REGISTER_DEADLINE_MS = 30_000;
 /** With less time left, another attempt might end in a timeout that hides the cause. */
 const ATTEMPT_MS = 3_000;
 
-export async function registerProcess(options: SeatOptions): Promise<RegisterAnswer> {
+/** The nodes that run in this process. It may change while a registration is under way. */
+type LocalNodes = Iterable<{ readonly nodeId: string }>;
+
+export async function registerProcess(
+  options: SeatOptions,
+  local: LocalNodes = [],
+): Promise<RegisterAnswer> {
   const { client, clock, nodeId, dataUuid, addresses, signal, start } = options;
   const { zone = "", labels = {}, capacity = 0, keyspaces } = options;
   const request = { nodeId, dataUuid, addresses, zone, labels, capacity, start, keyspaces };
-  const { exclusiveAddress, keyRules, member } = options;
-  const more = { exclusiveAddress, member, ...(options.users && { reportsReadiness: true }) };
-  const register = (endMs: number): Promise<RegisterAnswer> =>
+  const { keyRules, member } = options;
+  const more = { member, ...(options.users && { reportsReadiness: true }) };
+  const send = (endMs: number, exclusiveAddress?: boolean): Promise<RegisterAnswer> =>
     client.ownership.register(
-      { ...request, severalShards: true, keyRules, ...more },
+      { ...request, severalShards: true, exclusiveAddress, keyRules, ...more },
       { deadlineMs: endMs - clock.nowMs(), signal },
     );
+  // A holder in this process has passed the check itself, and keeps other processes out meanwhile.
+  const register = (endMs: number): Promise<RegisterAnswer> =>
+    send(endMs, options.exclusiveAddress).catch((error: unknown) => {
+      if (isHeldLocally(error, local)) return send(endMs);
+      throw error;
+    });
   const registered = await outlastingDeadHolder(options, (endMs) =>
     register(endMs).catch((error: unknown) => {
       // A server that has just started tells an old revision, and the request's id is made from it.
@@ -71,6 +83,12 @@ async function outlastingDeadHolder(
       await sleep(timers, retryAfterMs, signal);
     }
   }
+}
+
+function isHeldLocally(error: unknown, local: LocalNodes): boolean {
+  if (!(error instanceof CoordinationError)) return false;
+  const { cause, subject } = error.refusal.metadata;
+  return cause === "address" && [...local].some(({ nodeId }) => nodeId === subject);
 }
 
 function isHeldByOther({ reason, refusal }: CoordinationError): boolean {

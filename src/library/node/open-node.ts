@@ -8,7 +8,8 @@ import { despiteLoad, untilAvailable } from "../client/until-available.ts";
 import { SEAT_OPTIONS, type SeatOptions } from "../fence/seat-options.ts";
 import { freshNonce } from "../fence/process/fresh-nonce.ts";
 import { OwnMeasures } from "../fence/load/own-measures.ts";
-import { type Seat, takeSeat } from "../fence/seat.ts";
+import { registerProcess } from "../fence/registration.ts";
+import { Seat } from "../fence/seat.ts";
 import type { SeatEvent } from "../fence/seat-events.ts";
 import type { Host } from "../host.ts";
 import { registeredAddress } from "../http/address.ts";
@@ -82,7 +83,7 @@ export async function openNode<Node>(
   try {
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
-    seat = await takeSeat({
+    seat = await takeLocalSeat(host, stopped, {
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,
       dataUuid: data.dataUuid,
@@ -110,6 +111,19 @@ export async function openNode<Node>(
     await release();
     throw error;
   }
+}
+
+/** As `takeSeat`, and lists the node among those of its process until it has stopped. */
+async function takeLocalSeat(
+  { localNodes }: Host,
+  stopped: AbortSignal,
+  options: SeatOptions,
+): Promise<Seat> {
+  const registered = await untilAvailable(() => registerProcess(options, localNodes), options);
+  const seat = new Seat(options, registered);
+  if (!stopped.aborted) localNodes?.add(seat);
+  stopped.addEventListener("abort", () => localNodes?.delete(seat), { once: true });
+  return seat;
 }
 
 function usersOf(

@@ -1,4 +1,5 @@
-// Two node:cluster workers that join with one address: cluster-workers.mjs ENDPOINT KEYSPACE
+// Two node:cluster workers that each join two nodes, all with one address:
+// cluster-workers.mjs ENDPOINT KEYSPACE
 import cluster from "node:cluster";
 import { once } from "node:events";
 
@@ -10,7 +11,8 @@ if (cluster.isPrimary) {
 } else {
   const { connect } = await import("cadastre");
   const [endpoint, keyspace] = process.argv.slice(2);
-  const options = { id: `w${cluster.worker.id}`, address: "127.0.0.1:2", keyspaces: [keyspace] };
-  const joining = connect(endpoint).join(options);
+  const options = { address: "127.0.0.1:2", keyspaces: [keyspace] };
+  const join = (name) => connect(endpoint).join({ ...options, id: name + cluster.worker.id });
+  const joining = join("first").then(() => join("second"));
   process.send(await joining.then(() => "joined").catch((error) => error.reason));
 }

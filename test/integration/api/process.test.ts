@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("of two node:cluster workers with one address, one joins", async () => {
+test("of two node:cluster workers with one address, one joins its nodes", async () => {
   await cadastre.ensureKeyspace("forked", { partitions: 1, data: "none" });
   const args = [cluster.endpoints.join(","), "forked"];
   const app = start(scriptPath("api/cluster-workers.mjs"), args, { cwd: freshFolder() });

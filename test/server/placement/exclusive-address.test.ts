@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import type { GroupId } from "../../../src/common/base/brands.ts";
 import type { JoinOptions } from "../../../src/index.ts";
+import { MemoryNodeData } from "../../../src/testing/memory/memory-node-data.ts";
 import { cadastreOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import type { VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
@@ -12,11 +13,22 @@ const TAKEN = { reason: "ALREADY_EXISTS", refusal: { field: "addresses" } };
 async function workers(options: VirtualClusterOptions = {}) {
   const nodes = await VirtualNodes.with([], {}, { count: 1, ...options });
   const clients = new VirtualClients(nodes.cluster);
-  const join = (id: string, more: Partial<JoinOptions> = {}) => {
-    const cadastre = cadastreOf(clients.client(id), nodes.cluster.clock, { sharesPorts: true });
-    return cadastre.join({ id, address: "host:80", keyspaces: ["kv"], ...more });
+  const disk = new MemoryNodeData();
+  let connections = 0;
+  /** Starts a worker. Each of its nodes has a connection of its own. */
+  const fork = () => {
+    const host = { sharesPorts: true, localNodes: new Set<{ nodeId: string }>() };
+    return (id: string, more: Partial<JoinOptions> = {}) => {
+      const openNodeData = () => disk.open(id);
+      const cadastre = cadastreOf(clients.client(`${id}-${connections++}`), nodes.cluster.clock, {
+        ...host,
+        openNodeData,
+      });
+      return cadastre.join({ id, address: "host:80", keyspaces: ["kv"], ...more });
+    };
   };
-  return { nodes, join, nowMs: () => nodes.cluster.clock.nowMs() };
+  const join = (id: string, more?: Partial<JoinOptions>) => fork()(id, more);
+  return { nodes, fork, join, nowMs: () => nodes.cluster.clock.nowMs() };
 }
 
 test("of workers that start together exactly one joins, and the others are told why", async () => {
@@ -83,3 +95,67 @@ test("a dead shard blocks no join, and the other shards still guard the address"
   await nodes.run(first.abandon());
   expect((await nodes.run(join("b"))).id).toBe("b");
 });
+
+test.each([0, 6_000])(
+  "a worker's second node shares its address after %i ms, and guards it",
+  async (ms) => {
+    const { fork, join, nodes, nowMs } = await workers();
+    await nodes.create({}, "rooms");
+    const joinHere = fork();
+    const first = await nodes.run(joinHere("a"));
+    await nodes.pass(ms);
+    const startMs = nowMs();
+    await nodes.run(joinHere("b", { keyspaces: ["rooms"] }));
+    expect(nowMs() - startMs).toBeLessThan(400);
+    expect(await nodes.error(join("c", { keyspaces: ["rooms"] }))).toMatchObject(TAKEN);
+    await nodes.run(first.leave());
+    expect(await nodes.error(join("d"))).toMatchObject(TAKEN);
+  },
+);
+
+test("of workers that each join three nodes at once, one worker joins all and the rest none", async () => {
+  const { fork, nodes } = await workers({ count: 3 });
+  const joined = ["a", "b", "c"].map(async (name) => {
+    const joinHere = fork();
+    const outcomes = await Promise.allSettled([1, 2, 3].map((at) => joinHere(name + at)));
+    return outcomes.filter(({ status }) => status === "fulfilled").length;
+  });
+  expect((await nodes.run(Promise.all(joined))).toSorted((a, b) => a - b)).toEqual([0, 0, 3]);
+});
+
+test("a node that has moved to another worker no longer shares its address", async () => {
+  const { fork, join, nodes } = await workers();
+  const joinHere = fork();
+  await nodes.run((await nodes.run(joinHere("a"))).leave());
+  await nodes.run(join("a"));
+  expect(await nodes.error(joinHere("b"))).toMatchObject(TAKEN);
+});
+
+test("a worker that restarts after a crash does not wait for its own nodes", async () => {
+  const { fork, join, nodes, nowMs } = await workers();
+  const [before, after] = [fork(), fork()];
+  const crashed = [await nodes.run(before("a")), await nodes.run(before("b"))];
+  await nodes.pass(6_000);
+  await nodes.run(Promise.all(crashed.map((node) => node.abandon())));
+  const startMs = nowMs();
+  for (const id of ["a", "b"]) await nodes.run(after(id));
+  expect(nowMs() - startMs).toBeLessThan(400);
+  expect(await nodes.error(join("c"))).toMatchObject(TAKEN);
+});
+
+test.each([
+  ["has left", "leave", "host:80"],
+  ["was outlasted", "abandon", "host:80"],
+  ["had another address", "abandon", "host:81"],
+] as const)(
+  "a restarted node that %s cannot take another worker's address",
+  async (_, end, address) => {
+    const { join, nodes } = await workers();
+    const first = await nodes.run(join("a", { address }));
+    await nodes.pass(6_000);
+    await nodes.run(first[end]());
+    await nodes.run(join("b"));
+    await nodes.pass(5_100);
+    expect(await nodes.error(join("a"))).toMatchObject(TAKEN);
+  },
+);

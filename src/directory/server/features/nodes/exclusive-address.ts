@@ -12,6 +12,7 @@ import {
   type AddressTaken,
 } from "../../../machine/root/registry/address-claims.ts";
 import type { RegisterNode } from "../../../machine/root/registry/register-node.ts";
+import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { sessionRemainingMs } from "../../../machine/shard/sessions/renewals.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
@@ -43,15 +44,25 @@ export async function refuseLiveHolder(
 ): Promise<Refusal | undefined> {
   const holders = addressHolders(groups.rootState, command);
   if (holders.length === 0) return undefined;
-  const question = holders.map(({ nodeId }) => nodeId);
+  const question = [...holders, command].map(({ nodeId }) => nodeId);
   const asked = { query: SESSION_TIMES, question, allowPartial: true };
   const survey = await surveyShards(groups, asked, context);
   const parts = survey.ok ? survey.value.parts : [];
+  const remainingMsAt = (at: number): number => Math.max(0, ...parts.map((part) => part[at] ?? 0));
+  // A node that restarts within its session has kept other workers off its addresses all along.
+  // The other holders ran in its own process, so it need not wait until their sessions end.
+  if (remainingMsAt(holders.length) > 0 && keepsAddresses(groups.rootState, command))
+    return undefined;
   for (const [at, holder] of holders.entries()) {
-    const remainingMs = Math.max(0, ...parts.map((part) => part[at] ?? 0));
-    if (remainingMs > 0) return refuseAddress(holder, remainingMs);
+    if (remainingMsAt(at) > 0) return refuseAddress(holder, remainingMsAt(at));
   }
   return undefined;
+}
+
+function keepsAddresses(state: RootState, { addresses, dataUuid, nodeId }: RegisterNode): boolean {
+  const known = state.nodes.get(nodeId);
+  if (known?.dataUuid !== dataUuid || nodeProfile(state, nodeId).isLeaving) return false;
+  return addresses.every((address) => known.addresses.includes(address));
 }
 
 /** A caller that sees `remainingMs` rise between two attempts knows that the holder is running. */
