@@ -31,7 +31,7 @@ export interface SnapshotQuality {
 interface Member {
   readonly self: ServerId;
   readonly clock: ProcessClock;
-  readonly store: SnapshotStore;
+  readonly store: Omit<SnapshotStore, "republish">;
 }
 
 /** As long as net/ waits for a chunk. */
@@ -67,7 +67,11 @@ export class FaultySnapshots {
   }
 
   /** Adds the snapshot files of a server's process. A restarted process joins again. */
-  join(self: ServerId, clock: ProcessClock, store: SnapshotStore): SnapshotSource {
+  join(
+    self: ServerId,
+    clock: ProcessClock,
+    store: Omit<SnapshotStore, "republish">,
+  ): SnapshotSource {
     const member = { self, clock, store };
     this.#members.set(self, member);
     return { fetch: (from, request, signal) => this.#fetch(member, from, request, signal) };

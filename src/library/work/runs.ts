@@ -31,7 +31,7 @@ export interface WorkContext {
   /** The range's number, from 0 in key order. undefined: ranges have been split or merged. */
   readonly partition: number | undefined;
   /** How many partitions the keyspace has. undefined exactly when `partition` is. */
-  readonly partitions: number | undefined;
+  readonly partitions?: number | undefined;
   readonly range: OwnedRange;
   /** Pass it to your store, which must reject an epoch older than it has seen. */
   readonly fenceToken: FenceToken;
@@ -44,10 +44,13 @@ export interface WorkContext {
 /** The function that a worker runs for each range that it owns. Its promise is awaited. */
 export type WorkFunction = (context: WorkContext) => unknown;
 
-type Numbering = Pick<WorkContext, "partition" | "partitions">;
+/** Any WorkFunction. An inline one also learns that the library always sets `partitions`. */
+export type WorkCallback = (context: WorkContext & Numbering) => unknown;
+
+type Numbering = Readonly<Record<"partition" | "partitions", number | undefined>>;
 
 export interface RunsParts {
-  readonly work: WorkFunction;
+  readonly work: WorkCallback;
   readonly clock: Clock;
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */

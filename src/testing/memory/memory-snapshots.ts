@@ -201,7 +201,7 @@ export interface MemorySnapshotNetworkOptions {
 
 export class MemorySnapshotNetwork {
   readonly #options: MemorySnapshotNetworkOptions;
-  readonly #stores = new Map<ServerId, SnapshotStore>();
+  readonly #stores = new Map<ServerId, Omit<SnapshotStore, "republish">>();
 
   constructor(options: MemorySnapshotNetworkOptions) {
     warnOfUnknown(options);
@@ -209,7 +209,7 @@ export class MemorySnapshotNetwork {
   }
 
   /** The files of a server that runs; a restarted one joins again. */
-  join(self: ServerId, store: SnapshotStore): SnapshotSource {
+  join(self: ServerId, store: Omit<SnapshotStore, "republish">): SnapshotSource {
     this.#stores.set(self, store);
     return { fetch: (from, request, signal) => this.#fetch(self, from, request, signal) };
   }
