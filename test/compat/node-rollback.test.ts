@@ -1,6 +1,6 @@
 /**
- * What the last release makes of a storage node's files after today's library has had them. It
- * opens the node's own data, and rejects a mover's store without harming it.
+ * What earlier releases make of a storage node's files after today's library has had them. They
+ * open the node's own data, and 0.3.0 rejects a mover's store without harming it.
  */
 
 import { cpSync } from "node:fs";
@@ -11,23 +11,31 @@ import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import * as nodeData from "../../src/library/fence/stores/node-data.ts";
 import * as level from "../../src/library/level/index.ts";
 import * as holdings from "../../src/library/replication/holdings/holdings.ts";
-import { LAST_RELEASE, moduleOf, releasedBuild } from "../kit/processes/builds.ts";
+import { moduleOf, type Release, releasedBuild } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
-import { COUNTERS_DATA } from "./counters/counters.ts";
+import { COUNTERS_DATA, COUNTERS_DATA_0_4 } from "./counters/counters.ts";
 
-const released = await releasedBuild(LAST_RELEASE);
+const released = await releasedBuild("0.3.0");
 const today = { ...level, ...holdings };
 const old = {
   ...moduleOf<typeof level>(released, "level/index.js"),
   ...moduleOf<typeof holdings>(released, "mover/holdings.js"),
-  ...moduleOf<typeof nodeData>(released, "fence/stores/node-data.js"),
 };
 const UNREADABLE = "#holdings cannot be read; use the release that wrote it";
+const RECORDED = [
+  ["0.3.0", COUNTERS_DATA],
+  ["0.4.0", COUNTERS_DATA_0_4],
+] as const;
 
-/** A node's directory as the last release has left it. */
-function releasedNode(): string {
+async function openNodeDataWith(release: Release, dir: string): Promise<nodeData.NodeData> {
+  const build = await releasedBuild(release);
+  return moduleOf<typeof nodeData>(build, "fence/stores/node-data.js").openNodeData(dir);
+}
+
+/** A node's directory as a release has left it. */
+function releasedNode(data: string = COUNTERS_DATA): string {
   const dir = freshFolder();
-  cpSync(path.join(COUNTERS_DATA, "a"), dir, { recursive: true });
+  cpSync(path.join(data, "a"), dir, { recursive: true });
   return dir;
 }
 
@@ -64,31 +72,31 @@ test.each([
   expect(await start(today, dir)).toBe(count);
 });
 
-test("a store that the last release can read itself is rejected by its holdings", async () => {
+test("a store that 0.3.0 can read itself is rejected by its holdings", async () => {
   const store = await old.openLevelStore(path.join(releasedNode(), "values"));
   await today.Holdings.load(store);
   await expect(old.Holdings.load(store)).rejects.toThrow(UNREADABLE);
   await store.close();
 });
 
-test("a node's own data goes back with its identity and its epochs", async () => {
-  const dir = releasedNode();
+test.each(RECORDED)("node data goes back to %s with its id and epochs", async (release, data) => {
+  const dir = releasedNode(data);
   const upgraded = await nodeData.openNodeData(dir);
   await upgraded.noteStore?.(7);
   await upgraded.remember([{ keyspace: "new", span: WHOLE_SPAN, epoch: 9 as Epoch }]);
   await upgraded.close();
-  const back = await old.openNodeData(dir);
+  const back = await openNodeDataWith(release, dir);
   expect([back.dataUuid, back.highWater("new", WHOLE_SPAN)]).toEqual([upgraded.dataUuid, 9]);
   await back.close();
 });
 
-test("the last release opens node data that records its clusters", async () => {
+test.each(RECORDED)("%s opens node data that records its clusters", async (release) => {
   const dir = freshFolder();
   const data = await nodeData.openNodeData(dir);
   await data.origins?.note(["kv"], "c1");
   await data.remember([{ keyspace: "kv", span: WHOLE_SPAN, epoch: 7 as Epoch }]);
   await data.close();
-  const reopened = await old.openNodeData(dir);
+  const reopened = await openNodeDataWith(release, dir);
   expect([reopened.dataUuid, reopened.highWater("kv", WHOLE_SPAN)]).toEqual([data.dataUuid, 7]);
   await reopened.close();
 });

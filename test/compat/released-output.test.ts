@@ -21,6 +21,7 @@ const VERBS = [
   "demo put apple red --keyspace fruit",
   "demo get apple --keyspace fruit",
   "demo load --keyspace fruit --duration 200ms --clients 1",
+  "data export fruit --to ARCHIVE",
   "keyspace list",
   "node list",
   "range list fruit",
@@ -35,6 +36,7 @@ const VERBS = [
   "import MAP --keyspace imported --format jsonl",
   "import MAP --keyspace imported --format jsonl --apply",
   "keyspace create copies --replicas 3",
+  "keyspace update copies --replicas 5",
   "keyspace delete copies --yes",
   "node update n1 --capacity 2",
   "range check",
@@ -91,6 +93,7 @@ async function observe(build: Build): Promise<Observed> {
   const words: Record<string, string | undefined> = {
     RANGE: ranges[0]?.rangeId,
     MAP: map,
+    ARCHIVE: path.join(folder, "archive"),
     BACKUP: path.join(folder, "backup"),
   };
   const streams = {

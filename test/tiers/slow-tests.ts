@@ -52,7 +52,13 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
       src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade
-      integration/upgrade/rollback compat/split-cluster`,
+      integration/upgrade/rollback integration/upgrade/older-rollback compat/split-cluster
+      integration/compat/other-libraries`,
+  },
+  {
+    sources: `src/common/disk src/directory/server src/library/fence src/library/level
+      src/library/node src/library/replication`,
+    tests: "integration/upgrade/older-level-upgrade",
   },
   {
     sources: "src/directory/fanout src/directory/router src/directory/server/features/watch",

@@ -14,8 +14,12 @@ import type { Verbs } from "../../kit/processes/verbs.ts";
 import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { KEYSPACE } from "../replicated/nodes.ts";
 
-/** Written by record-data.ts. */
+/** What record-data.ts wrote with release 0.3.0. */
 export const COUNTERS_DATA: string = fileURLToPath(new URL("data", import.meta.url));
+/** The same with release 0.4.0, which also has the keyspace `SOLE` and an export archive. */
+export const COUNTERS_DATA_0_4: string = `${COUNTERS_DATA}-0.4.0`;
+/** A keyspace of counters without replicas. Each node has the only copy of one range. */
+export const SOLE = "sole";
 export const COUNTER_KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `k${at}`);
 export const CREDENTIALS = { authorization: "Bearer counter", cookie: "user=counter" };
 
@@ -29,6 +33,13 @@ export interface Operation {
 
 export interface Increment extends Operation {
   readonly count: number;
+}
+
+/** The acknowledged increments in an expected.json. */
+export interface Recorded {
+  readonly increments: readonly Increment[];
+  /** Those of the keyspace `SOLE`. */
+  readonly sole?: readonly Increment[];
 }
 
 /** Repeats the operation until it is acknowledged, and returns the number in its answer. */

@@ -11,7 +11,8 @@ const require = createRequire(`${root}/package.json`);
 const load = (name) => import(pathToFileURL(require.resolve(name)).href);
 
 async function onLevel() {
-  const store = await (await load("cadastre/level")).openLevelStore(`${dataDir}/values`);
+  const options = { logBytes: Number(process.env.COUNTERS_LOG_BYTES) || undefined };
+  const store = await (await load("cadastre/level")).openLevelStore(`${dataDir}/values`, options);
   const handler = async (context, { method }) => {
     if (method === "GET") return { body: await store.get(context) };
     if (method === "PUT") return store.put(context, context.body);

@@ -1,9 +1,11 @@
 /**
- * Writes test/compat/counters/data with release 0.3.0: a server with a checkpoint of each group, a
- * backup, and three `cadastre/level` nodes that have each owned every range and hold its receipts.
- * The committed data must keep opening, so never run this to make a failing test pass:
+ * Records the data of a release: a server with a checkpoint of each group, a backup, and three
+ * `cadastre/level` nodes that have each owned every range and hold its receipts. From 0.4.0 on,
+ * the nodes also have sole copies, table files and receipts that have left the change log, and
+ * there is an export archive. The committed data must keep opening, so never run this to make a
+ * failing test pass:
  *
- *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts
+ *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts 0.4.0
  */
 
 import path from "node:path";
@@ -20,6 +22,10 @@ import {
   counterNode,
   Counters,
   COUNTERS_DATA,
+  COUNTERS_DATA_0_4,
+  type Increment,
+  type Recorded,
+  SOLE,
   startGateway,
   throughGateway,
   throughRoutes,
@@ -27,8 +33,13 @@ import {
 
 const SMALL_LOG = { CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024" };
 const COPIES = "--replicas 3 --min-in-sync 2 --repair-after 30m";
+const TARGETS = { "0.3.0": COUNTERS_DATA, "0.4.0": COUNTERS_DATA_0_4 };
 
-const build = await releasedBuild("0.3.0");
+const [release] = process.argv.slice(2);
+if (release !== "0.3.0" && release !== "0.4.0") throw new Error("give a release: 0.3.0 or 0.4.0");
+const isExtended = release !== "0.3.0";
+if (isExtended) process.env["COUNTERS_LOG_BYTES"] = "4096";
+const build = await releasedBuild(release);
 const folder = freshFolder();
 const startDev = () => DevCluster.start(build, path.join(folder, "dev"), BASE_PORT, ONE_SERVER);
 let cluster = await startDev();
@@ -47,6 +58,7 @@ try {
     `keyspace create ${KEYSPACE} --kind hash --partitions 3 --placement auto ${COPIES}`,
   );
   await nodes.untilCopied();
+  const sole = isExtended ? await createSoleCopies() : undefined;
   await cluster.must("balancer pause --for 1h");
   const counters = new Counters();
   const direct = throughRoutes(await cadastre.routes(KEYSPACE));
@@ -54,17 +66,39 @@ try {
     await nodes.handOver([id]);
     await counters.incrementEach(direct);
   }
+  if (isExtended) await writeTables();
   await untilCheckpointed();
   await stop(server);
   cluster = await startDev();
   await cluster.must("backup save", path.join(folder, "cluster.backup"));
   await nodes.handOver(NODE_IDS);
   await counters.incrementEach(throughGateway(await startGateway(cluster)));
-  const increments = counters.acknowledged;
-  await killAndSave({ client, cluster, folder, nodes }, COUNTERS_DATA, { increments });
+  const recorded: Recorded = {
+    increments: counters.acknowledged,
+    ...(sole && { sole: await sole() }),
+  };
+  if (isExtended) await cluster.must(`data export ${KEYSPACE} --to`, path.join(folder, "export"));
+  await killAndSave({ client, cluster, folder, nodes }, TARGETS[release], recorded);
 } finally {
   await cadastre.close();
   await cleanUp();
+}
+
+/** Returns a function that increments the counters once more, and lists all their increments. */
+async function createSoleCopies(): Promise<() => Promise<Increment[]>> {
+  await cluster.must(`keyspace create ${SOLE} --kind hash --partitions 3 --placement auto`);
+  const [counters, send] = [new Counters(), throughRoutes(await cadastre.routes(SOLE))];
+  await counters.incrementEach(send);
+  return () => counters.incrementEach(send).then(() => counters.acknowledged);
+}
+
+/** LevelDB turns its log into a table when it opens. Node c stays as after its first start. */
+async function writeTables(): Promise<void> {
+  for (const id of ["a", "b"]) {
+    await nodes.stop(id, "SIGKILL");
+    await nodes.start(id, build);
+    await nodes.untilCopied();
+  }
 }
 
 async function stop({ child, ended }: Running): Promise<void> {

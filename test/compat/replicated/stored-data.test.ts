@@ -1,21 +1,27 @@
-// What releases 0.2.0 (./data) and 0.3.0 (../counters/data) stored opens and restores whole. Both
+// What releases 0.2.0 (./data), 0.3.0 and 0.4.0 (../counters) stored opens and restores whole. All
 // have the same server address, so their tests share a file and run in turn.
 import { cpSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import * as library from "../../../src/index.ts";
 import { connect } from "../../../src/library/client/grpc/index.ts";
 import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
-import { TODAY } from "../../kit/processes/builds.ts";
+import { releasedBuild, TODAY } from "../../kit/processes/builds.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
+import { NodeGroup } from "../../kit/processes/nodes.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
 import {
   counterNode,
   Counters,
   COUNTERS_DATA,
-  type Increment,
+  COUNTERS_DATA_0_4,
+  type Recorded,
   repeated,
+  type Send,
+  SOLE,
   startGateway,
   throughGateway,
+  throughRoutes,
 } from "../counters/counters.ts";
 import { DevCluster } from "../dev-cluster.ts";
 import { toJson } from "../stored-contents.ts";
@@ -32,6 +38,12 @@ describe.each([
     release: "0.3.0",
     data: COUNTERS_DATA,
     groups: [1, 1, 1, 1],
+    expectWhole: expectEveryIdReplayed,
+  },
+  {
+    release: "0.4.0",
+    data: COUNTERS_DATA_0_4,
+    groups: [1, 1, 1, 1, 1, 1, 1],
     expectWhole: expectEveryIdReplayed,
   },
 ])("release $release", ({ data, expectWhole, groups }) => {
@@ -59,8 +71,52 @@ describe.each([
   });
 });
 
-function expectedIn<Recorded>(data: string): Recorded {
-  return JSON.parse(readFileSync(path.join(data, "expected.json"), "utf8")) as Recorded;
+test("an export archive of 0.4.0 loads into a new cluster with other bounds", async () => {
+  const { cadastre, cluster, nodes } = await newCluster();
+  await nodes.start("a");
+  await cadastre.ensureKeyspace("loaded", { partitions: 2, data: "local" });
+  await cluster.must("data import loaded --from", path.join(COUNTERS_DATA_0_4, "export"));
+  const counters = new Counters(expectedIn<Recorded>(COUNTERS_DATA_0_4).increments);
+  expect(await counters.faults(throughRoutes(await cadastre.routes("loaded")))).toEqual([]);
+});
+
+// The recorded data of 0.3.0 has replicas only, which could hide a store that opens empty.
+test("the sole copies of a killed node of 0.3.0 open whole, also at the second start", async () => {
+  const { cadastre, nodes } = await newCluster();
+  await nodes.start("a", await releasedBuild("0.3.0"));
+  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local" });
+  const [counters, send] = [new Counters(), throughRoutes(await cadastre.routes(SOLE))];
+  await counters.incrementEach(send);
+  for (let starts = 0; starts < 2; starts++) {
+    await nodes.stop("a", "SIGKILL");
+    await nodes.start("a");
+    await expectCounting(counters, send);
+  }
+});
+
+async function newCluster() {
+  const folder = freshFolder();
+  const cluster = await DevCluster.start(TODAY, path.join(folder, "dev"), undefined, ONE_SERVER);
+  const nodes = new NodeGroup(cluster.endpoints, folder, counterNode());
+  return { cadastre: connectTo(cluster), cluster, nodes };
+}
+
+function connectTo({ endpoints }: DevCluster): library.Cadastre {
+  const cadastre = library.connect(endpoints, { timeoutMs: WAIT_MS });
+  onTestFinished(() => cadastre.close());
+  return cadastre;
+}
+
+/** The counters have their values, replay their operations, and go on. */
+async function expectCounting(counters: Counters, send: Send): Promise<void> {
+  expect(await counters.faults(send)).toEqual([]);
+  expect(await repeated(send, counters.acknowledged)).toEqual(counters.acknowledged);
+  await counters.incrementEach(send);
+  expect(await counters.faults(send)).toEqual([]);
+}
+
+function expectedIn<Contents>(data: string): Contents {
+  return JSON.parse(readFileSync(path.join(data, "expected.json"), "utf8")) as Contents;
 }
 
 /** Starts today's server in a copy of the data, because opening changes the files. */
@@ -74,7 +130,7 @@ async function open(data: string, dataDir: string, flags: readonly string[]) {
   const client = connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
   onTestFinished(() => client.close());
   const contents = JSON.parse(toJson(await clusterContents(client))) as Expected["directory"];
-  return { client, cluster, contents, folder };
+  return { client, cluster, contents, data, folder };
 }
 
 /** Each node in turn owns all ranges, and must answer with every value and with the receipt. */
@@ -100,8 +156,8 @@ async function expectEveryCopyWhole({ client, cluster, folder }: Opened): Promis
 }
 
 /** Each node in turn owns all ranges, replays every stored operation, and goes on counting. */
-async function expectEveryIdReplayed({ client, cluster, folder }: Opened): Promise<void> {
-  const { increments } = expectedIn<{ increments: Increment[] }>(COUNTERS_DATA);
+async function expectEveryIdReplayed({ client, cluster, data, folder }: Opened): Promise<void> {
+  const { increments, sole } = expectedIn<Recorded>(data);
   const counters = new Counters(increments);
   const nodes = new ReplicatedNodes(client, cluster.endpoints, folder, counterNode());
   await cluster.must("balancer pause --for 1h");
@@ -109,6 +165,9 @@ async function expectEveryIdReplayed({ client, cluster, folder }: Opened): Promi
     startGateway(cluster),
     ...NODE_IDS.map((id) => nodes.start(id, TODAY)),
   ]);
+  if (sole !== undefined) {
+    await expectCounting(new Counters(sole), throughRoutes(await connectTo(cluster).routes(SOLE)));
+  }
   const send = throughGateway(url);
   for (const id of NODE_IDS) {
     await nodes.handOver([id]);

@@ -1,6 +1,7 @@
 // Servers and replicated storage nodes of 0.2.0 are upgraded one at a time, with their data, under
 // load from the library of 0.2.0. The tests are the steps of one upgrade and run in order.
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import { type KeyValues, Writers } from "../../../src/cli/verbs/demo/tour/writers.ts";
 import type { Client } from "../../../src/library/client/index.ts";
 import type { NodeStubs } from "../../../src/cli/demo/client.ts";
@@ -113,7 +114,10 @@ test("the cluster version rises only after the last server", async () => {
   await rotateOwners();
   expect(await cli.must("status")).toContain("cluster version 3 (the next waits for server 3)");
   await upgradeServer(3);
-  await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 6, WAIT_MS);
+  await until(
+    async () => (await cluster.metric(3, "cadastre_cluster_version")) === SUPPORTED_VERSION,
+    WAIT_MS,
+  );
 });
 
 test("on new servers, old and new nodes feed each other, and an old node blocks a minimum", async () => {

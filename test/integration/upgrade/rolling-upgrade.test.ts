@@ -1,6 +1,7 @@
 // A cluster of the released build is upgraded one server at a time, under load from the released
 // library. The tests are the steps of one upgrade and run in order.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { SUPPORTED_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { StatusJson } from "../../../src/directory/admin/status-json.ts";
 import { BINARY, type Build, releasedBuild } from "../../kit/processes/builds.ts";
 import type { Running } from "../../kit/processes/child.ts";
@@ -97,7 +98,9 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
     await restart(1, "current");
     const status = await newCli.must("status");
     expect(status).toContain("cluster version 1 (the next waits for server 3)");
-    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(["6", "6", "1"]);
+    expect(status.match(/^\d .* \(\d\) /gm)?.map((row) => row.at(-3))).toEqual(
+      [SUPPORTED_VERSION, SUPPORTED_VERSION, 1].map(String),
+    );
     const features = [
       ["keyspace update kv --placement auto", "automatic placement"],
       ["keyspace create other --placement auto", "automatic placement"],
@@ -124,8 +127,11 @@ describe("a rolling upgrade", { timeout: STEP_MS }, () => {
 
   test("after the last server, the version rises and an old node's ranges fail over", async () => {
     await restart(3, "current");
-    await until(async () => (await cluster.metric(3, "cadastre_cluster_version")) === 6, WAIT_MS);
-    expect(await newCli.must("status")).toMatch(/, cluster version 6$/m);
+    await until(
+      async () => (await cluster.metric(3, "cadastre_cluster_version")) === SUPPORTED_VERSION,
+      WAIT_MS,
+    );
+    expect(await newCli.must("status")).toContain(`, cluster version ${SUPPORTED_VERSION}\n`);
     await newCli.must("keyspace update kv --placement auto");
     await newCli.must("keyspace delete padding --yes");
     const owners = async (): Promise<string> => {

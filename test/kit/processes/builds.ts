@@ -17,15 +17,25 @@ import type * as fence from "../../../src/library/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
 import { modulePath } from "./module-path.ts";
 
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
 export type Release = (typeof RELEASES)[number];
 /** The release that mixed clusters and benchmarks run beside this build. */
-export const LAST_RELEASE: Release = "0.3.0";
+export const LAST_RELEASE: Release = "0.4.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
   "0.3.0": "05d33e7a",
+  "0.4.0": "e63f5afb",
 };
+/** The highest cluster version that each release supports. */
+export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
+  "0.1.0": 1,
+  "0.2.0": 3,
+  "0.3.0": 4,
+  "0.4.0": 5,
+};
+/** The script that bundles a release. Earlier releases ran the compiler's output. */
+const BUNDLERS: Readonly<Partial<Record<Release, string>>> = { "0.4.0": "src/cli/bundle.mjs" };
 
 export interface Build {
   /** Holds package.json, dist, proto and src. */
@@ -57,6 +67,7 @@ export async function releasedBuild(release: Release): Promise<Build> {
     await symlink(path.join(ROOT, "node_modules"), path.join(draft, "node_modules"));
     const compiler = path.join(ROOT, "node_modules/typescript/bin/tsc");
     await outputOf(start(compiler, ["-p", "tsconfig.json", "--noCheck"], { cwd: draft }));
+    await addBundle(release, draft);
     await rename(draft, root).catch((cause: unknown) => {
       if (existsSync(path.join(root, "dist/cli/main.js"))) return;
       throw new Error(`${root} holds an incomplete build; delete it`, { cause });
@@ -65,6 +76,14 @@ export async function releasedBuild(release: Release): Promise<Build> {
     await rm(draft, { recursive: true, force: true });
   }
   return buildAt(root);
+}
+
+/** The compiler's ES modules stay beside the CommonJS bundle, so that tests can load any part. */
+async function addBundle(release: Release, root: string): Promise<void> {
+  const [bundler, dist] = [BUNDLERS[release], path.join(root, "dist")];
+  if (bundler === undefined) return;
+  await outputOf(start(path.join(root, bundler), [dist], { cwd: root }));
+  await rename(path.join(dist, "package.json"), path.join(dist, "bundle/package.json"));
 }
 
 async function extractRelease(commit: string, folder: string): Promise<void> {
