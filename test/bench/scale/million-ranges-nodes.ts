@@ -5,7 +5,7 @@
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
-import { LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
+import { releasedBuild } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { memoryMbOf } from "../../kit/processes/usage.ts";
@@ -16,6 +16,9 @@ import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
 import { SUBJECT } from "../clusters/subject.ts";
 import { Profiles } from "../clusters/profiles.ts";
 import { importRanges } from "../leases/owned-ranges.ts";
+
+/** The budget is a share of the time that this release takes. */
+export const BASELINE = "0.3.0";
 
 const KEYSPACE = "large";
 const RANGES_PER_NODE = 100_000;
@@ -37,11 +40,11 @@ export async function withReleasedNodes(
   ranges: number,
 ): Promise<NodesReading | undefined> {
   if (!setting.withRelease) return undefined;
-  const build = await releasedBuild(LAST_RELEASE).catch((error: Error) => {
+  const build = await releasedBuild(BASELINE).catch((error: Error) => {
     setting.say(`the release is SKIPPED: ${error.message}`);
   });
   if (build === undefined) return undefined;
-  const say = (line: string): void => setting.say(`${line} (release ${LAST_RELEASE})`);
+  const say = (line: string): void => setting.say(`${line} (release ${BASELINE})`);
   const profiles = new Profiles(undefined, say);
   return withRealNodes({ ...setting, profiles, say }, ranges, build.binary);
 }

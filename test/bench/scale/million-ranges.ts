@@ -7,7 +7,7 @@
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
 import type { Finding, Scenario, Setting } from "../bench.ts";
-import { RELEASE } from "../clusters/builds.ts";
+import { COMMITS } from "../../kit/processes/builds.ts";
 import { callEtcd, KV, TXN_OPERATIONS } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import { OurCluster, SHARD } from "../clusters/our-cluster.ts";
@@ -17,7 +17,7 @@ import { delay, eventually, secondsOf } from "../../kit/processes/waiting.ts";
 import { atMost, overRounds, type RowHead } from "../report/results.ts";
 import { inParallel, makeKeyspace } from "../writes/grant-pool.ts";
 import { keyOf } from "../writes/names.ts";
-import { withRealNodes, withReleasedNodes } from "./million-ranges-nodes.ts";
+import { BASELINE, withRealNodes, withReleasedNodes } from "./million-ranges-nodes.ts";
 
 const HEAP_LIMIT = "--max-old-space-size=512";
 const KEYSPACE = "large";
@@ -63,7 +63,7 @@ const ROWS: readonly RowHead[] = [
     name: "million-ranges-nodes",
     what: "1,000,000 ranges: import, until real nodes own them all",
     unit: "s",
-    against: RELEASE,
+    against: `${BASELINE} (${COMMITS[BASELINE]})`,
     floor: atMost(0.6, "peer"),
     aim: atMost(0.2, "peer"),
   },
