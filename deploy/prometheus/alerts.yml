@@ -239,6 +239,13 @@ groups:
         annotations:
           summary: "The processes of keyspace {{ $labels.subject }} read keys by different rules."
           runbook: docs/operate/runbook.md#cadastrekeyrulesdiffer
+      - alert: CadastreRangesMisplaced
+        expr: max by (job, subject) (cadastre_problems{kind="rangesMisplaced"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage node {{ $labels.subject }} owns ranges of a keyspace that it did not join for."
+          runbook: docs/operate/runbook.md#cadastrerangesmisplaced
       - alert: CadastreNodeUnreachable
         expr: max by (job, subject) (cadastre_problems{kind="nodeUnreachable"})
         for: 1m

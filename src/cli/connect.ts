@@ -14,6 +14,7 @@ export const PROCESS_WORLD: VerbWorld = {
   connect,
   catchInterrupt,
   readInput,
+  ask,
   wallNow: () => new Date(),
   sleep: (ms) =>
     new Promise((resolve) => {
@@ -37,6 +38,20 @@ async function connect(context: CliContext): Promise<Connection> {
     tls,
   });
   return { client, endpoints, tls, channels: (address) => grpcChannel(address, { tls }) };
+}
+
+async function ask(question: string): Promise<string | undefined> {
+  const { stderr, stdin } = process;
+  if (!stdin.isTTY || !stderr.isTTY) return undefined;
+  const { createInterface } = await import("node:readline");
+  stderr.write(question);
+  // The terminal edits the line itself, so Ctrl-C ends the process as usual.
+  const lines = createInterface({ input: stdin, terminal: false });
+  const answer = await new Promise<string>((resolve) => {
+    lines.once("line", resolve).once("close", () => resolve(""));
+  });
+  lines.close();
+  return answer;
 }
 
 function catchInterrupt(): Interrupt {

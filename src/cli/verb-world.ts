@@ -31,6 +31,8 @@ export interface VerbWorld {
   catchInterrupt(): Interrupt;
   /** The file's bytes in chunks, or those of the standard input for "-". Throws a CliError. */
   readInput(path: string, context: CliContext): Iterable<Uint8Array>;
+  /** Asks on the terminal, and resolves to the line that is typed. undefined: there is none. */
+  ask(question: string): Promise<string | undefined>;
   wallNow(): Date;
   /** Waits before something is looked at again. */
   sleep(ms: number): Promise<void>;

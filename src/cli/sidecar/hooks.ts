@@ -58,6 +58,7 @@ export interface HooksOptions {
 }
 
 export class Hooks implements RangeParticipant {
+  readonly keyspace: string;
   readonly flushes: { readonly limitMs: number; readonly atOnce: number };
   readonly counts: Record<"ok" | "failed", number> = { ok: 0, failed: 0 };
   /** The `releasing` hooks that the service has been sent and has not answered. */
@@ -73,6 +74,7 @@ export class Hooks implements RangeParticipant {
   constructor(options: HooksOptions, ranges: Pick<RangeLookup, "all" | "get">) {
     this.#options = options;
     this.#ranges = ranges;
+    this.keyspace = options.keyspace;
     this.flushes = { limitMs: options.drainMs, atOnce: options.hookConcurrency ?? HOOKS_AT_ONCE };
     this.#queue = new SpanQueue(this.flushes.atOnce);
   }

@@ -141,11 +141,12 @@ export class ServiceNode implements Backend {
   }
 
   facts(): ServiceFacts {
+    const { keyspace } = this.#options.routing;
     return {
       problem: this.#problem,
       isHung: this.#health.hang !== undefined,
       restarts: { crash: this.#supervisor?.crashCount ?? 0, return: this.#guard.restartCount },
-      ranges: () => this.#node?.ranges() ?? [],
+      ranges: () => this.#node?.ranges().filter((range) => range.keyspace === keyspace) ?? [],
       hooks: this.#hooks?.counts ?? { ok: 0, failed: 0 },
     };
   }

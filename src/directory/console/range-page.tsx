@@ -16,7 +16,7 @@ import {
   seconds,
   spanText,
 } from "./parts.tsx";
-import type { Bucket, Cluster, Descriptor } from "./records.tsx";
+import type { Bucket, Cluster, Descriptor, StorageNode } from "./records.tsx";
 
 interface RangeAnswer {
   readonly range: { readonly descriptor: Descriptor; readonly successor?: { nodeId: string } };
@@ -56,9 +56,7 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
     buckets: "1",
   });
   const refusesWrites = summary.value?.buckets[0]?.owners.some((one) => one.refusingCount);
-  const other = cluster.health?.nodes.find(
-    (node) => node.state === "up" && node.nodeId !== owner?.nodeId,
-  );
+  const other = eligibleNode(cluster, descriptor);
   const copies = replicas.map(({ nodeId, inSync }) => `${nodeId}${inSync ? "" : " (behind)"}`);
   return (
     <section>
@@ -95,4 +93,24 @@ function Present(props: { cluster: Cluster; rangeId: string; answer: RangeAnswer
       )}
     </section>
   );
+}
+
+/** Another node that may own the range, by the planner's rules (law 34). */
+function eligibleNode(cluster: Cluster, range: Descriptor): StorageNode | undefined {
+  const keyspace = cluster.keyspaces.find(({ name }) => name === range.keyspace);
+  if (keyspace === undefined) return undefined;
+  const states = new Map(cluster.health?.nodes.map(({ nodeId, state }) => [nodeId, state]));
+  const up = cluster.nodes.filter(({ nodeId }) => states.get(nodeId) === "up");
+  const namesIt = (node: StorageNode): boolean => node.keyspaces?.includes(keyspace.name) === true;
+  const hasWorkers = up.some((node) => node.addresses.length === 0 && namesIt(node));
+  const needsCopy = keyspace.dataKind === "LOCAL_DATA" && range.epoch !== "0";
+  const labels = Object.entries(keyspace.requiredLabels ?? {});
+  return up
+    .filter(({ draining, nodeId }) => draining !== true && nodeId !== range.owner?.nodeId)
+    .filter((node) => (node.keyspaces?.length ? namesIt(node) : !hasWorkers))
+    .filter((node) => labels.every(([name, value]) => node.labels[name] === value))
+    .find(
+      ({ nodeId }) =>
+        !needsCopy || range.replicas.some((one) => one.nodeId === nodeId && one.inSync),
+    );
 }

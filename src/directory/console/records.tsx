@@ -39,6 +39,8 @@ export interface Keyspace {
   readonly kind: string;
   readonly hashFunction: string;
   readonly placement: string;
+  readonly dataKind: string;
+  readonly requiredLabels?: Readonly<Record<string, string>>;
   readonly group: number;
   /** Empty unless shard splits have divided it. */
   readonly spans: readonly { readonly group: number; readonly span?: Span }[];
@@ -57,6 +59,8 @@ export interface StorageNode {
   readonly addresses: readonly string[];
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** A node that names none has joined for all. */
+  readonly keyspaces?: readonly string[];
   readonly rangesOwned: string;
   readonly draining?: boolean;
 }

@@ -28,6 +28,7 @@ export type ProblemKind =
   | "shardSilent"
   | "restoreWaits"
   | "rangesUnowned"
+  | "rangesMisplaced"
   | "keyspaceIdle"
   | "keyRulesDiffer"
   | "registryFull"
@@ -152,6 +153,12 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `node ${subject} is unreachable`,
     "correct the address that it advertises or the network, or move its ranges with " +
       `\`${commandLine("node drain", [subject])}\``,
+  ],
+  rangesMisplaced: ({ count, keyspace = "", subject }) => [
+    "warning",
+    `node ${subject} owns ${counted(count, "range")} of keyspace ${keyspace}, ` +
+      "which it did not join for",
+    `grant its ranges to a node of ${keyspace}, or restart it with that keyspace added`,
   ],
   nodeUnready: ({ count, keyspace, subject }) => [
     "warning",

@@ -60,6 +60,8 @@ export interface RangeParticipant {
 
   // These are the events of `NodeEvents`. The node awaits them, and keeps them in order by key.
 
+  /** If set, the participant gets these events only for ranges of this keyspace. */
+  readonly keyspace?: string;
   acquired?(range: OwnedRange, entry: ParticipantEntry): unknown;
   releasing?(range: OwnedRange, entry: ParticipantEntry): unknown;
   lost?(range: OwnedRange, entry: ParticipantEntry): unknown;

@@ -44,6 +44,7 @@ import type {
 } from "../proxy/options.ts";
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
+import { misplacedRangeWarner } from "./misplaced-ranges.ts";
 import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
@@ -96,6 +97,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#path = path;
     this.#http = { path, forward: httpForwarder(host.agent), measures: parts.measures, warn };
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
+    parts.life.ranges.add(misplacedRangeWarner(parts, warn));
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 

@@ -6,7 +6,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
 import { failed, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
@@ -96,7 +96,7 @@ export class Front {
     const sent = sentHeaders(request);
     const isRouted =
       sent["cadastre-node"] !== undefined && sent["cadastre-keyspace"] === this.#keyspace;
-    if (key.value !== undefined || isRouted) return false;
+    if (key.value !== undefined || isRouted || this.#isMisplaced(sent)) return false;
     presentRequest(request, undefined);
     this.#totals.keyless++;
     return true;
@@ -187,6 +187,12 @@ export class Front {
         ),
       );
     }
+    if (this.#isMisplaced(sent)) {
+      const message =
+        `node ${owner.nodeId} did not join for keyspace ${claim.keyspace}; ` +
+        "grant the range to a node that did";
+      return failed(localRefusal("TRANSIENT", message));
+    }
     if (key === undefined || !this.#isSame(claim.keyspace, claim.key, key)) {
       const message =
         "the request was routed by another key than this node reads in it; " +
@@ -256,6 +262,13 @@ export class Front {
     } else if (passRejection === undefined)
       reply.refuse(localRefusal(reason, message), status, headers);
     else passRejection();
+  }
+
+  /** Whether the request was routed to this node for a keyspace that it did not join for. */
+  #isMisplaced(sent: IncomingHttpHeaders): boolean {
+    const [owner, keyspace] = [this.#owner, sent["cadastre-keyspace"]];
+    if (owner === undefined || typeof keyspace !== "string") return false;
+    return sent["cadastre-node"] === owner.nodeId && !owner.serves(keyspace);
   }
 
   #isSame(keyspace: string, claimed: Bytes, read: Bytes): boolean {

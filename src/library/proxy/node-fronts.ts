@@ -4,6 +4,7 @@
  */
 
 import type { Server } from "node:http";
+import { hasJoined } from "../node/misplaced-ranges.ts";
 import type { NodeParts } from "../node/open-node.ts";
 import { Front } from "./front.ts";
 import { KeyRuleReporter } from "./key/reporter.ts";
@@ -50,16 +51,11 @@ export class NodeFronts {
   };
 
   #open(options: ShardingOptions, service: Service): Front {
-    const {
-      host,
-      keyspaces,
-      options: { id: nodeId, keyspaces: joined = [] },
-      operations,
-      path,
-      warn,
-    } = this.#parts;
+    const { host, keyspaces, options: joined, operations, path, warn } = this.#parts;
+    const nodeId = joined.id;
+    const serves = (name: string): boolean => hasJoined(joined, name);
     const { keyspace } = options;
-    if (joined.length > 0 && !joined.includes(keyspace)) {
+    if (!serves(keyspace)) {
       throw new TypeError(
         `node ${nodeId} does not serve keyspace ${keyspace}; add it to join's keyspaces`,
       );
@@ -69,7 +65,10 @@ export class NodeFronts {
         `keyspace ${keyspace} has local data; use node.http, or data "none" or "shared"`,
       );
     }
-    const owner = new Owner({ nodeId, operations, path, proxyIndex: this.#fronts.length }, service);
+    const owner = new Owner(
+      { nodeId, serves, operations, path, proxyIndex: this.#fronts.length },
+      service,
+    );
     const front = new Front({ host, owner, warn }, options);
     this.#fronts.push(front);
     this.#reporterOf(keyspace).add(options.key);

@@ -50,6 +50,7 @@ export type WorkCallback = (context: WorkContext & Numbering) => unknown;
 type Numbering = Readonly<Record<"partition" | "partitions", number | undefined>>;
 
 export interface RunsParts {
+  readonly keyspace: string;
   readonly work: WorkCallback;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -71,6 +72,7 @@ interface Run {
 }
 
 export class Runs implements RangeParticipant {
+  readonly keyspace: string;
   readonly flushes: { readonly limitMs: number; readonly atOnce: number };
   readonly #parts: RunsParts;
   /** The keys of the calls that were told to stop, and have not returned. */
@@ -84,6 +86,7 @@ export class Runs implements RangeParticipant {
 
   constructor(parts: RunsParts) {
     this.#parts = parts;
+    this.keyspace = parts.keyspace;
     this.flushes = { limitMs: parts.releaseMs, atOnce: Infinity };
   }
 

@@ -13,7 +13,7 @@ import type { NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
-import { Runs, type WorkCallback } from "./runs.ts";
+import { Runs, type RunsParts, type WorkCallback } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
 
 /** Returned by `cadastre.work`. */
@@ -51,14 +51,14 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     const limitMs = options.drainMs === undefined ? releaseMs : drainMs;
     const joined = { ...options, address: "", keyspaces: [keyspace], reportLoad: false };
     const node = await StorageNode.join(host, joined, onStopped, (...made) =>
-      attachRuns(host, work, limitMs, ...made),
+      attachRuns(host, { keyspace, work, releaseMs: limitMs }, ...made),
     );
     return new Worker(node, keyspace, host);
   }
 
   /** The ranges that this worker owns now. */
   ranges(): OwnedRange[] {
-    return this.#node.ranges();
+    return this.#node.ranges().filter(({ keyspace }) => keyspace === this.keyspace);
   }
 
   /** Whether this worker holds the lease on the key's range now. */
@@ -80,8 +80,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
 /** Returns a function that waits for the calls that have been told to stop. */
 function attachRuns(
   { clock, timers }: Host,
-  work: WorkCallback,
-  releaseMs: number,
+  { work, ...terms }: Pick<RunsParts, "keyspace" | "releaseMs" | "work">,
   node: StorageNode,
   { keyspaces, ranges, warn }: NodeInsides,
 ): () => Promise<void> {
@@ -89,7 +88,7 @@ function attachRuns(
     work: (context) => outsideSpans(() => work(context)),
     clock,
     timers,
-    releaseMs,
+    ...terms,
     warn,
     numberingOf: async (range, stopping) => {
       await keyspaces.whenFresh();

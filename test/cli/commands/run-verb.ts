@@ -132,6 +132,7 @@ function worldOf(
       if (content === undefined) throw usageError(`cannot read ${file} (ENOENT)`);
       return [typeof content === "string" ? new TextEncoder().encode(content) : content];
     },
+    ask: () => Promise.resolve(undefined),
     wallNow: () => new Date(2026, 0, 2, 14, 3, 7, 215 + sleptMs),
     sleep: (ms) => {
       sleptMs += ms;

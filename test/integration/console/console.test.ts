@@ -148,6 +148,28 @@ test("a phone's width needs no sideways scrolling, and a block zooms in", async 
   expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(360);
 });
 
+test("a range's page offers a grant only to an eligible node", async () => {
+  const flags = {
+    a1: "--keyspace shop --label disk=ssd",
+    a2: "--label disk=hdd",
+    a3: "--label disk=ssd",
+    a4: "--label disk=ssd",
+    a5: "--label disk=ssd",
+  };
+  for (const [id, more] of Object.entries(flags))
+    nodes.push(await verbs.startNode(`node run ${id} ${more}`, path.join(cluster.dir, id)));
+  await verbs.must("node drain a3");
+  await verbs.must("keyspace create fast --data none --placement auto --require-label disk=ssd");
+  await page.goto(`${origin}/#page=map&keyspace=fast`);
+  await page.getByRole("link", { name: /^Range \S+ \[-inf, \+inf\)/ }).click();
+  await page.getByText(/--to a[45] --dry-run/).waitFor();
+  // No running node has the local data of this keyspace.
+  await page.goto(`${origin}/#page=map&keyspace=shop`);
+  await page.locator(".strip a").first().click();
+  await page.getByText("cadastre explain range").waitFor();
+  expect(await page.getByText("--dry-run").count()).toBe(0);
+});
+
 test("the verdict follows the loss of another server", async () => {
   await page.getByRole("link", { name: "Moves", exact: true }).click();
   await page.getByText("No range has been moved").waitFor();

@@ -76,6 +76,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodesCrashing", problem("nodeCrashing")],
   ["NodeUnreachable", problem("nodeUnreachable")],
   ["KeyRulesDiffer", problem("keyRulesDiffer")],
+  ["RangesMisplaced", problem("rangesMisplaced")],
   ["StoreFails", problem("storeFails")],
   ["CopiesMissing", problem("copiesMissing")],
   ["WritesRefused", problem("writesRefused")],

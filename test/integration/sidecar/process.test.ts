@@ -17,6 +17,7 @@ import { Pki } from "../../tls/pki.ts";
 import { Publisher } from "../../tls/published.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { holdFor } from "../../kit/processes/waiting.ts";
 
 async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
@@ -54,7 +55,7 @@ async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
     await cluster.close();
   });
   await eventually(() => expect(events).toContain("listening"));
-  return { ended, events, http, listen, node: there(node), service, stop };
+  return { cadastre, ended, events, http, listen, node: there(node), service, stop };
 }
 
 function dial(address: string, tls?: TlsOptions): Socket {
@@ -94,6 +95,24 @@ test("probes and metrics have their own port, and callers cannot reach the hooks
       "cadastre_sidecar_ranges 1",
     ]),
   );
+});
+
+test("the service hears nothing of a range of another keyspace", async () => {
+  const { cadastre, http, listen, node, service } = await setUp();
+  await get(dial(listen), "/t/k");
+  await cadastre.ensureKeyspace("other", { kind: "range", data: "none", placement: "manual" });
+  const { directory, ownership } = cadastre.client;
+  const { descriptor } = there((await directory.listRanges({ keyspace: "other" })).ranges[0]);
+  const items = [{ ...expectedOf(descriptor), nodeId: "a", incarnation: undefined }];
+  const acquired = once(
+    node.on("warning", () => {}),
+    "acquired",
+  );
+  await ownership.grant({ group: descriptor.group, items, onlyUnowned: true });
+  await acquired;
+  expect(await get(dial(http), "/metrics")).toContain("cadastre_sidecar_ranges 1");
+  await node.leave();
+  expect(service.hooks.map(({ range }) => range)).not.toContain(descriptor.rangeId);
 });
 
 test("a restarted service gets no request until it has acquired the range again", async () => {

@@ -12,6 +12,8 @@ export interface Terminal {
   readonly cwd?: string;
   /** What a command reads from any file. Default: a map of one range. */
   readonly input?: string | undefined;
+  /** What is typed in answer to a question. Default: there is no terminal to ask on. */
+  readonly typed?: string | undefined;
   /** The time of day at virtual time 0. */
   readonly wallStartMs?: number;
   /** Ctrl-C is pressed so long after a command has begun to listen for it. Default: never. */
@@ -29,6 +31,7 @@ export function verbWorldOf({ clock, connect, ...terminal }: Terminal): VerbWorl
       return { signal: interrupt.signal, dispose };
     },
     readInput: () => [Buffer.from(input)],
+    ask: () => Promise.resolve(terminal.typed),
     wallNow: () => new Date(wallStartMs + clock.nowMs()),
     sleep: (ms) => pass(clock, ms),
   };

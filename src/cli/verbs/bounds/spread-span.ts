@@ -11,6 +11,12 @@ import type { Descriptor, KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { CliContext } from "../../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { requireSessions } from "../directory/nodes.ts";
+import {
+  confirmNotJoined,
+  noteNotJoined,
+  notJoinedJson,
+  notJoinedOption,
+} from "../directory/not-joined.ts";
 import { parseKey, parseName, parseNames, parseSpan, valueOfKind } from "../directory/options.ts";
 import { allRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
@@ -30,6 +36,7 @@ interface SpreadOptions extends BoundsOptions {
   readonly span: EitherKind<Span>;
   readonly at?: readonly EitherKind<Bytes>[];
   readonly to: readonly string[];
+  readonly yes?: boolean;
 }
 
 interface Spreading {
@@ -51,6 +58,7 @@ export function addSpreadVerb(balancer: Command, world: VerbWorld, context: CliC
       text.split(",").map(parseKey),
     )
     .requiredOption("--to <nodes>", "comma-separated storage node ids", parseNames)
+    .addOption(notJoinedOption())
     .action((options: SpreadOptions) =>
       withConnection(world, context, async ({ client }, call) => {
         const keyspace = await findKeyspace(client, options.keyspace, call);
@@ -64,13 +72,15 @@ export function addSpreadVerb(balancer: Command, world: VerbWorld, context: CliC
 }
 
 async function spread(spreading: Spreading): Promise<void> {
-  const { call, client, context, keyspace, options } = spreading;
+  const { call, client, context, keyspace, options, world } = spreading;
   const { span, keys } = await readPoints(spreading);
-  await requireSessions(client, options.to, call);
+  const named = await requireSessions(client, options.to, call);
+  const notJoined = noteNotJoined(context, named, keyspace.name);
+  await confirmNotJoined(world, context, notJoined, options);
   const ranges = await afterChange("the span may be partly spread", deal(spreading, span, keys));
   const nodes = countText(Math.min(ranges.length, options.to.length), "node");
   context.print({
-    json: () => ({ keyspace: keyspace.name, ranges }),
+    json: () => ({ keyspace: keyspace.name, ranges, ...notJoinedJson(notJoined) }),
     text: () => `Dealt ${countText(ranges.length, "range")} to ${nodes}.`,
   });
   if (keyspace.placement === "auto") {

@@ -104,15 +104,16 @@ export async function requireSessions(
   client: Client,
   nodeIds: readonly string[],
   call: CallOptions,
-): Promise<void> {
+): Promise<NodeRecord[]> {
   const { nodes } = await listAllNodes(client, call);
-  for (const nodeId of nodeIds) {
-    if (nodeNamed(nodes, nodeId).sessionOpen) continue;
+  return nodeIds.map((nodeId) => {
+    const node = nodeNamed(nodes, nodeId);
+    if (node.sessionOpen) return node;
     throw new CliError({
       message: `storage node ${nodeId} has no open session, so it cannot hold a lease`,
       remedy: "start it first; `cadastre node list` shows its session",
       exit: EXIT.conflict,
       reason: "NO_SESSION",
     });
-  }
+  });
 }

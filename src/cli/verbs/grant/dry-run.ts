@@ -5,6 +5,7 @@ import type { Client } from "../../../library/client/client.ts";
 import type { KeyspaceKind } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { Answer } from "../../context.ts";
+import { notJoinedJson } from "../directory/not-joined.ts";
 import { placementOfRange } from "../directory/placement.ts";
 import { CliError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
@@ -21,6 +22,8 @@ export interface GrantManner {
   /** Owned ranges change hands at once. */
   readonly isNow: boolean;
   readonly kind: KeyspaceKind;
+  /** The nodes that did not join for the keyspace. */
+  readonly notJoined: readonly string[];
 }
 
 interface Prospect {
@@ -50,6 +53,7 @@ export async function dryRun(
         return { rangeId, nodeId, outcome, leaseRemainingMs: String(leaseRemainingMs) };
       }),
       notLookedAt: more,
+      ...notJoinedJson(manner.notJoined),
     }),
     text: () =>
       [

@@ -8,6 +8,7 @@ import { EXIT } from "../../../common/wire/errors.ts";
 import type { Answer } from "../../context.ts";
 import { CliError, failureOf } from "../../messages/failure.ts";
 import { ofOneCall } from "../../messages/follow-up.ts";
+import { notJoinedJson } from "../directory/not-joined.ts";
 import type { DoneGrant, GrantReport, RangeAssignment } from "./send-grants.ts";
 
 const SKIPPED_SHOWN_MAX = 10;
@@ -24,6 +25,7 @@ export function grantAnswer(
   report: GrantReport,
   options: {
     readonly nodeIds: readonly string[];
+    readonly notJoined: readonly string[];
     readonly kind: KeyspaceKind;
     readonly color: boolean;
   },
@@ -41,6 +43,7 @@ export function grantAnswer(
       skipped: report.skipped.map(({ rangeId, nodeId, why }) => ({ rangeId, nodeId, why })),
       failed: report.failed.map(idsJson),
       notSent: report.notSent.map(idsJson),
+      ...notJoinedJson(options.notJoined),
     }),
     text: () => [...summaryLines(report, options), ...detailLines(report)].join("\n"),
   };

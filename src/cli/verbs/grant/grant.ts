@@ -11,6 +11,7 @@ import { WHY_CHARS_MAX } from "../../../common/wire/limits.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { requireSessions } from "../directory/nodes.ts";
+import { confirmNotJoined, noteNotJoined, notJoinedOption } from "../directory/not-joined.ts";
 import {
   parseName,
   parseNames,
@@ -44,6 +45,7 @@ interface GrantVerbOptions {
   readonly now?: string;
   readonly hasData?: boolean;
   readonly dryRun?: boolean;
+  readonly yes?: boolean;
   readonly withdraw?: boolean;
 }
 
@@ -107,6 +109,7 @@ export function grantCommand(world: VerbWorld): CommandModule {
           "for local data: confirm that the nodes have a copy of the previous owner's data",
         )
         .option("--dry-run", "show what would happen to each range, and change nothing")
+        .addOption(notJoinedOption())
         .addOption(
           new Option("--withdraw", "withdraw the successor of --range").conflicts([
             "to",
@@ -155,19 +158,22 @@ async function grantRanges(
     const span =
       options.span && (await resolveTidbForm(options.span, keyspace, connection.client, call));
     const selection = selectionOf(span === undefined ? options : { ...options, span }, keyspace);
-    await requireSessions(connection.client, nodeIds, call);
+    const nodes = await requireSessions(connection.client, nodeIds, call);
     const ranges = await rangesToGrant(connection.client, keyspace, selection, options, call);
     if (ranges.length === 0) context.note("There are no ranges to grant.");
+    const notJoined = ranges.length === 0 ? [] : noteNotJoined(context, nodes, keyspace.name);
     if (options.dryRun === true) {
       const { handOver = false, now } = options;
-      const manner = { handOver, isNow: now !== undefined, kind: keyspace.kind };
+      const manner = { handOver, isNow: now !== undefined, kind: keyspace.kind, notJoined };
       const assignments = spreadEvenly(ranges, nodeIds);
       if (needsData(keyspace, options))
         await refuseWithoutData(connection.client, assignments, call);
       context.print(await dryRun(connection.client, assignments, manner, call));
       return;
     }
-    await grantAndReport(world, context, connection.client, { ranges, nodeIds, keyspace, options });
+    await confirmNotJoined(world, context, notJoined, options);
+    const what = { ranges, nodeIds, notJoined, keyspace, options };
+    await grantAndReport(world, context, connection.client, what);
   });
 }
 
@@ -182,11 +188,12 @@ async function grantAndReport(
   what: {
     readonly ranges: readonly RangeRecord[];
     readonly nodeIds: readonly string[];
+    readonly notJoined: readonly string[];
     readonly keyspace: KeyspaceRecord;
     readonly options: GrantVerbOptions;
   },
 ): Promise<void> {
-  const { ranges, nodeIds, keyspace } = what;
+  const { ranges, nodeIds, notJoined, keyspace } = what;
   const interrupt = world.catchInterrupt();
   try {
     const report = await sendGrants(client, spreadEvenly(ranges, nodeIds), {
@@ -203,7 +210,7 @@ async function grantAndReport(
       },
     });
     const { color } = context.options;
-    context.print(grantAnswer(report, { nodeIds, kind: keyspace.kind, color }));
+    context.print(grantAnswer(report, { nodeIds, notJoined, kind: keyspace.kind, color }));
     if (keyspace.placement === "auto" && report.done.length > 0) {
       context.note(
         `Keyspace ${keyspace.name} is placed automatically: these ranges may move again.`,

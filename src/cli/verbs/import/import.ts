@@ -19,6 +19,8 @@ import { summaryLines } from "../../importers/summary.ts";
 import type { CommitImportAnswer, KeyspaceRecord } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext, CommandModule, JsonValue } from "../../context.ts";
+import { listAllNodes } from "../directory/nodes.ts";
+import { noteNotJoined } from "../directory/not-joined.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { addExamples } from "../../messages/help.ts";
@@ -134,16 +136,21 @@ async function apply(
 ): Promise<CommitImportAnswer> {
   const interrupt = world.catchInterrupt();
   try {
-    return await withConnection(world, context, ({ client }, call) =>
-      sendImport(client, map, {
+    return await withConnection(world, context, async ({ client }, call) => {
+      const names = new Set(map.owners.map(({ name }) => name));
+      const owners = (await listAllNodes(client, call)).nodes.filter(({ nodeId }) =>
+        names.has(nodeId),
+      );
+      noteNotJoined(context, owners, options.keyspace);
+      return await sendImport(client, map, {
         keyspace: options.keyspace,
         dataKind: options.data,
         importId: `import-${randomUUID()}`,
         call,
         signal: interrupt.signal,
         note: (line) => context.note(line),
-      }),
-    );
+      });
+    });
   } finally {
     interrupt.dispose();
   }

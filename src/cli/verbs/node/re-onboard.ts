@@ -10,6 +10,7 @@ import { EXIT } from "../../../common/wire/errors.ts";
 import type { CliContext } from "../../context.ts";
 import { listShardGroups } from "../directory/keyspaces.ts";
 import { type AllNodes, listAllNodes, nodeNamed } from "../directory/nodes.ts";
+import { noteNotJoined } from "../directory/not-joined.ts";
 import { parseName, parseRangeIds } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
 import { availableRanges } from "../directory/ranges.ts";
@@ -60,6 +61,8 @@ async function reOnboardNode(
     const listed = await listAllNodes(client, call);
     const node = nodeNamed(listed.nodes, nodeId);
     const ranges = await rangesOf(client, { node, listed }, options, call);
+    for (const keyspace of new Set(ranges.map(({ descriptor }) => descriptor.keyspace)))
+      noteNotJoined(context, [node], keyspace);
     const count = countText(ranges.length, "range");
     const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call);
     if (hasNewStore && options.yes !== true) {

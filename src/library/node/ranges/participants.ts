@@ -76,7 +76,8 @@ export class Participants {
     return this.#parts.observe(call.name, args, () => this.#call(call, done));
   }
 
-  async #call({ entry, name, subject }: Call, done: Set<unknown>): Promise<Error | undefined> {
+  async #call(call: Call, done: Set<unknown>): Promise<Error | undefined> {
+    const { entry, name, subject } = call;
     const once = async (callee: unknown, run: () => unknown): Promise<void> => {
       if (!done.has(callee)) await run();
       done.add(callee);
@@ -84,10 +85,12 @@ export class Participants {
     const node = this.#parts.node();
     const results = await Promise.allSettled([
       ...this.#listeners(name).map((one) => once(one, () => one.call(node, subject))),
-      ...this.all.map((one) => {
-        const method = Reflect.get(one, name) as Listener | undefined;
-        return once(one, () => method?.call(one, subject, entry));
-      }),
+      ...this.all
+        .filter((one) => concerns(call, one))
+        .map((one) => {
+          const method = Reflect.get(one, name) as Listener | undefined;
+          return once(one, () => method?.call(one, subject, entry));
+        }),
     ]);
     const errors = results.flatMap((one) => (one.status === "rejected" ? toError(one.reason) : []));
     // A listener that ends because its signal has aborted has done what it should.
@@ -100,4 +103,10 @@ export class Participants {
   #listeners(name: keyof NodeEvents): Listener[] {
     return (this.#parts.node()?.rawListeners(name) ?? []) as Listener[];
   }
+}
+
+function concerns({ name, subject }: Call, participant: RangeParticipant): boolean {
+  if (name === "stopped" || !(name in participant)) return false;
+  const range = name === "reshaped" ? subject.after[0] : subject;
+  return participant.keyspace === undefined || participant.keyspace === range?.keyspace;
 }

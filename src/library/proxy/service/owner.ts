@@ -16,6 +16,8 @@ import type { Service } from "./service.ts";
 
 export interface OwnerParts {
   readonly nodeId: string;
+  /** Whether the node has joined for the keyspace. */
+  readonly serves: (keyspace: string) => boolean;
   readonly path: RequestPath;
   readonly operations: Operations;
   /** Each proxy of a node has a service of its own, so they do not share operations. */
@@ -29,11 +31,13 @@ export interface Waiter {
 
 export class Owner {
   readonly nodeId: string;
+  readonly serves: OwnerParts["serves"];
   readonly service: Service;
   readonly #parts: OwnerParts;
 
   constructor(parts: OwnerParts, service: Service) {
     this.nodeId = parts.nodeId;
+    this.serves = parts.serves;
     this.service = service;
     this.#parts = parts;
   }

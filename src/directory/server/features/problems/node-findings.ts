@@ -7,7 +7,11 @@ import { secondsText } from "../../../balancer/copies/explain.ts";
 import { nodeTroubles } from "../../../balancer/readiness/troubles.ts";
 import type { ClusterView } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
-import { FOREIGN_STORE, LOST_DATA } from "../../../../common/base/cluster-version.ts";
+import {
+  FOREIGN_STORE,
+  LOST_DATA,
+  NODE_NAMES_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machine/shard/state.ts";
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
@@ -100,6 +104,24 @@ export function nodeFindings(
 function remedyOf(storeError: string): string | undefined {
   if (storeError.startsWith(FOREIGN_STORE)) return OWN_STORE_REMEDY;
   return storeError.startsWith(LOST_DATA) ? KEEP_THE_DISK : undefined;
+}
+
+/** Ranges whose owner joined for other keyspaces. It reads the sessions' counts, and no range. */
+export function misplacedFindings({ root, shard }: ViewSource): Finding[] {
+  // An older server could not list a problem of this kind.
+  if (root.version < NODE_NAMES_VERSION) return [];
+  return shard.sessions.toValues().flatMap(({ held, incarnation, nodeId: subject }) => {
+    const joined = new Set(nodeProfile(root, subject).keyspaces);
+    // The registry has the keyspaces of the node's newest process only.
+    if (joined.size === 0 || root.nodes.get(subject)?.incarnation !== incarnation) return [];
+    return [...held.entries()].flatMap(([keyspaceId, { size: count }]): Finding[] => {
+      const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
+      if (count === 0 || keyspace === undefined || joined.has(keyspace)) return [];
+      // The caller's credential may not cover the other keyspaces, so they are not named.
+      const cause = "it joined for other keyspaces, so it may belong to another service";
+      return [{ kind: "rangesMisplaced", subject, keyspace, count, cause }];
+    });
+  });
 }
 
 /**

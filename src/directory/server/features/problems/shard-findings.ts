@@ -15,7 +15,7 @@ import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
-import { NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
+import { misplacedFindings, NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 
 export interface ShardFindings {
@@ -66,6 +66,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
         ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
         ...rangeFindings(source, cluster),
         ...keyRuleFindings(source, shard),
+        ...misplacedFindings(source),
         ...ofNodes,
       ]).slice(0, ITEMS_MAX),
       present: nodes.presentIds.map((nodeId) => {
