@@ -5,7 +5,7 @@
 
 import { type PostgresPool, queryAll, withConnection } from "./connection.ts";
 import { throwSetupError } from "./failures.ts";
-import { installSql } from "./sql/schema.ts";
+import { INSTALLED_VERSION, installSql, SCHEMA_VERSION } from "./sql/schema.ts";
 
 const MIGRATION_RETRY_MS = 60_000;
 /**
@@ -14,10 +14,16 @@ const MIGRATION_RETRY_MS = 60_000;
  */
 const INSTALL = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = 0;
 ${installSql("library")}
-SELECT nullif(current_setting('cadastre.obstacle', true), '') AS obstacle; COMMIT`;
+SELECT current_setting('cadastre.obstacle', true) AS obstacle, ${INSTALLED_VERSION} AS installed;
+COMMIT`;
+const LACKS_OF_VERSION_1 =
+  "it does not tell clusters apart, does not know when its results begin, and checks no route, " +
+  "caller or age for other languages";
+const LACKS_OF_VERSION_2 =
+  "a scope does not replace the route for other languages and release 0.4.0";
 
 export interface InstalledSchema {
-  readonly isOld: boolean;
+  readonly version: number;
   /** The `token` of each plan whose epoch this fence has raised. */
   readonly raised: Set<string>;
 }
@@ -46,20 +52,21 @@ export class Installation {
   }
 
   async #install(): Promise<InstalledSchema> {
-    const { obstacle } = await withConnection(this.#pool, (client) =>
+    const { installed, obstacle } = await withConnection(this.#pool, (client) =>
       queryAll(client, INSTALL).catch(throwSetupError),
     );
-    const isOld = typeof obstacle === "string";
+    const version = Number(installed);
+    const isOld = version < SCHEMA_VERSION;
     if (isOld) this.#retryAtMs = performance.now() + MIGRATION_RETRY_MS;
     if (isOld && !this.#hasWarned) {
+      const lacks = version === 1 ? LACKS_OF_VERSION_1 : LACKS_OF_VERSION_2;
       process.emitWarning(
-        `the PostgreSQL schema cadastre was not migrated (${obstacle}), so it does not tell ` +
-          "clusters apart, does not know when its results begin, and checks no route, caller or " +
-          "age for other languages; run FENCE_SQL as the schema's owner",
+        `the PostgreSQL schema cadastre was not migrated (${String(obstacle)}), so ${lacks}; ` +
+          "run FENCE_SQL as the schema's owner",
         { code: "CADASTRE_OLD_SCHEMA" },
       );
     }
     this.#hasWarned = isOld;
-    return { isOld, raised: new Set() };
+    return { version, raised: new Set() };
   }
 }

@@ -8,6 +8,7 @@ import type { RequestContext } from "../node/request.ts";
 import { digestOf } from "../operation.ts";
 import { bytesToHex, EMPTY_BYTES } from "../../common/base/bytes.ts";
 import { optionCheck } from "../../common/base/text/unknown-options.ts";
+import { APPLICATION_ROUTE } from "./sql/operations.ts";
 
 /** From the weakest to the strictest. */
 export const ISOLATION_LEVELS: readonly string[] = [
@@ -16,11 +17,6 @@ export const ISOLATION_LEVELS: readonly string[] = [
   "serializable",
 ];
 const SCOPE_CHARS_MAX = 16_384;
-/**
- * The route of every id that the application passes. Without one, a caller who sent the same id to
- * any route would get the application's result, or would keep its work from running.
- */
-const APPLICATION_ROUTE = "\0application";
 
 /** A `RequestContext`, which fences its key, or a `WorkContext` or `OwnedRange`: its whole span. */
 export type FencedContext = Pick<RequestContext, "fenceToken"> & Partial<RequestContext>;
@@ -43,7 +39,7 @@ export interface TransactionOptions extends PostgresFenceOptions {
   readonly readOnly?: boolean | undefined;
   /** 1 to 128 visible ASCII characters. Default: the request's. A worker has none. */
   readonly operationId?: string | undefined;
-  /** Names the method or step. Transactions in different scopes never share a result. */
+  /** Names the method and step, in place of the route. Different scopes never share a result. */
   readonly scope?: string | undefined;
 }
 

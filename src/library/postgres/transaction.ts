@@ -33,7 +33,7 @@ export async function runTransaction<Client extends PostgresClient, T>(
   }
   const result = await lend(client, String(isolation), work);
   const text = plan.isDeduplicated ? resultToText(result) : "";
-  const finish = schema.isOld && plan.isDeduplicated ? FINISH_ON_OLD_SCHEMA : FINISH;
+  const finish = schema.version === 1 && plan.isDeduplicated ? FINISH_ON_OLD_SCHEMA : FINISH;
   // This fails if the work has swallowed an error, whereas COMMIT would roll back without one.
   await client.query(finish, [text, plan.retentionMs]);
   await commit(client);
@@ -42,7 +42,7 @@ export async function runTransaction<Client extends PostgresClient, T>(
 
 async function enter(
   client: PostgresClient,
-  { isOld, raised }: InstalledSchema,
+  { raised, version }: InstalledSchema,
   plan: Plan,
 ): Promise<Record<string, unknown>> {
   if (!raised.has(plan.token)) {
@@ -52,21 +52,26 @@ async function enter(
   }
   const sweep =
     Math.random() < SWEEP_CHANCE ? `BEGIN ISOLATION LEVEL READ COMMITTED; ${SWEEP} COMMIT; ` : "";
-  return queryAll(client, `${sweep}${plan.begin}; ${enterSql(plan, isOld)}`);
+  return queryAll(client, `${sweep}${plan.begin}; ${enterSql(plan, version)}`);
 }
 
-function enterSql(plan: Plan, isOld: boolean): string {
+function enterSql(plan: Plan, version: number): string {
   const [headers, scope] = [headersSql(plan), literal(plan.scope)];
   const rest = `${scope}, ${literal(plan.readOnly)}, ${literal(plan.timeoutMs)}`;
-  if (!isOld) {
-    // The cast fails if the schema was dropped, and a fence of release 0.3.0 has installed its own.
-    return `SELECT cadastre.enter(${headers}, ${rest}) AS stored, ${ISOLATION},
-      'cadastre.installation'::regclass`;
+  const columns = ISOLATION + versionCheck(version);
+  const isClaimOutdated = version === 1 || (version === 2 && plan.scope !== "");
+  if (!isClaimOutdated || !plan.isDeduplicated) {
+    return `SELECT cadastre.enter(${headers}, ${rest}) AS stored, ${columns}`;
   }
-  const check = `SELECT cadastre.enter(${headers} - 'cadastre-operation', ${rest}), ${ISOLATION}`;
-  if (!plan.isDeduplicated) return check;
-  return `${check}; DO ${literal(claimOnOldSchema(headers, scope))};
+  return `SELECT cadastre.enter(${headers} - 'cadastre-operation', ${rest}), ${columns};
+    DO ${literal(claimOnOldSchema(version, headers, scope))};
     SELECT current_setting('cadastre.stored')::jsonb ->> 0 AS stored`;
+}
+
+/** The cast fails if the schema was dropped, and an earlier release has installed its own. */
+function versionCheck(version: number): string {
+  if (version === 1) return "";
+  return version === 2 ? ", 'cadastre.installation'::regclass" : ", 'cadastre.version_3'::regproc";
 }
 
 /** A repeat grows older while it waits for a connection, or for an earlier owner. */

@@ -4,9 +4,16 @@
  * The first route that uses an id gets the row that release 0.3.0 would use. Each further route
  * gets a row of its own, which is found by way of the first. Schema version 1 has no column for a
  * result's route and caller, so there they are in a note: a row whose id is the result's and a "+".
+ * With a scope, all routes count as one, except for the application's (decision 0099).
  */
 
-import { AGE_MARGIN_MS } from "../../operation.ts";
+import { AGE_MARGIN_MS, digestOf } from "../../operation.ts";
+
+/**
+ * The route of every id that the application passes. Without one, a caller who sent the same id to
+ * any route would get the application's result, or would keep its work from running.
+ */
+export const APPLICATION_ROUTE = "\0application";
 
 /** On average, each transaction can delete ten expired rows, and adds at most two. */
 export const SWEEP_CHANCE = 0.01;
@@ -52,7 +59,10 @@ const CLAIM_VARIABLES = `
   )::text, 'UTF8'));
   earlier jsonb;
   its_origin text;
+  its_route text;
   its_caller text;
+  application_route text := '${digestOf(APPLICATION_ROUTE)}';
+  next_row bytea;
   related bytea[];`;
 
 /** A block that reads `headers` and `scope`, and either sets `stored` or reserves a row. */
@@ -73,10 +83,21 @@ BEGIN
       WHERE id = operation || '+'::bytea FOR KEY SHARE;
       IF FOUND THEN related := related || (operation || '+'::bytea); END IF;
     END IF;
-    IF split_part(its_origin, ' ', 1) NOT IN ('', my_route) THEN
-      related := related || operation;
-      operation := sha256(operation || convert_to(my_route, 'UTF8'));
-      CONTINUE;
+    its_route := split_part(its_origin, ' ', 1);
+    IF its_route NOT IN ('', my_route) THEN
+      next_row := sha256(operation || convert_to(my_route, 'UTF8'));
+      IF scope <> '' AND my_route <> application_route THEN
+        -- Release 0.4.0 ran each route of a scope, and such a run keeps its own result.
+        PERFORM FROM cadastre.operations WHERE id = next_row FOR KEY SHARE;
+        IF NOT FOUND THEN
+          next_row := CASE its_route WHEN application_route THEN sha256(operation) END;
+        END IF;
+      END IF;
+      IF next_row IS NOT NULL THEN
+        related := related || operation;
+        operation := next_row;
+        CONTINUE;
+      END IF;
     END IF;
     its_caller := nullif(split_part(its_origin, ' ', 2), '');
     IF its_caller <> my_caller AND NOT (its_caller LIKE 'library:%' AND my_caller LIKE 'library:%')
@@ -113,11 +134,11 @@ function keepRelatedSql(retentionMs: string): string {
     ON CONFLICT (id) DO UPDATE SET expires_at = greatest(kept.expires_at, excluded.expires_at)`;
 }
 
-/** What `enter` lacks in schema version 1, as the body of a DO. The arguments are SQL literals. */
-export function claimOnOldSchema(headers: string, scope: string): string {
+/** What `enter` lacks in an older schema, as the body of a DO. The texts are SQL literals. */
+export function claimOnOldSchema(version: number, headers: string, scope: string): string {
   return `DECLARE headers jsonb := ${headers}; scope text := ${scope}; stored text;
 BEGIN
-${claimSql(WITH_NOTE)}
+${claimSql(version === 1 ? WITH_NOTE : WITH_COLUMN)}
 PERFORM set_config('cadastre.stored', jsonb_build_array(stored)::text, true);
 END`;
 }

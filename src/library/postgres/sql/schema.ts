@@ -59,8 +59,12 @@ CREATE TABLE cadastre.bindings (
 -- The route's digest and the caller, with a space between them. Either may be empty.
 ALTER TABLE cadastre.operations ADD COLUMN origin text;`;
 
-/** A change to a routine needs a new entry too, which may be the empty statement `NULL;`. */
-const MIGRATIONS = [VERSION_1, VERSION_2];
+const VERSION_3 = `
+CREATE FUNCTION cadastre.version_3() RETURNS void LANGUAGE sql AS '';`;
+
+/** A change to a routine needs a new entry too, which creates a function such as `version_3`. */
+const MIGRATIONS = [VERSION_1, VERSION_2, VERSION_3];
+export const SCHEMA_VERSION: number = MIGRATIONS.length;
 
 const SHARE_GRANTS = `
 -- GRANT ON ALL TABLES does not cover later ones, so they get the owner and the grants of the marks.
@@ -77,14 +81,35 @@ LOOP
   EXECUTE command;
 END LOOP;`;
 
+/**
+ * Counts the objects that mark the versions. The number in `cadastre.installation` proves nothing,
+ * because logical replication and a restore of the data copy it without the routines.
+ */
+export const INSTALLED_VERSION = `(
+  SELECT count(*) FROM pg_tables
+  WHERE schemaname = 'cadastre' AND tablename IN ('marks', 'installation')
+) + (
+  SELECT count(*) FROM pg_proc JOIN pg_namespace space ON space.oid = pronamespace
+  WHERE nspname = 'cadastre' AND proname LIKE 'version%')`;
+
 const FIND_VERSION = `
--- Version 1 did not record its number.
-SELECT count(*) INTO installed FROM pg_tables
-WHERE schemaname = 'cadastre' AND tablename IN ('marks', 'installation');`;
+installed := ${INSTALLED_VERSION};`;
+
+/** This has a block of its own, so that a migration which fails does not undo it. */
+const RESTORE_ROW = `
+IF installed > 1 THEN BEGIN
+  IF NOT EXISTS (SELECT FROM cadastre.installation) THEN
+    -- The tables were truncated, or copied without their rows.
+    PERFORM pg_advisory_xact_lock(hashtextextended('cadastre.install', 0));
+    INSERT INTO cadastre.installation SELECT installed, clock_timestamp()
+    WHERE NOT EXISTS (SELECT FROM cadastre.installation);
+  END IF;
+EXCEPTION WHEN insufficient_privilege THEN NULL;
+END; END IF;`;
 
 const SPARE_SUBSCRIBERS = `
 -- A subscriber stops all of its tables at the first row of a table or column that it lacks.
-IF installed > 0 AND EXISTS (SELECT FROM pg_publication_tables WHERE schemaname = 'cadastre') THEN
+IF installed = 1 AND EXISTS (SELECT FROM pg_publication_tables WHERE schemaname = 'cadastre') THEN
   PERFORM set_config('cadastre.obstacle',
     'it is published for logical replication, and its subscribers must be migrated first', true);
   RETURN;
@@ -102,22 +127,20 @@ DECLARE
   installed integer := 0;
   command text;
   own_timeout text := current_setting('lock_timeout');
-BEGIN FOR attempt IN 1..${attempts} LOOP BEGIN${FIND_VERSION}
+BEGIN${FIND_VERSION}${RESTORE_ROW}
+FOR attempt IN 1..${attempts} LOOP BEGIN${FIND_VERSION}
 -- Processes that start together must not wait for each other's attempts in turn.
 IF installed = 1 THEN PERFORM set_config('lock_timeout', (attempt * 500)::text, true); END IF;
 PERFORM pg_advisory_xact_lock(hashtextextended('cadastre.install', 0));
 PERFORM set_config('lock_timeout', own_timeout, true);${FIND_VERSION}
-IF installed > 1 THEN SELECT version INTO installed FROM cadastre.installation; END IF;
-IF installed IS NULL THEN
-  -- The tables were truncated, or copied without their rows.
-  INSERT INTO cadastre.installation VALUES (2, clock_timestamp()) RETURNING version INTO installed;
-END IF;
-IF installed >= ${MIGRATIONS.length} THEN RETURN; END IF;
+IF installed >= ${SCHEMA_VERSION} THEN RETURN; END IF;
 ${by === "library" ? SPARE_SUBSCRIBERS : ""}
 PERFORM set_config('lock_timeout', (attempt * 500)::text, true);
-${[...steps, EPOCH_ROUTINES, OPERATION_ROUTINES, SHARE_GRANTS].join("\n")}
-UPDATE cadastre.installation SET version = ${MIGRATIONS.length}
-WHERE version < ${MIGRATIONS.length};
+${[...steps, EPOCH_ROUTINES, OPERATION_ROUTINES].join("\n")}
+IF installed < 2 THEN${SHARE_GRANTS}
+END IF;
+UPDATE cadastre.installation SET version = ${SCHEMA_VERSION}
+WHERE version < ${SCHEMA_VERSION};
 PERFORM set_config('lock_timeout', own_timeout, true);
 RETURN;
 EXCEPTION WHEN insufficient_privilege THEN
