@@ -15,6 +15,7 @@ const OTHER_CREDENTIALS = "YC003";
 const TOO_OLD = "YC004";
 const NO_SUCH_SAVEPOINT = "3B001";
 const LOCK_NOT_AVAILABLE = "55P03";
+export const QUERY_CANCELED = "57014";
 const IN_FAILED_TRANSACTION = "25P02";
 /** A serialization failure and a deadlock. */
 const CONFLICTS = ["40001", "40P01"];
@@ -43,7 +44,13 @@ export function throwSetupError(error: unknown): never {
   if (STANDBY.includes(code) || text.startsWith("a standby"))
     throw new SetupError("primary", error);
   if (text.includes("has not been raised")) throw new SetupError("epoch", error);
-  throw MISSING.includes(code) ? new SetupError("schema", error) : error;
+  if (MISSING.includes(code)) throw new SetupError("schema", error);
+  return throwOwnError(error);
+}
+
+/** The cancellation of one of the fence's own statements says nothing about the work. */
+export function throwOwnError(error: unknown): never {
+  throw codeOf(error) === QUERY_CANCELED ? transient(error) : error;
 }
 
 /** The SQLSTATE or system error code, or the empty string. */

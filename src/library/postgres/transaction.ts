@@ -4,11 +4,19 @@
  */
 
 import { type PostgresClient, queryAll } from "./connection.ts";
-import { explainCommit, throwSetupError } from "./failures.ts";
+import {
+  codeOf,
+  explainCommit,
+  QUERY_CANCELED,
+  throwOwnError,
+  throwSetupError,
+  transient,
+} from "./failures.ts";
 import type { InstalledSchema } from "./installation.ts";
 import { lend } from "./lent-client.ts";
 import type { Plan } from "./options.ts";
 import { resultToText, textToResult } from "./results.ts";
+import { EVICTION_MS } from "./sql/epochs.ts";
 import { claimOnOldSchema, FINISH_ON_OLD_SCHEMA, SWEEP, SWEEP_CHANCE } from "./sql/operations.ts";
 import { literal } from "./sql/text.ts";
 
@@ -35,7 +43,7 @@ export async function runTransaction<Client extends PostgresClient, T>(
   const text = plan.isDeduplicated ? resultToText(result) : "";
   const finish = schema.version === 1 && plan.isDeduplicated ? FINISH_ON_OLD_SCHEMA : FINISH;
   // This fails if the work has swallowed an error, whereas COMMIT would roll back without one.
-  await client.query(finish, [text, plan.retentionMs]);
+  await client.query(finish, [text, plan.retentionMs]).catch(throwOwnError);
   await commit(client);
   return plan.isDeduplicated ? (textToResult(text) as T) : result;
 }
@@ -46,13 +54,39 @@ async function enter(
   plan: Plan,
 ): Promise<Record<string, unknown>> {
   if (!raised.has(plan.token)) {
-    await client.query("CALL cadastre.raise_epoch($1, $2)", [plan.headers, plan.graceMs]);
+    await raiseEpoch(client, plan);
     if (raised.size >= RAISED_TOKENS_MAX) raised.clear();
     raised.add(plan.token);
   }
+  // PostgreSQL fixes a statement's timeout when it starts, so `enter` cannot lift its own. The lock
+  // timeout bounds these waits, and `enter` sets the statement timeout for those that follow it.
+  const limits = `SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = ${plan.timeoutMs};`;
   const sweep =
-    Math.random() < SWEEP_CHANCE ? `BEGIN ISOLATION LEVEL READ COMMITTED; ${SWEEP} COMMIT; ` : "";
-  return queryAll(client, `${sweep}${plan.begin}; ${enterSql(plan, version)}`);
+    Math.random() < SWEEP_CHANCE
+      ? `BEGIN ISOLATION LEVEL READ COMMITTED; ${limits} ${SWEEP} COMMIT; `
+      : "";
+  return queryAll(client, `${sweep}${plan.begin}; ${limits} ${enterSql(plan, version)}`);
+}
+
+/**
+ * The call commits, so no SET LOCAL can precede it, and behind PgBouncer a SET would reach other
+ * clients. We repeat a cancelled call instead. Its grace counts from the mark that it committed.
+ */
+async function raiseEpoch(client: PostgresClient, { graceMs, headers }: Plan): Promise<void> {
+  const endMs = performance.now() + graceMs + EVICTION_MS;
+  for (;;) {
+    try {
+      await client.query("CALL cadastre.raise_epoch($1, $2)", [headers, graceMs]);
+      return;
+    } catch (cause) {
+      if (codeOf(cause) !== QUERY_CANCELED) throw cause;
+      if (performance.now() < endMs) continue;
+      const message =
+        "statement_timeout kept cancelling the wait for earlier owners; raise it, or give all " +
+        "owners one role or pg_signal_backend";
+      throw transient(new Error(message, { cause }));
+    }
+  }
 }
 
 function enterSql(plan: Plan, version: number): string {

@@ -8,6 +8,9 @@
 
 import { SWEEP, SWEEP_CHANCE } from "./operations.ts";
 
+/** How long after the grace a successor waits for a transaction that it cannot terminate. */
+export const EVICTION_MS = 15_000;
+
 const HELPERS = `
 CREATE OR REPLACE FUNCTION cadastre.header(
   headers jsonb, name text, pattern text, fallback text = NULL
@@ -71,7 +74,7 @@ DECLARE
   -- Transactions that enter after this moment see the new mark.
   earlier text[] := ARRAY(SELECT transaction_id FROM cadastre.holders(locks));
   due timestamptz := least(mine.raised_at, clock_timestamp()) + grace_ms * interval '1 ms';
-  give_up timestamptz := greatest(due, clock_timestamp()) + interval '15 s';
+  give_up timestamptz := greatest(due, clock_timestamp()) + interval '${EVICTION_MS} ms';
   holder integer;
 BEGIN
   LOOP
