@@ -7,7 +7,13 @@
 import { type FindingList, MapRejected } from "../findings.ts";
 import { limitExceeded } from "../limits.ts";
 import { type Line, wholeLine } from "../lines.ts";
-import { isNoise, withoutEscapeSequences, withoutMargins } from "../text/terminal.ts";
+import {
+  hasLostTabs,
+  isNoise,
+  TABS_LOST,
+  withoutEscapeSequences,
+  withoutMargins,
+} from "../text/terminal.ts";
 
 /** Titles and the statement may take so many lines before the first header. */
 export const PREAMBLE_LINES_MAX = 200;
@@ -15,10 +21,13 @@ const FIELDS_MAX = 1_000;
 
 export const HEADER: RegExp =
   /(?:^|[|│\t,;]) *"?(?:start[ _](?:key|pretty)|range[ _]id)"? *(?:$|[|│\t,;])/i;
+/** Column names with only spaces between them, which is what a terminal makes of tabs. */
+const SPACED_HEADER = /^(?=.*\bstart_(?:key|pretty)\b)(?=.*\bend_(?:key|pretty)\b)[\w\p{Zs}]+$/iu;
 const STATEMENT =
   /^(?:show|select|from|where|order by|cockroach|psql)\s|^(?:(?:Time|NOTICE|HINT): |sep=.$)/i;
 const RULE = /^[-+|:,;\s\u2500-\u257f]*$/;
 const BOUND = /^(?:start|end)_(?:key|pretty)$/;
+const KEY_CELL = /(?:^|\s)"?(?:(?:…|\.{3}|<\w+:)?\/\S|NULL\b)/;
 const COUNT = /^\((\d+) rows?\)$/;
 const RECORD = /^-\[ RECORD \d+ \]/;
 
@@ -49,6 +58,8 @@ class TableReader {
   readonly #findings: FindingList;
   #header: { readonly delimiter: string; readonly names: readonly string[] } | undefined;
   #rowCount = 0;
+  /** The line of a header without delimiters. It may be a title, until a row follows it. */
+  #spacedHeaderLine: number | undefined;
 
   constructor(findings: FindingList) {
     this.#findings = findings;
@@ -111,6 +122,11 @@ class TableReader {
   #readRow(text: string, line: Line): Row | undefined {
     const { number } = line;
     if (this.#header === undefined) {
+      if (this.#spacedHeaderLine !== undefined && KEY_CELL.test(text)) {
+        const at = this.#spacedHeaderLine;
+        throw new MapRejected("malformedLine", at, `line ${at}: ${TABS_LOST}`);
+      }
+      if (SPACED_HEADER.test(text)) this.#spacedHeaderLine = number;
       if (number > PREAMBLE_LINES_MAX || /\/"|\bNULL\b|\|.*\|/.test(text)) {
         this.#findings.unreadable(line, "no header with start_key and end_key comes before it");
       } else {
@@ -128,6 +144,10 @@ class TableReader {
     this.#rowCount++;
     if (cells.length >= names.length && cells.slice(names.length).every((cell) => cell === "")) {
       return { line, cells: new Map(names.map((name, at) => [name, cells[at] ?? ""])) };
+    }
+    if (hasLostTabs(text, delimiter, names.length)) {
+      this.#findings.unreadable(line, TABS_LOST);
+      return undefined;
     }
     const what = `${cells.length} cells in a table of ${names.length} columns`;
     this.#findings.unreadable(line, `${what}; list whole keys, with one row on each line`);

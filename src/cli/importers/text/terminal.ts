@@ -56,6 +56,16 @@ export const JSON_START: RegExp = /^\{|^\[\s*(?:$|["{[\]])/;
 /** A token, a node id or a table's cell. A line that holds one is never skipped as a title. */
 const DATA = /\d{10}|[0-9a-f]{32}|[|\t].*[|\t].*\w/;
 
+/** Cells can be empty or hold spaces, so the columns of such a table cannot be recovered. */
+export const TABS_LOST: string =
+  "the columns are separated by spaces, as when a terminal or an editor replaces tabs; " +
+  "redirect the client's output to a file, and import that";
+
+/** Whether a line below a tab-separated header has no tab, but enough words for a row. */
+export function hasLostTabs(text: string, delimiter: string, cellsMin: number): boolean {
+  return delimiter === "\t" && !text.includes("\t") && text.trim().split(/\s+/).length >= cellsMin;
+}
+
 export function withoutEscapeSequences(text: string): string {
   return text.replaceAll(ESCAPE_SEQUENCE, "");
 }

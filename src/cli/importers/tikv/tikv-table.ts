@@ -10,6 +10,7 @@ import { keyToText } from "../../../common/keys/text.ts";
 import { tidbKey } from "../../../common/keys/tidb.ts";
 import type { FindingList } from "../findings.ts";
 import { type Line, wholeLine } from "../lines.ts";
+import { hasLostTabs, TABS_LOST } from "../text/terminal.ts";
 import { checkId, type Region, regionSpan } from "./tikv-region.ts";
 
 const BORDER = /^\+-[-+]*\+$/;
@@ -132,9 +133,7 @@ function readHeader(text: string, reader: TableReader): Read {
   reader.header = undefined;
   reader.rowsInTable = 0;
   const delimiter = /[|\t;,]/.exec(text.trim())?.[0];
-  if (delimiter === undefined) {
-    return failed("columns must be separated by |, tabs, commas or semicolons, not by spaces");
-  }
+  if (delimiter === undefined) return failed(TABS_LOST);
   const names = splitCells(text, delimiter).map((cell) => cell.toUpperCase().replaceAll(" ", "_"));
   const missing = COLUMNS.filter((name) => !names.includes(name));
   if (missing.length > 0) return failed(`the table has no column ${missing.join(", ")}`);
@@ -146,7 +145,8 @@ function readHeader(text: string, reader: TableReader): Read {
 function readRow(line: Line, reader: TableReader): Read {
   const { header } = reader;
   if (header !== undefined && !line.text.includes(header.delimiter)) {
-    return failed("not a line of a table of regions");
+    const isRow = hasLostTabs(line.text, header.delimiter, COLUMNS.length);
+    return failed(isRow ? TABS_LOST : "not a line of a table of regions");
   }
   reader.rowsInTable++;
   if (header === undefined) return failed(`no header with ${COLUMNS.join(", ")} comes before it`);
