@@ -4,7 +4,7 @@
  */
 
 import { promisify } from "node:util";
-import { brotliDecompress, gunzip, inflate, inflateRaw } from "node:zlib";
+import zlib, { brotliDecompress, gunzip, inflate, inflateRaw } from "node:zlib";
 
 type Decoder = (body: Buffer, options: { maxOutputLength: number }) => Promise<Buffer>;
 
@@ -21,6 +21,9 @@ const DECODERS = new Map<string, Decoder>([
       promisify(((body[0] ?? 0) & 0x0f) === ZLIB_METHOD ? inflate : inflateRaw)(body, options),
   ],
 ]);
+
+/** How a frame of zstd begins, or a skippable one (RFC 8878). */
+const ZSTD_MAGIC = /^(?:28b52ffd|5.2a4d18)/;
 
 const decoded = new WeakSet<Response>();
 
@@ -42,19 +45,41 @@ export async function decodeBody(
   return plain;
 }
 
-/** As with the global `fetch`, its headers stay as they were sent. */
+/** As with the global `fetch`, its headers stay as they were sent. Its clones are marked too. */
 export function markDecoded(response: Response): void {
   decoded.add(response);
+  Object.defineProperty(response, "clone", { configurable: true, writable: true, value: clone });
 }
 
-/** Whether either `fetch` has decoded the body, so that `content-encoding` no longer applies. */
-export function isDecoded(response: Response): boolean {
+function clone(this: Response): Response {
+  const copy = Response.prototype.clone.call(this);
+  markDecoded(copy);
+  return copy;
+}
+
+/** Whether a `fetch` has decoded the body, so that `content-encoding` no longer applies. */
+export function isDecoded(response: Response, body: Buffer | null): boolean {
   if (response.type === "default") return decoded.has(response);
-  return decodersOf(response.headers.get("content-encoding") ?? undefined).length > 0;
+  const names = codingsOf(response.headers.get("content-encoding") ?? "");
+  if (!names.every((name) => DECODERS.has(name) || name === "zstd")) return false;
+  if (!names.includes("zstd")) return true;
+  if (response instanceof Response) return hasFetchZstd();
+  // The package undici has a `fetch` too, whose version we cannot know.
+  return names.at(-1) === "zstd" && body !== null && !ZSTD_MAGIC.test(body.toString("hex", 0, 4));
 }
 
-function decodersOf(encoding: string | undefined): readonly Decoder[] {
-  const names = encoding?.toLowerCase().split(",") ?? [];
-  const decoders = names.flatMap((name) => DECODERS.get(name.trim()) ?? []);
+/** The global `fetch` decodes zstd from undici 7.11 on. Node 22 has it only in zlib. */
+function hasFetchZstd(): boolean {
+  const [major = 0, minor = 0] = (process.versions["undici"] ?? "").split(".").map(Number);
+  return (major > 7 || (major === 7 && minor >= 11)) && "createZstdDecompress" in zlib;
+}
+
+function codingsOf(encoding: string): readonly string[] {
+  return encoding.split(",").map((name) => name.trim().toLowerCase());
+}
+
+function decodersOf(encoding: string): readonly Decoder[] {
+  const names = codingsOf(encoding);
+  const decoders = names.flatMap((name) => DECODERS.get(name) ?? []);
   return decoders.length === names.length ? decoders.toReversed() : [];
 }

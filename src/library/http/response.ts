@@ -144,8 +144,9 @@ async function buffer(response: Response): Promise<HttpAnswer> {
   }
   const headers = new Headers(response.headers);
   for (const name of ["connection", "keep-alive"]) headers.delete(name);
-  if (body !== null) headers.delete("content-length");
-  if (isDecoded(response)) headers.delete("content-encoding");
+  const isPlain = isDecoded(response, body);
+  if (isPlain) headers.delete("content-encoding");
+  if (isPlain || body !== null) headers.delete("content-length");
   return { status: response.status, headers: toRecord(headers), body };
 }
 
