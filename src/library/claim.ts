@@ -7,6 +7,7 @@
 import type { Bytes } from "../common/base/bytes.ts";
 import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, ok, type Result } from "../common/base/result.ts";
+import { isCallChain } from "./call-chain.ts";
 import type { Client } from "./client/client.ts";
 import { localRefusal } from "./client/errors.ts";
 import type { OperationId } from "./client/routing/types.ts";
@@ -33,6 +34,8 @@ export interface Claim {
   readonly maxStalenessMs?: number | undefined;
   /** How many nodes have forwarded the request. */
   readonly hops?: number | undefined;
+  /** Identifies the `serial` handlers that await this request. Pass it on unchanged. */
+  readonly callChain?: string | undefined;
 }
 
 /** A claim whose fields are within their limits. */
@@ -44,6 +47,7 @@ export interface CheckedClaim extends Claim {
 type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 export const AGE_HEADER = "cadastre-age";
+export const CHAIN_HEADER = "cadastre-chain";
 /** How each byte of a key is written in a header. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) =>
   String.fromCharCode(byte).replace(/[^\w.~-]/, `%${byte.toString(16).padStart(2, "0")}`),
@@ -84,6 +88,10 @@ export function checkClaim(claim: Claim): Result<CheckedClaim, Refusal> {
   if (operationAgeMs > 0) checked.operationAgeMs = operationAgeMs;
   if (hops > 0) checked.hops = hops;
   if (clusterId !== undefined) checked.clusterId = clusterId;
+  if (claim.callChain) {
+    if (!isCallChain(claim.callChain)) return invalid("chain", "the claim's callChain unchanged");
+    checked.callChain = claim.callChain;
+  }
   return ok(checked);
 }
 
@@ -153,6 +161,7 @@ export function claimToHeaders(claim: CheckedClaim): Record<string, string> {
   if (operationAgeMs) headers[AGE_HEADER] = String(operationAgeMs);
   if (maxStalenessMs) headers["cadastre-staleness"] = String(maxStalenessMs);
   if (hops) headers["cadastre-hops"] = String(hops);
+  if (claim.callChain) headers[CHAIN_HEADER] = claim.callChain;
   return Object.assign(headers, traceHeaders());
 }
 
@@ -180,6 +189,7 @@ export function headersToClaim(
     operationAgeMs: ageIn(headers),
     maxStalenessMs: toNumber(headers["cadastre-staleness"]),
     hops: toNumber(headers["cadastre-hops"]),
+    callChain: textOf(headers[CHAIN_HEADER]),
   });
 }
 

@@ -8,6 +8,7 @@ import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, type Result } from "../common/base/result.ts";
 import type { Span } from "../common/base/span.ts";
 import { knownOptions, optionCheck, warnOfIgnored } from "../common/base/text/unknown-options.ts";
+import { awaitingChain, isAnyChainRunning } from "./call-chain.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
 import { noteUncertain } from "./client/routing/attempts/age.ts";
@@ -314,11 +315,12 @@ export class Routes {
     if (!(Number.isFinite(ageMs) && ageMs >= 0)) {
       throw new RangeError(`the operation's age is ${ageMs}; give a number of ms from 0`);
     }
-    const key = keyToBytes(given);
+    let key = keyToBytes(given);
     if (!(key instanceof Uint8Array)) throw new TypeError("a key is a string or a Uint8Array");
+    let callChain: string | undefined;
     // In Node 20, a spread is many times slower when new fields follow it than when they lead.
     const attempt: Send<Value> = (to, control) => {
-      const claim = checkClaim({ keyspace: this.keyspace, key, ...to });
+      const claim = checkClaim({ keyspace: this.keyspace, key, callChain, ...to });
       if (claim.ok) return send({ claim: claim.value, ...to }, control);
       return Promise.resolve(failed({ refusal: claim.error, isAnswered: true }));
     };
@@ -336,9 +338,15 @@ export class Routes {
       maxStalenessMs,
       isPosition,
     };
-    return this.#observer.request(attempt, (observed) =>
-      this.#cache.withReplica(key, observed, limits),
-    );
+    const start = (): Promise<Routed<Value>> =>
+      this.#observer.request(attempt, (observed) => this.#cache.withReplica(key, observed, limits));
+    if (!isAnyChainRunning()) return start();
+    // The caller may reuse its bytes as soon as we return.
+    if (key === given) key = Buffer.from(key);
+    return awaitingChain().then((chain) => {
+      callChain = chain;
+      return start();
+    });
   }
 }
 

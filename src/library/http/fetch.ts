@@ -11,7 +11,7 @@ import { httpToSignal } from "../client/http-signals.ts";
 import type { AttemptControl, Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import type { Reason } from "../../common/wire/errors.ts";
-import { type CheckedClaim, claimToHeaders } from "../claim.ts";
+import { CHAIN_HEADER, type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
 import { collectBody } from "./body.ts";
 import { decodeBody } from "./decode.ts";
@@ -62,6 +62,8 @@ export function sendRequest<Value>(
     headers[TIMEOUT_HEADER] = String(timeoutMs);
     if (body !== undefined) headers["content-length"] = String(Buffer.byteLength(body));
     for (const name of Object.keys(given)) {
+      // A handler may copy its request's headers into a call that it does not await.
+      if (name === CHAIN_HEADER) continue;
       if (!Object.hasOwn(headers, name)) headers[name] = given[name] ?? "";
     }
     const to = { address, nodeId: claim.nodeId };

@@ -10,11 +10,14 @@
  */
 
 import type { Result } from "../../common/base/result.ts";
+import { keyToText } from "../../common/keys/text.ts";
+import { newTurnId } from "../call-chain.ts";
+import { localRefusal } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import { IN_FLIGHT_MAX, type Patience, RequestQueue } from "../fence/guard/request-queue.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
-import { Rejection } from "./request.ts";
+import { Rejection, type RequestContext } from "./request.ts";
 
 /** The share of the places that the line for ranges, or that for one key, may take. */
 const LINE_SHARE = 1 / 4;
@@ -22,8 +25,11 @@ const LINE_SHARE = 1 / 4;
 const RANGE_WAIT_MS_MAX = 500;
 /** Nothing announces the end of some rare waits, such as that for a hand-over that is put off. */
 const RANGE_POLL_MS = 25;
-/** A request that has waited longer for a key is sent back, because its caller may have left. */
+/** A request that has waited this long for a key is sent back, because its caller may have left. */
 const KEY_WAIT_MS_MAX = 10_000;
+/** So long before its timeout, an attempt that still waits for a key is told so. */
+const NOTICE_MS_MAX = 100;
+const KEY_BYTES_SHOWN = 100;
 /** As many as a sidecar has connections by default. */
 export const LONG_POLLS_MAX = 16_384;
 const FULL_RETRY_MS = 100;
@@ -39,6 +45,15 @@ interface Waiter {
 /** Oldest first. */
 export type Line = Waiter[];
 
+/** A request's place in the lines of all its keys. */
+interface Turn {
+  readonly id: string;
+  /** The keys that other requests get first, by the names of their lines. */
+  readonly missing: Map<string, RequestContext>;
+  /** Where the request waits until no key is missing. */
+  readonly forStart: Line;
+}
+
 export interface NodeQueueParts {
   readonly maxInFlight?: number | undefined;
   readonly mover?: object | undefined;
@@ -53,7 +68,9 @@ export class NodeQueue extends RequestQueue {
   readonly #lineMax: number;
   readonly #forRanges: Line = [];
   /** The first request in a key's line has the key. */
-  readonly #forKeys = new Map<string, Line>();
+  readonly #forKeys = new Map<string, Turn[]>();
+  /** By the name of their operation. */
+  readonly #waitingTurns = new Map<string, Turn>();
   #isWaking = false;
 
   constructor(parts: NodeQueueParts) {
@@ -110,35 +127,69 @@ export class NodeQueue extends RequestQueue {
    * joins all their lines at once, so none can deadlock. Throws a Rejection if `work` was not
    * started.
    */
-  async withKeys<T>(request: RunningRequest, work: () => T | Promise<T>): Promise<T> {
-    const { clock } = this.#parts;
-    const names = new Set(request.contexts.map(({ key, keyspace }) => `${keyspace}/${key}`));
-    const lines = [...names].map((name) => ({ name, line: this.#forKeys.get(name) ?? [] }));
-    const waitingMax = Math.ceil(this.#lineMax);
-    if (lines.some(({ line }) => line.length > waitingMax)) {
-      const message = `${waitingMax} requests are waiting for this key; try it again later`;
-      throw new Rejection("OVERLOADED", message, { retryAfterMs: FULL_RETRY_MS });
-    }
-    const turns: Promise<void>[] = [];
-    for (const { line, name } of lines) {
-      this.#forKeys.set(name, line);
-      const turn = join(line);
-      if (line.length > 1) turns.push(turn);
-    }
+  async withKeys<T>(request: RunningRequest, work: (turnId: string) => T | Promise<T>): Promise<T> {
+    const keys = new Map(request.contexts.map((context) => [lineNameOf(context), context]));
+    const turn = this.#joinKeys(keys);
     try {
-      if (turns.length === 0) return await work();
-      const sinceMs = clock.nowMs();
-      await Promise.all(turns);
-      if (request.mayStart && clock.nowMs() - sinceMs < KEY_WAIT_MS_MAX) return await work();
-      const message = "the request waited for others on its key and was not started; try it again";
+      const [busy] = turn.missing.values();
+      if (busy === undefined) return await work(turn.id);
+      const endMs = this.#parts.clock.nowMs() + KEY_WAIT_MS_MAX;
+      this.#waitingTurns.set(request.name, turn);
+      await this.waitIn(turn.forStart, KEY_WAIT_MS_MAX);
+      this.#waitingTurns.delete(request.name);
+      const [missing] = turn.missing.values();
+      const isInTime = missing === undefined && this.#parts.clock.nowMs() < endMs;
+      if (isInTime && request.mayStart) return await work(turn.id);
+      const message =
+        `the request waited for the serial handlers of ${describeKey(missing ?? busy)} ` +
+        "and was not started; try it again";
       throw new Rejection("TRANSIENT", message, { retryAfterMs: 1 });
     } finally {
-      for (const { line, name } of lines) {
-        line.shift();
-        if (line.length === 0) this.#forKeys.delete(name);
-        else line[0]?.resume();
-      }
+      for (const name of keys.keys()) this.#leaveKey(name, turn);
     }
+  }
+
+  /** The refusal of a request whose key is held by a handler that awaits this very request. */
+  cycleOf({ contexts }: RunningRequest, callChain: string): Refusal | undefined {
+    const held = contexts.find((context) => {
+      const holder = this.#forKeys.get(lineNameOf(context))?.[0];
+      return holder !== undefined && callChain.includes(holder.id);
+    });
+    if (held === undefined) return undefined;
+    const message =
+      `the calls form a cycle: the serial handler of ${describeKey(held)} awaits this request ` +
+      "for the same key; do not await one of the calls, or serve it without serial";
+    return localRefusal("INVALID", message, { metadata: { cause: "cycle" } });
+  }
+
+  /**
+   * As `waitForResult`, for a serial operation. If that has not started when the attempt is about
+   * to time out, returns a refusal that names the key. The operation keeps its place for a repeat.
+   */
+  async waitForSerialResult(
+    line: Line,
+    untilMs: number,
+    name: string,
+  ): Promise<Refusal | undefined> {
+    const { clock, timers } = this.#parts;
+    const resumed = this.waitForResult(line, untilMs);
+    const [waiter, turn] = [line.at(-1), this.#waitingTurns.get(name)];
+    const restMs = Math.max(0, untilMs - clock.nowMs());
+    const noticeMs = Math.min(NOTICE_MS_MAX, restMs / 10);
+    let refusal: Refusal | undefined;
+    const notify = (): void => {
+      const [key] = turn?.missing.values() ?? [];
+      if (key === undefined) return;
+      const message = `the request still waits for the serial handlers of ${describeKey(key)}`;
+      // A repeat in the caller's last moments would replace this answer with a bare timeout.
+      refusal = localRefusal("UNCERTAIN", message, { retryAfterMs: Math.ceil(noticeMs) + 1 });
+      dismiss(line, waiter);
+    };
+    const mayTimeOut = turn !== undefined && restMs - noticeMs < KEY_WAIT_MS_MAX;
+    const cancel = mayTimeOut ? timers.after(Math.ceil(restMs - noticeMs), notify) : undefined;
+    await resumed;
+    cancel?.();
+    return refusal;
   }
 
   /**
@@ -161,6 +212,30 @@ export class NodeQueue extends RequestQueue {
     return resumed.then(cancel);
   }
 
+  #joinKeys(keys: ReadonlyMap<string, RequestContext>): Turn {
+    const waitingMax = Math.ceil(this.#lineMax);
+    for (const [name, key] of keys) {
+      if ((this.#forKeys.get(name)?.length ?? 0) <= waitingMax) continue;
+      const message = `${waitingMax} requests wait for ${describeKey(key)}; try it again later`;
+      throw new Rejection("OVERLOADED", message, { retryAfterMs: FULL_RETRY_MS });
+    }
+    const turn: Turn = { id: newTurnId(), missing: new Map(), forStart: [] };
+    for (const [name, key] of keys) {
+      const line = this.#forKeys.get(name) ?? [];
+      this.#forKeys.set(name, line);
+      if (line.push(turn) > 1) turn.missing.set(name, key);
+    }
+    return turn;
+  }
+
+  #leaveKey(name: string, turn: Turn): void {
+    const line = this.#forKeys.get(name) ?? [];
+    line.splice(line.indexOf(turn), 1);
+    const [next] = line;
+    if (next === undefined) this.#forKeys.delete(name);
+    else if (next.missing.delete(name) && next.missing.size === 0) resumeAll(next.forStart);
+  }
+
   #mayWaitForRange({ metadata: { cause, rangeId = "" }, reason }: Refusal): boolean {
     const { clock, mover, preparingSinceMs } = this.#parts;
     // A fault may last, and its requests would take the places of healthy ranges.
@@ -177,6 +252,15 @@ export class NodeQueue extends RequestQueue {
 export function resumeAll(line: Line): void {
   for (const { resume } of line) resume();
   line.length = 0;
+}
+
+function lineNameOf({ key, keyspace }: RequestContext): string {
+  return `${keyspace}/${key}`;
+}
+
+function describeKey({ keyBytes, keyspace }: RequestContext): string {
+  const rest = keyBytes.length > KEY_BYTES_SHOWN ? "..." : "";
+  return `key "${keyToText(keyBytes.subarray(0, KEY_BYTES_SHOWN))}${rest}" in ${keyspace}`;
 }
 
 function join(line: Line, untilMs: number = Infinity): Promise<void> {

@@ -19,6 +19,7 @@ import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
+import { runInChain } from "../call-chain.ts";
 import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
@@ -142,7 +143,7 @@ export class RequestPath {
       const aged = { ...claim, operationAgeMs: this.#admitter.ageOf(claim, options) };
       return moving.ranges.forward(aged, key, admitted.error, options.forward);
     }
-    return await this.#runOnce(admitted.value, handler, options, claim.operationId !== undefined);
+    return await this.#runOnce(admitted.value, handler, options, claim);
   }
 
   /**
@@ -179,11 +180,15 @@ export class RequestPath {
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     { replay = (result) => result as T, serial }: HandlerOptions<T>,
     keeping: Keeping,
+    callChain: string,
   ): Promise<T> {
     const { moving, queue } = this.#parts;
     const { contexts, isParted, name } = request;
-    const run = (): T | Promise<T> => {
-      const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [handler, replay];
+    const run = (turnId: string = ""): T | Promise<T> => {
+      const chain = callChain + turnId;
+      const chained: typeof handler =
+        chain === "" ? handler : (all) => runInChain(chain, () => handler(all));
+      const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [chained, replay];
       if (moving === undefined) return first(contexts);
       const operation = keeping === "all" ? name : undefined;
       return runWithReceipt(moving.mover, operation, contexts, first, repeat);
@@ -205,22 +210,27 @@ export class RequestPath {
     request: RunningRequest,
     handler: (contexts: Some<RequestContext>) => T | Promise<T>,
     options: HandlerOptions<T>,
-    hasId: boolean,
+    { callChain = "", operationId }: CheckedClaim,
   ): Promise<Result<T, Refusal>> {
     const { host, operations, queue } = this.#parts;
-    const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
+    const { isAbandoned, readOnly, serial, timeoutMs = Infinity } = options;
+    const hasId = operationId !== undefined;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
-    const work = (): Promise<T> => this.#work(request, handler, options, keeping);
+    const work = (): Promise<T> => this.#work(request, handler, options, keeping, callChain);
     const known = operations.find(request);
-    if (!isSameCaller(known?.caller, request.caller)) {
+    // A repeat of an operation that has ended needs no turn.
+    const mayCycle = serial === true && callChain !== "" && known?.outcome === undefined;
+    const cycle = mayCycle ? queue.cycleOf(request, callChain) : undefined;
+    const refusal = isSameCaller(known?.caller, request.caller) ? cycle : otherCaller();
+    if (refusal !== undefined) {
       request.finish();
-      return failed(otherCaller());
+      return failed(refusal);
     }
     const operation = known ?? operations.start(request, work, keeping);
     const untilMs = request.startMs + timeoutMs;
     let isUnheard = false;
     try {
-      const result = await this.#resultOf<T>(operation, request, untilMs, readOnly);
+      const result = await this.#resultOf<T>(operation, request, untilMs, options);
       if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
       isUnheard =
         result.ok &&
@@ -230,25 +240,34 @@ export class RequestPath {
       if (operation.isDelivered && operation.forDelivery) resumeAll(operation.forDelivery);
       return result;
     } finally {
-      const finish = (): void => request.finish();
-      // If the range left before the client's next attempt, the new owner would run it again.
-      if (isUnheard && !operation.isDelivered)
-        void queue.waitIn((operation.forDelivery ??= []), COLLECT_MS).then(finish);
-      // The first attempt stands for the handler, even if it has made room for repeats.
-      else if (known === undefined && operation.outcome === undefined) operation.onEnd = finish;
-      else finish();
+      // The first attempt stands for the handler, even if it was answered before that has ended.
+      if (known === undefined && operation.outcome === undefined) {
+        operation.onEnd = () =>
+          this.#finish(request, operation, hasId && operation.outcome?.ok === true);
+      } else this.#finish(request, operation, isUnheard);
       request.admission.finish();
     }
+  }
+
+  /** If the range left before the client's next attempt, the new owner would run it again. */
+  #finish(request: RunningRequest, operation: HandlerOperation, isUnheard: boolean): void {
+    if (!isUnheard || operation.isDelivered) return request.finish();
+    const collected = this.#parts.queue.waitIn((operation.forDelivery ??= []), COLLECT_MS);
+    void collected.then(() => request.finish());
   }
 
   async #resultOf<T>(
     operation: HandlerOperation,
     { admission, contexts, epoch }: RunningRequest,
     untilMs: number,
-    readOnly: boolean | undefined,
+    { readOnly, serial }: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { moving, queue, warn } = this.#parts;
-    if (operation.outcome === undefined) await queue.waitForResult(operation.forOutcome, untilMs);
+    const { forOutcome, name } = operation;
+    if (operation.outcome === undefined && serial === true) {
+      const refusal = await queue.waitForSerialResult(forOutcome, untilMs, name);
+      if (refusal !== undefined) return failed(refusal);
+    } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, untilMs);
     const { outcome } = operation;
     if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
