@@ -52,6 +52,8 @@ interface Turn {
   readonly missing: Map<string, RequestContext>;
   /** Where the request waits until no key is missing. */
   readonly forStart: Line;
+  /** All of its attempts have been answered, and have given up their places in the queue. */
+  isUnattended?: boolean;
 }
 
 export interface NodeQueueParts {
@@ -69,8 +71,8 @@ export class NodeQueue extends RequestQueue {
   readonly #forRanges: Line = [];
   /** The first request in a key's line has the key. */
   readonly #forKeys = new Map<string, Turn[]>();
-  /** By the name of their operation. */
-  readonly #waitingTurns = new Map<string, Turn>();
+  /** The turns that have had to wait and have not ended, by the name of their operation. */
+  readonly #delayedTurns = new Map<string, Turn>();
   #isWaking = false;
 
   constructor(parts: NodeQueueParts) {
@@ -134,9 +136,8 @@ export class NodeQueue extends RequestQueue {
       const [busy] = turn.missing.values();
       if (busy === undefined) return await work(turn.id);
       const endMs = this.#parts.clock.nowMs() + KEY_WAIT_MS_MAX;
-      this.#waitingTurns.set(request.name, turn);
+      this.#delayedTurns.set(request.name, turn);
       await this.waitIn(turn.forStart, KEY_WAIT_MS_MAX);
-      this.#waitingTurns.delete(request.name);
       const [missing] = turn.missing.values();
       const isInTime = missing === undefined && this.#parts.clock.nowMs() < endMs;
       if (isInTime && request.mayStart) return await work(turn.id);
@@ -145,6 +146,8 @@ export class NodeQueue extends RequestQueue {
         "and was not started; try it again";
       throw new Rejection("TRANSIENT", message, { retryAfterMs: 1 });
     } finally {
+      this.#delayedTurns.delete(request.name);
+      this.#setUnattended(turn, false);
       for (const name of keys.keys()) this.#leaveKey(name, turn);
     }
   }
@@ -173,19 +176,22 @@ export class NodeQueue extends RequestQueue {
   ): Promise<Refusal | undefined> {
     const { clock, timers } = this.#parts;
     const resumed = this.waitForResult(line, untilMs);
-    const [waiter, turn] = [line.at(-1), this.#waitingTurns.get(name)];
+    const [waiter, turn] = [line.at(-1), this.#delayedTurns.get(name)];
+    if (turn === undefined) return resumed.then(() => undefined);
+    this.#setUnattended(turn, false);
     const restMs = Math.max(0, untilMs - clock.nowMs());
     const noticeMs = Math.min(NOTICE_MS_MAX, restMs / 10);
     let refusal: Refusal | undefined;
     const notify = (): void => {
-      const [key] = turn?.missing.values() ?? [];
-      if (key === undefined) return;
+      const [key] = turn.missing.values();
+      if (key === undefined || turn.forStart.length === 0) return;
       const message = `the request still waits for the serial handlers of ${describeKey(key)}`;
       // A repeat in the caller's last moments would replace this answer with a bare timeout.
       refusal = localRefusal("UNCERTAIN", message, { retryAfterMs: Math.ceil(noticeMs) + 1 });
       dismiss(line, waiter);
+      this.#setUnattended(turn, line.length === 0);
     };
-    const mayTimeOut = turn !== undefined && restMs - noticeMs < KEY_WAIT_MS_MAX;
+    const mayTimeOut = restMs - noticeMs < KEY_WAIT_MS_MAX;
     const cancel = mayTimeOut ? timers.after(Math.ceil(restMs - noticeMs), notify) : undefined;
     await resumed;
     cancel?.();
@@ -210,6 +216,12 @@ export class NodeQueue extends RequestQueue {
     const waiter = line.at(-1);
     const cancel = this.#parts.timers.after(limitMs, () => dismiss(line, waiter));
     return resumed.then(cancel);
+  }
+
+  /** An operation without an attempt takes a place of its own, so that `maxInFlight` holds. */
+  #setUnattended(turn: Turn, isUnattended: boolean): void {
+    this.idleCount -= Number(isUnattended) - Number(turn.isUnattended === true);
+    turn.isUnattended = isUnattended;
   }
 
   #joinKeys(keys: ReadonlyMap<string, RequestContext>): Turn {

@@ -245,7 +245,6 @@ export class RequestPath {
         operation.onEnd = () =>
           this.#finish(request, operation, hasId && operation.outcome?.ok === true);
       } else this.#finish(request, operation, isUnheard);
-      request.admission.finish();
     }
   }
 
@@ -254,6 +253,7 @@ export class RequestPath {
     if (!isUnheard || operation.isDelivered) return request.finish();
     const collected = this.#parts.queue.waitIn((operation.forDelivery ??= []), COLLECT_MS);
     void collected.then(() => request.finish());
+    request.admission.finish();
   }
 
   async #resultOf<T>(

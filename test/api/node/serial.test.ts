@@ -133,7 +133,7 @@ test("a wait ends after 10 s, names its key, and frees its other keys", async ()
   await world.pass(9_100);
   await Promise.all(["y", "x\n"].map(async (key) => (await run([key])).ok && events.push(key)));
   expect(events).toEqual(["late", "y", "holder", "x\n"]);
-  const message = expect.stringContaining(String.raw`key "x\x0a" in kv`);
+  const message: unknown = expect.stringContaining(String.raw`key "x\x0a" in kv`);
   expect(await late).toMatchObject({ error: { reason: "TRANSIENT", message } });
 });
 
@@ -154,4 +154,19 @@ test("a request keeps its place from one short attempt to the next, and runs onc
   const second = world.pass(200).then(() => call("A second"));
   expect([await call("A first", { attemptMs: 400 }), await second]).toEqual(["done", "done"]);
   expect(runs).toEqual(["first", "second"]);
+});
+
+test("an operation whose attempt was answered early still counts as in flight", async () => {
+  const { node, world } = await World.withNode({ maxInFlight: 2 });
+  const claim = await world.claim({ operationId: undefined });
+  const run = (ms: number, options = {}) => node.run(claim, () => world.pass(ms), options);
+  const freePlaces = async () =>
+    (await Promise.all([run(10), run(10), run(10)])).filter(({ ok }) => ok).length;
+  const holder = run(2_000, SERIAL);
+  expect(await run(2_000, { ...SERIAL, timeoutMs: 500 })).toMatchObject({ ok: false });
+  expect(await freePlaces()).toBe(0);
+  await holder;
+  expect(await freePlaces()).toBe(1);
+  await world.pass(2_100);
+  expect(await freePlaces()).toBe(2);
 });
