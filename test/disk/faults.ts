@@ -131,7 +131,10 @@ function isBeginning(part: Buffer, whole: Buffer): boolean {
 
 /** Whether the first change is a zeroed sector, which law 46 lets pass as a tear. */
 function hasLostSector(after: Buffer, before: Buffer): boolean {
-  const start = floorTo(after.findIndex((byte, at) => byte !== before[at]), SECTOR_BYTES);
+  const start = floorTo(
+    after.findIndex((byte, at) => byte !== before[at]),
+    SECTOR_BYTES,
+  );
   return after.subarray(start, start + SECTOR_BYTES).every((byte) => byte === 0);
 }
 

@@ -26,7 +26,10 @@ export const NODE_STORES: Record<string, (dir: string) => Promise<NodeStore>> = 
     const all = { namespace: "kv", span: WHOLE_SPAN };
     return {
       write: (number) =>
-        store.write({ namespace: "kv", entries: [{ key: Buffer.of(number), value: bytesOf(number) }] }),
+        store.write({
+          namespace: "kv",
+          entries: [{ key: Buffer.of(number), value: bytesOf(number) }],
+        }),
       count: async () => {
         const damage = store.damage.in(all);
         if (damage !== undefined) throw new Error(`damaged: ${damage.what}`);

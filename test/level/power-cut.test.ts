@@ -15,14 +15,18 @@ function fileOf(dir: string, pattern: RegExp): string {
 
 function warnings(): string[] {
   const seen: string[] = [];
-  const spy = vi.spyOn(process, "emitWarning").mockImplementation((one) => void seen.push(String(one)));
+  const spy = vi
+    .spyOn(process, "emitWarning")
+    .mockImplementation((one) => void seen.push(String(one)));
   onTestFinished(() => spy.mockRestore());
   return seen;
 }
 
 async function countIn(dir: string): Promise<number | string> {
   const store = await open(dir);
-  return store.count().catch(String).finally(() => store.close());
+  const count = await store.count().catch(String);
+  await store.close();
+  return count;
 }
 
 /** Five writes, of which the second has lost a sector. The last lies in a later block. */

@@ -44,7 +44,7 @@ export class FolderInUseError extends Error {
   }
 }
 
-/** A second opening in this process must not reach LevelDB, which would drop its lock in failing. */
+/** A second opening in this process must not reach LevelDB, which would then drop its lock. */
 const heldFileIds = new Set<string>();
 /** The devices that have passed `survivesClose`, which costs a second child. */
 const soundDevices = new Set<bigint>();

@@ -56,7 +56,7 @@ export function obstacleOf(node: NodeView, keyspace: Rules): Obstacle | undefine
   return node.hasNewStore === true && keyspace.isReplicated !== true ? "newStore" : undefined;
 }
 
-/** The rules for a range without data. It starts as a sole copy, unless its writes wait for more. */
+/** The rules for a range without data. It starts as a sole copy, unless writes wait for more. */
 export function forNewRanges(keyspace: KeyspaceView): KeyspaceView {
   const isSoleAtFirst = keyspace.isReplicated === true && (keyspace.minInSync ?? 1) < 2;
   return isSoleAtFirst ? { ...keyspace, isReplicated: false } : keyspace;

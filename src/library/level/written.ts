@@ -1,7 +1,7 @@
 /**
  * The file WRITTEN, the store's second record (law 46). It counts the batches that are durable, and
- * is itself durable within a second. No write waits for it. If it is ahead of LevelDB, synced writes
- * are lost, and what looks like a torn or shortened log is damage.
+ * is itself durable within a second. No write waits for it. If it is ahead of LevelDB, synced
+ * writes are lost, and what looks like a torn or shortened log is damage.
  */
 
 import { constants, type FileHandle, open } from "node:fs/promises";

@@ -42,7 +42,13 @@ async function start(dir: string): Promise<OpenedLogStore | StorageError> {
       await createLogStore({ dir, identity, replicas: REPLICAS });
     }
     const timers = { after: () => () => {} };
-    return await openLogStore({ dir, expect: IDENTITY, timers, onFatal: () => process.exit(1), onTorn() {} });
+    return await openLogStore({
+      dir,
+      expect: IDENTITY,
+      timers,
+      onFatal: () => process.exit(1),
+      onTorn() {},
+    });
   } catch (error) {
     if (error instanceof StorageError && isDistrust(error)) return error;
     throw error;

@@ -58,5 +58,7 @@ async function countsAroundWrite(open: (typeof NODE_STORES)[string], dir: string
   await store.write(before);
   await store.close();
   const again = await open(dir);
-  return [before, await again.count().finally(() => again.close())];
+  const after = await again.count();
+  await again.close();
+  return [before, after];
 }

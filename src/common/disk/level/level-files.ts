@@ -23,7 +23,7 @@ export const WAL_NAME: RegExp = /^\d+\.log$/;
 export const TABLE_NAME: RegExp = /^\d+\.ldb$/;
 
 /**
- * Checks the files of a closed log store, apart from its logs' records. Throws StorageError. LOCK is
+ * Checks a closed log store's files, apart from its logs' records. Throws StorageError. LOCK is
  * asked about and never opened: closing it would drop a lock that this process holds (law 13).
  */
 export async function checkFilesBeforeOpen(raftDir: string): Promise<void> {

@@ -53,7 +53,7 @@ export interface RangeCopies {
   prepare?(group: GroupId, records: readonly RangeRecord[]): Promise<void>;
   /**
    * Is asked before the epochs of grants are stored. It resolves to the reasons for giving some of
-   * them up as untrusted, by range id, or rejects with a CoordinationError. undefined: there is none.
+   * them up as untrusted, by range id, or rejects with a CoordinationError. undefined: none.
    */
   objectTo?(
     group: GroupId,

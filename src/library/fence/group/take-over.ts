@@ -105,8 +105,10 @@ export class TakeOver {
     const { emit, group, stopped } = this.#with;
     const reasons = await objections.catch(asCoordinationError);
     if (stopped.aborted) return undefined;
-    if (reasons instanceof CoordinationError)
-      return void emit(refusedEvent("accept", reasons, group));
+    if (reasons instanceof CoordinationError) {
+      emit(refusedEvent("accept", reasons, group));
+      return undefined;
+    }
     const same = holds.filter((hold) => this.#keeper.hold(hold.rangeId)?.number === hold.number);
     return this.#judge(same, ({ rangeId }) => reasons.get(rangeId));
   }
