@@ -68,6 +68,8 @@ describe("with the rows of 0.4.0", () => {
 });
 
 describe("for a role that may not change the schema of 0.4.0", () => {
+  // Each fence warns that it could not migrate.
+  beforeEach(() => void processWarnings());
   beforeEach(() =>
     admin.query(`${released.FENCE_SQL} GRANT USAGE ON SCHEMA cadastre TO app;
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA cadastre TO app`),
