@@ -10,6 +10,7 @@ import type { ShardEvent } from "../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
 import { Attempts } from "./copies/attempts.ts";
 import { Homes } from "./homes.ts";
+import { MisplacedGrants } from "./misplaced.ts";
 import { Outages } from "./outages.ts";
 import { isUnchanged, type Moment, Processes } from "./processes.ts";
 import { TUNING } from "./types.ts";
@@ -27,6 +28,7 @@ export class Observations {
   readonly processes: Processes = new Processes();
   readonly blame: Blame = new Blame(this.processes.runs, (at, nowMs) => this.ageMs(at, nowMs));
   readonly homes: Homes = new Homes();
+  readonly misplaced: MisplacedGrants = new MisplacedGrants();
   readonly outages: Outages = new Outages();
   #samples: Sample[] = [];
   readonly #awaySinceMs = new Map<string, number>();
@@ -57,6 +59,7 @@ export class Observations {
     const { processes } = this;
     processes.noteEvents(moment, events);
     this.homes.observe(moment, events, processes);
+    this.misplaced.observe(moment, events);
     this.blame.observe(moment, processes.advance(moment, events));
     this.outages.observe(moment, processes.runs);
     this.notePresent([...moment.shard.sessions.keys()], moment.nowMs);

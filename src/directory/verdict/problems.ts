@@ -156,9 +156,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   ],
   rangesMisplaced: ({ count, keyspace = "", subject }) => [
     "warning",
-    `node ${subject} owns ${counted(count, "range")} of keyspace ${keyspace}, ` +
-      "which it did not join for",
-    `grant its ranges to a node of ${keyspace}, or restart it with that keyspace added`,
+    `node ${subject} ${count ? `owns ${counted(count, "range")}` : "recently owned ranges"} ` +
+      `of keyspace ${keyspace}, which it did not join for`,
+    count
+      ? `grant its ranges to a node of ${keyspace}, or restart it with that keyspace added`
+      : "check whether that service took writes; this problem ends by itself within minutes",
   ],
   nodeUnready: ({ count, keyspace, subject }) => [
     "warning",

@@ -150,7 +150,7 @@ test.each(["", " --hand-over", " --now why"])(
     await placed.cli(`grant --keyspace kv --all --to other${flags}`);
     await placed.cluster.until(() => warnings.length > 0, 15_000);
     await placed.until({ own: 1 }, 5_000);
-    expect(await problems()).toEqual([]);
+    expect(await problems()).toMatchObject([{ subject: "other", count: 0 }]);
   },
 );
 
@@ -168,4 +168,23 @@ test("a worker does no work for such a range, before or after a split", async ()
   await must("grant --keyspace hello --all --to w");
   await must(`${GRANT} own`);
   expect([new Set(worked), placed.counts()]).toEqual([new Set(["hello"]), { own: 2 }]);
+});
+
+test("a grant that the planner has undone stays in the status for five minutes", async () => {
+  const { must, placed, problems } = await services({ placement: "auto" });
+  await must(`${GRANT} other`);
+  await placed.pass(290_000);
+  expect(placed.counts()).toEqual({ own: 1 });
+  expect((await must("status")).stdout).toMatch(/^degraded.*other recently owned ranges/m);
+  await placed.pass(10_000);
+  expect(await problems()).toEqual([]);
+});
+
+test("a restart with other keyspaces leaves no problem once the ranges have moved", async () => {
+  const { join, placed, problems } = await services({ placement: "auto" });
+  await placed.run(there(placed.nodes.get("own")).abandon());
+  await join("own", "hello");
+  await join("heir", "kv");
+  await placed.until({ heir: 1 });
+  expect(await problems()).toEqual([]);
 });

@@ -17,6 +17,7 @@ import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machi
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
 import type { NodeHealth } from "../../../../common/wire/api.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
+import { isOfOtherKeyspaces } from "../../../balancer/misplaced.ts";
 import { OWN_STORE_REMEDY } from "../moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
 
@@ -107,20 +108,22 @@ function remedyOf(storeError: string): string | undefined {
 }
 
 /** Ranges whose owner joined for other keyspaces. It reads the sessions' counts, and no range. */
-export function misplacedFindings({ root, shard }: ViewSource): Finding[] {
+export function misplacedFindings(source: ViewSource): Finding[] {
+  const { nowMs, observations, root, shard } = source;
   // An older server could not list a problem of this kind.
   if (root.version < NODE_NAMES_VERSION) return [];
-  return shard.sessions.toValues().flatMap(({ held, incarnation, nodeId: subject }) => {
-    const joined = new Set(nodeProfile(root, subject).keyspaces);
-    // The registry has the keyspaces of the node's newest process only.
-    if (joined.size === 0 || root.nodes.get(subject)?.incarnation !== incarnation) return [];
-    return [...held.entries()].flatMap(([keyspaceId, { size: count }]): Finding[] => {
+  const present = shard.sessions.toValues().flatMap(({ held, nodeId }) =>
+    [...held.entries()].flatMap(([keyspaceId, { size: count }]) => {
       const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
-      if (count === 0 || keyspace === undefined || joined.has(keyspace)) return [];
-      // The caller's credential may not cover the other keyspaces, so they are not named.
-      const cause = "it joined for other keyspaces, so it may belong to another service";
-      return [{ kind: "rangesMisplaced", subject, keyspace, count, cause }];
-    });
+      if (count === 0 || keyspace === undefined) return [];
+      return isOfOtherKeyspaces(source, nodeId, keyspace) ? [{ nodeId, keyspace, count }] : [];
+    }),
+  );
+  const past = observations.misplaced.recent(nowMs).map((one) => ({ ...one, count: 0 }));
+  // The caller's credential may not cover the other keyspaces, so they are not named.
+  const cause = "it joined for other keyspaces, so it may belong to another service";
+  return [...present, ...past].map(({ count, keyspace, nodeId: subject }) => {
+    return { kind: "rangesMisplaced", subject, keyspace, count, cause };
   });
 }
 
