@@ -11,6 +11,8 @@ import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import * as nodeData from "../../src/library/fence/stores/node-data.ts";
 import * as level from "../../src/library/level/index.ts";
 import * as holdings from "../../src/library/replication/holdings/holdings.ts";
+import { openStore } from "../../src/library/replication/store/open-store.ts";
+import { VirtualClock } from "../../src/testing/index.ts";
 import { moduleOf, type Release, releasedBuild } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
 import { COUNTERS_DATA, COUNTERS_DATA_0_4 } from "./counters/counters.ts";
@@ -99,4 +101,35 @@ test.each(RECORDED)("%s opens node data that records its clusters", async (relea
   const reopened = await openNodeDataWith(release, dir);
   expect([reopened.dataUuid, reopened.highWater("kv", WHOLE_SPAN)]).toEqual([data.dataUuid, 7]);
   await reopened.close();
+});
+
+test("a store with an identity goes back to 0.4.0, and is its node's own afterwards", async () => {
+  const [dir, build, clock] = [
+    releasedNode(COUNTERS_DATA_0_4),
+    await releasedBuild("0.4.0"),
+    new VirtualClock(),
+  ];
+  const startToday = async () => {
+    const [data, store] = [
+      await nodeData.openNodeData(dir),
+      await level.openLevelStore(`${dir}/values`),
+    ];
+    const opened = await openStore(store, { nodeId: "a", data, epochs: data }, clock);
+    await Promise.all([data.close(), store.close()]);
+    expect([opened.identity.kind, opened.emptiedEpoch]).toEqual(["own", 0]);
+    return opened.holdings.all().length;
+  };
+  const count = await startToday();
+  const data = await openNodeDataWith("0.4.0", dir);
+  const store = await moduleOf<typeof level>(build, "level/index.js").openLevelStore(
+    `${dir}/values`,
+  );
+  type Opener = { openStore(...parts: unknown[]): ReturnType<typeof openStore> };
+  const opener = moduleOf<Opener>(build, "replication/store/open-store.js");
+  const opened = await opener.openStore(store, data, "a", clock, undefined, data);
+  expect([opened.emptiedEpoch, opened.holdings.all().length]).toEqual([0, count]);
+  // This rewrites the directory's record without the ids.
+  await data.origins?.note(["new"], "c1");
+  await Promise.all([data.close(), store.close()]);
+  expect(await startToday()).toBe(count);
 });

@@ -43,6 +43,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   abortMove: { moveId: "57" },
   reverseMove: { moveId: "57" },
   canStop: { nodeIds: ["node-a"] },
+  acceptStore: { nodeId: "node-a" },
   checkIn: { owner, address: "10.0.0.1:7001" },
   getCopy: copy,
   reportCopies: { owner, reports: [copyReport] },
