@@ -1,7 +1,7 @@
 /**
- * Call chains: which `serial` handlers are waiting for a routed call (decision 0100). Each turn on
- * a key has an id. A call carries the ids of the turns that await it, so that the key's owner can
- * refuse a call that would wait for one of them.
+ * Call chains: which `serial` handlers are waiting for a routed call (decision 0100). Each call
+ * that such a handler awaits has an id, which the calls below it carry too. A key's owner refuses a
+ * call that carries the id of a call which the key's holder still awaits.
  *
  * A handler runs below a function with a known name, and a call looks for that name in V8's async
  * stack trace. Unlike AsyncLocalStorage, the trace leaves out a handler that has started the call
@@ -20,13 +20,20 @@ const LINKING_MICROTASKS = 3;
 
 type Frame = <T>(handler: () => T | Promise<T>) => Promise<T>;
 
-/** The chains of the running handlers, by the name of their frame. */
-const chains = new Map<string | null, string>();
+interface RunningHandler {
+  /** The chain of its request. */
+  readonly chain: string;
+  /** The ids of the calls that it awaits now. undefined: it is not serial. */
+  readonly openCalls: Set<string> | undefined;
+}
+
+/** By the name of their frame. */
+const handlers = new Map<string | null, RunningHandler>();
 /** Names are reused, because they show in the stack traces by which applications group errors. */
 const freeFrames: Frame[] = [];
 
 /** An id ends in a separator, so a chain is its ids in a row. */
-export function newTurnId(): string {
+function newCallId(): string {
   return `${randomUUID().slice(-ID_CHARS)};`;
 }
 
@@ -34,25 +41,41 @@ export function isCallChain(text: unknown): boolean {
   return typeof text === "string" && CHAIN.test(text);
 }
 
-/** The routed calls that `handler` awaits will carry `chain`. */
-export function runInChain<T>(chain: string, handler: () => T | Promise<T>): Promise<T> {
-  const frame = freeFrames.pop() ?? newFrame(`cadastreTurn${chains.size}`);
-  chains.set(frame.name, chain.slice(-CHAIN_TURNS_MAX * (ID_CHARS + 1)));
+/** The routed calls that `handler` awaits will carry its chain. */
+export function runInChain<T>(running: RunningHandler, handler: () => T | Promise<T>): Promise<T> {
+  const frame = freeFrames.pop() ?? newFrame(`cadastreTurn${handlers.size}`);
+  handlers.set(frame.name, running);
   return frame(handler);
 }
 
 export function isAnyChainRunning(): boolean {
-  return chains.size > 0;
+  return handlers.size > 0;
 }
 
-/** The chain of the handler that awaits the result, directly or through other promises. */
-export async function awaitingChain(): Promise<string | undefined> {
+/** Gives `call` the chain of the handler that awaits the result, also through other promises. */
+export async function callInChain<T>(call: (chain: string | undefined) => Promise<T>): Promise<T> {
   for (let count = 0; count < LINKING_MICROTASKS; count++) await Promise.resolve();
+  const handler = awaitingHandler();
+  if (handler?.openCalls === undefined) return await call(handler?.chain);
+  const id = newCallId();
+  handler.openCalls.add(id);
+  try {
+    return await call((handler.chain + id).slice(-CHAIN_TURNS_MAX * id.length));
+  } finally {
+    handler.openCalls.delete(id);
+  }
+}
+
+export function hasOpenCall(chain: string, openCalls: ReadonlySet<string>): boolean {
+  return chain.split(";").some((id) => openCalls.has(`${id};`));
+}
+
+function awaitingHandler(): RunningHandler | undefined {
   const sites = callSites();
   for (const site of sites) {
-    const chain = chains.get(site.getFunctionName());
+    const handler = handlers.get(site.getFunctionName());
     // Another copy of this library uses the same names.
-    if (chain !== undefined && site.getFileName() === sites[0]?.getFileName()) return chain;
+    if (handler !== undefined && site.getFileName() === sites[0]?.getFileName()) return handler;
   }
   return undefined;
 }
@@ -62,7 +85,7 @@ function newFrame(name: string): Frame {
     try {
       return await handler();
     } finally {
-      chains.delete(name);
+      handlers.delete(name);
       freeFrames.push(frame);
     }
   };

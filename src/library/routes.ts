@@ -8,7 +8,7 @@ import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, type Result } from "../common/base/result.ts";
 import type { Span } from "../common/base/span.ts";
 import { knownOptions, optionCheck, warnOfIgnored } from "../common/base/text/unknown-options.ts";
-import { awaitingChain, isAnyChainRunning } from "./call-chain.ts";
+import { callInChain, isAnyChainRunning } from "./call-chain.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
 import { noteUncertain } from "./client/routing/attempts/age.ts";
@@ -343,7 +343,7 @@ export class Routes {
     if (!isAnyChainRunning()) return start();
     // The caller may reuse its bytes as soon as we return.
     if (key === given) key = Buffer.from(key);
-    return awaitingChain().then((chain) => {
+    return callInChain((chain) => {
       callChain = chain;
       return start();
     });

@@ -11,7 +11,7 @@
 
 import type { Result } from "../../common/base/result.ts";
 import { keyToText } from "../../common/keys/text.ts";
-import { newTurnId } from "../call-chain.ts";
+import { hasOpenCall } from "../call-chain.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import { IN_FLIGHT_MAX, type Patience, RequestQueue } from "../fence/guard/request-queue.ts";
@@ -47,7 +47,8 @@ export type Line = Waiter[];
 
 /** A request's place in the lines of all its keys. */
 interface Turn {
-  readonly id: string;
+  /** The ids of the routed calls that its handler awaits. */
+  readonly openCalls: Set<string>;
   /** The keys that other requests get first, by the names of their lines. */
   readonly missing: Map<string, RequestContext>;
   /** Where the request waits until no key is missing. */
@@ -129,18 +130,21 @@ export class NodeQueue extends RequestQueue {
    * joins all their lines at once, so none can deadlock. Throws a Rejection if `work` was not
    * started.
    */
-  async withKeys<T>(request: RunningRequest, work: (turnId: string) => T | Promise<T>): Promise<T> {
+  async withKeys<T>(
+    request: RunningRequest,
+    work: (openCalls: Set<string>) => T | Promise<T>,
+  ): Promise<T> {
     const keys = new Map(request.contexts.map((context) => [lineNameOf(context), context]));
     const turn = this.#joinKeys(keys);
     try {
       const [busy] = turn.missing.values();
-      if (busy === undefined) return await work(turn.id);
+      if (busy === undefined) return await work(turn.openCalls);
       const endMs = this.#parts.clock.nowMs() + KEY_WAIT_MS_MAX;
       this.#delayedTurns.set(request.name, turn);
       await this.waitIn(turn.forStart, KEY_WAIT_MS_MAX);
       const [missing] = turn.missing.values();
       const isInTime = missing === undefined && this.#parts.clock.nowMs() < endMs;
-      if (isInTime && request.mayStart) return await work(turn.id);
+      if (isInTime && request.mayStart) return await work(turn.openCalls);
       const message =
         `the request waited for the serial handlers of ${describeKey(missing ?? busy)} ` +
         "and was not started; try it again";
@@ -156,7 +160,7 @@ export class NodeQueue extends RequestQueue {
   cycleOf({ contexts }: RunningRequest, callChain: string): Refusal | undefined {
     const held = contexts.find((context) => {
       const holder = this.#forKeys.get(lineNameOf(context))?.[0];
-      return holder !== undefined && callChain.includes(holder.id);
+      return holder !== undefined && hasOpenCall(callChain, holder.openCalls);
     });
     if (held === undefined) return undefined;
     const message =
@@ -231,7 +235,7 @@ export class NodeQueue extends RequestQueue {
       const message = `${waitingMax} requests wait for ${describeKey(key)}; try it again later`;
       throw new Rejection("OVERLOADED", message, { retryAfterMs: FULL_RETRY_MS });
     }
-    const turn: Turn = { id: newTurnId(), missing: new Map(), forStart: [] };
+    const turn: Turn = { openCalls: new Set(), missing: new Map(), forStart: [] };
     for (const [name, key] of keys) {
       const line = this.#forKeys.get(name) ?? [];
       this.#forKeys.set(name, line);

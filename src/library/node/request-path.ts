@@ -184,10 +184,11 @@ export class RequestPath {
   ): Promise<T> {
     const { moving, queue } = this.#parts;
     const { contexts, isParted, name } = request;
-    const run = (turnId: string = ""): T | Promise<T> => {
-      const chain = callChain + turnId;
+    const run = (openCalls?: Set<string>): T | Promise<T> => {
       const chained: typeof handler =
-        chain === "" ? handler : (all) => runInChain(chain, () => handler(all));
+        callChain === "" && openCalls === undefined
+          ? handler
+          : (all) => runInChain({ chain: callChain, openCalls }, () => handler(all));
       const [first, repeat] = isParted ? [refuseParted, refusePartedRepeat] : [chained, replay];
       if (moving === undefined) return first(contexts);
       const operation = keeping === "all" ? name : undefined;

@@ -102,6 +102,24 @@ test.each(["A", "B A"])("a call to %s that A does not await runs after its turn"
   expect(events).toEqual(["ended", "notified", "notified"]);
 });
 
+test.each(["deadline", "signal"])("a call that its %s has ended forms no cycle", async (end) => {
+  const { a, b, call, world } = await twoNodes();
+  let back: Promise<string> | undefined;
+  b.http(async () => {
+    await world.pass(500);
+    return (back = call("A"));
+  });
+  a.http(async ({ body, key }) => {
+    if (key === "C") await world.pass(1_000);
+    if (body.length === 0) return "done";
+    const abort = new AbortController();
+    void world.pass(100).then(() => abort.abort());
+    await call("B", end === "signal" ? { signal: abort.signal } : { deadlineMs: 100 });
+    return call("C");
+  }, SERIAL);
+  expect([await call("A first"), await back]).toEqual(["done", "done"]);
+});
+
 test("a call back that is not awaited may copy the request's headers", async () => {
   const { b, call, world } = await twoNodes();
   let back: Promise<string> | undefined;
