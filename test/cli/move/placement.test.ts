@@ -168,3 +168,14 @@ test("a repair does not wait for the session of a dead node to end", async () =>
   expect((await spread(movers)).copies).toBe("a6 b6");
   expect(await movers.operator.must("move list")).toContain("c has stopped renewing");
 });
+
+test("a dry run agrees with the grant on which nodes have a replicated range", async () => {
+  const movers = await cluster(`${AUTO} 1 --replicas 2`, "a", "b");
+  await movers.start("c");
+  const replica = (await spread(movers)).owners === "a1" ? "b" : "a";
+  const exitCodes: number[] = [];
+  for (const to of ["c --dry-run", "c", `${replica} --dry-run`, replica]) {
+    exitCodes.push((await movers.operator.run(`grant --all --hand-over --to ${to}`)).exitCode);
+  }
+  expect(exitCodes).toEqual([4, 4, 0, 0]);
+});

@@ -72,7 +72,8 @@ export async function refuseWithoutData(
 ): Promise<void> {
   const served = assignments.filter(({ item }) => item.mustHoldEpoch > 0);
   for (const { item, nodeId } of served.slice(0, LOOKED_AT_MAX)) {
-    const { rangeId } = item.descriptor;
+    const { rangeId, replicas } = item.descriptor;
+    if (replicas.some((copy) => copy.nodeId === nodeId && copy.inSync)) continue;
     const holderId = (await placementOfRange(client, rangeId, call))?.holderNodeId ?? nodeId;
     if (holderId === nodeId) continue;
     throw new CliError({
