@@ -27,7 +27,7 @@ import { KeyRuleReporter } from "./proxy/key/reporter.ts";
 import { proxyListener } from "./proxy/listeners.ts";
 import type { ProxyListener, ShardingOptions } from "./proxy/options.ts";
 import { Routes, type RoutesOptions } from "./routes.ts";
-import type { WorkCallback } from "./work/runs.ts";
+import type { WorkFunction } from "./work/runs.ts";
 import type { Worker } from "./work/worker.ts";
 import type { WorkOptions } from "./work/work-options.ts";
 
@@ -91,7 +91,7 @@ export class Cadastre {
   /**
    * Registers this process as a worker, which has no address, and calls `work` once for each range
    * of the keyspace that it owns. A call that throws is restarted with backoff, and after three
-   * failures its range goes to another worker. `work` is any WorkFunction. Throws as `join` does.
+   * failures its range goes to another worker. Throws as `join` does.
    *
    * @example
    * await cadastre.work("jobs", async ({ partition, stopping, signal }) => {
@@ -99,7 +99,7 @@ export class Cadastre {
    *   await flush({ signal });
    * }, { id: "w1" });
    */
-  async work(keyspace: string, work: WorkCallback, options: WorkOptions): Promise<Worker> {
+  async work(keyspace: string, work: WorkFunction, options: WorkOptions): Promise<Worker> {
     warnOfWorkOptions(options, this.#host.log);
     const given = { ...options };
     return this.#add(given, async (signal, forget) => {

@@ -89,7 +89,9 @@ test("a worker of 0.3.0 builds its context, and one of 0.4.0 reads the number of
     "work(built);",
     "work({ ...built, partitions: undefined });",
     'cadastre.work("jobs", work, { id: "a" });',
-    'cadastre.work("jobs", (context) => share(context), { id: "b" });',
+    'cadastre.work("jobs", (context) => share({ partitions: context.partitions }), { id: "b" });',
+    'declare const given: Parameters<today_main.Cadastre["work"]>[1];',
+    "given(built);",
   ];
   expect(compile({ released: TODAY, old: TODAYS, today: TODAYS, flags: FLAGS }, program)).toEqual(
     [],

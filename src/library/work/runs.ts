@@ -44,14 +44,11 @@ export interface WorkContext {
 /** The function that a worker runs for each range that it owns. Its promise is awaited. */
 export type WorkFunction = (context: WorkContext) => unknown;
 
-/** Any WorkFunction. An inline one also learns that the library always sets `partitions`. */
-export type WorkCallback = (context: WorkContext & Numbering) => unknown;
-
-type Numbering = Readonly<Record<"partition" | "partitions", number | undefined>>;
+type Numbering = Pick<WorkContext, "partition" | "partitions">;
 
 export interface RunsParts {
   readonly keyspace: string;
-  readonly work: WorkCallback;
+  readonly work: WorkFunction;
   readonly clock: Clock;
   readonly timers: Timers;
   /** How long a call may take to return once it is told to stop. */

@@ -13,7 +13,7 @@ import type { NodeEvents } from "../node/ranges/participants.ts";
 import { type NodeInsides, StorageNode } from "../node/storage-node.ts";
 import { outsideSpans } from "../observe/tracing.ts";
 import { partitionOf } from "../partition.ts";
-import { Runs, type RunsParts, type WorkCallback } from "./runs.ts";
+import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
 
 /** Returned by `cadastre.work`. */
@@ -38,7 +38,7 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
   /** See `Cadastre.work`. */
   static async start(
     host: Host,
-    { keyspace, options, work }: { keyspace: string; work: WorkCallback; options: WorkOptions },
+    { keyspace, options, work }: { keyspace: string; work: WorkFunction; options: WorkOptions },
     onStopped: () => void,
   ): Promise<Worker> {
     if (!isName(keyspace) || typeof work !== "function") {

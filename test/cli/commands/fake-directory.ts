@@ -248,10 +248,7 @@ export class FakeDirectory {
           return done(request);
         },
       },
-      moves: {
-        ...byMethod<ApiServices>(({ method }) => noted(method, () => NOT_HERE)).moves,
-        acceptStore: noted("acceptStore", () => failed(refusal("INVALID", "an older server"))),
-      },
+      moves: byMethod<ApiServices>(({ method }) => noted(method, () => NOT_HERE)).moves,
       cluster: {
         getStatus: noted("getStatus", () => ok(this.status())),
         transferLeader: noted("transferLeader", () => NOT_HERE),
