@@ -120,7 +120,14 @@ export const OPERATIONS: Readonly<
   drain: async (world, key) => {
     const [{ ownership }, nodeId] = [world.cadastre.client, world.prng.pick(world.holdersOf(key))];
     try {
-      await ownership.drainNode({ nodeId });
+      // An attempt that waits at a frozen server could take effect after the undrain.
+      let rejection = await rejectionOf(ownership.drainNode({ nodeId }));
+      while (rejection?.outcome === "unknown" && rejection.reason !== "EXPIRED_ID") {
+        const { requestId } = rejection;
+        await world.pass(100);
+        rejection = await rejectionOf(ownership.drainNode({ nodeId, requestId }));
+      }
+      if (rejection !== undefined) throw rejection;
       await world.pass(world.between(500, 4_000));
     } finally {
       await insist(world, () => ownership.drainNode({ nodeId, undrain: true }), "NOT_FOUND");
