@@ -114,7 +114,11 @@ test("a store with an identity goes back to 0.4.0, and is its node's own afterwa
       await nodeData.openNodeData(dir),
       await level.openLevelStore(`${dir}/values`),
     ];
-    const opened = await openStore(store, { nodeId: "a", data, epochs: data }, clock);
+    const opened = await openStore(
+      store,
+      { nodeId: "a", data, epochs: data, isLocal: () => true },
+      clock,
+    );
     await Promise.all([data.close(), store.close()]);
     expect([opened.identity.kind, opened.emptiedEpoch]).toEqual(["own", 0]);
     return opened.holdings.all().length;

@@ -140,8 +140,8 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   storeReplaced: ({ subject }) => [
     "notice",
     `the store of ${subject} was replaced`,
-    "mount its volume and restart it; if the old store is gone for good, accept the new one " +
-      `with \`${commandLine("node re-onboard", [subject])}\``,
+    "mount its volume and restart it, while its replicas have other in-sync copies; if the old " +
+      `store is gone, accept the new one with \`${commandLine("node re-onboard", [subject])}\``,
   ],
   nodeSilent: ({ count, subject }) => [
     "warning",

@@ -222,17 +222,58 @@ test("a volume that lacks later writes is not served when it is back", async () 
   await expect(world.read("apple", { deadlineMs: 60_000 })).rejects.toThrow();
 });
 
-test("with servers that know nothing of stores, re-onboarding still accepts one", async () => {
-  const world = await twoOwners();
-  const { moves } = world.cadastre.client;
-  const checkIn = moves.checkIn.bind(moves);
-  vi.spyOn(moves, "checkIn").mockImplementation((request, call) =>
+function hideStores({ cadastre: { client } }: MoverWorld): void {
+  const checkIn = client.moves.checkIn.bind(client.moves);
+  vi.spyOn(client.moves, "checkIn").mockImplementation((request, call) =>
     checkIn({ ...request, unacceptedStoreId: undefined }, call),
   );
+}
+
+test("a planner that passes a new range between two empty stores accepts neither", async () => {
+  const world = new MoverWorld();
+  await world.keyspace({ kind: "range", data: "local" });
+  hideStores(world);
+  for (const id of "ab") await world.start(id);
+  await restartOn(world, { a: new MemoryStore(), b: new MemoryStore() });
+  await world.cadastre.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" });
+  await expect(world.append("apple", "?", SOON)).rejects.toThrow();
+});
+
+test("with servers that know nothing of stores, re-onboarding still accepts one", async () => {
+  const world = await twoOwners();
+  hideStores(world);
   await restartOn(world, { a: new MemoryStore() });
   expect(await storeProblems(world)).toEqual([]);
   await world.reached(await world.startMove("a", { key: "plum" }), "aborted");
   await cli(world, "node re-onboard a --yes");
   expect(await world.append("apple", "new")).toBe("new");
+  // The copy of the aborted move has to be deleted first.
+  await world.pass(15_000);
   await world.move("a", "plum");
 });
+
+// Node c owns the range throughout, so the replicas on a and b stay at its one epoch.
+test.each(["the volumes", "the empty stores again"])(
+  "when only replicas are left and start on %s, which lack a write, they serve nothing",
+  async (last) => {
+    const world = await MoverWorld.start("abc", { replicas: 3, minInSync: 2 });
+    await world.move("c");
+    const volumes = { a: world.store("a"), b: world.store("b") };
+    const blanks = { a: new MemoryStore(), b: new MemoryStore() };
+    const turns = last === "the volumes" ? [blanks] : [blanks, volumes];
+    let value = await world.append("apple", "red");
+    for (const [id, store] of turns.flatMap((stores) => Object.entries(stores))) {
+      await restartOn(world, { [id]: store });
+      value = await world.append("apple", "!", SOON);
+      await world.until(() => world.contents(id)["apple"] === value);
+      await world.inSync(3);
+    }
+    await world.kill("c");
+    await restartOn(world, last === "the volumes" ? volumes : blanks);
+    await expect(world.read("apple", { deadlineMs: 60_000 })).rejects.toThrow();
+    await world.start("c");
+    expect((await world.read("apple", { deadlineMs: 60_000 })).value).toBe(value);
+    await world.until(() => world.contents("a")["apple"] === value);
+    expect(await world.findings()).toEqual([]);
+  },
+);

@@ -64,7 +64,16 @@ async function reOnboardNode(
     for (const keyspace of new Set(ranges.map(({ descriptor }) => descriptor.keyspace)))
       noteNotJoined(context, [node], keyspace);
     const count = countText(ranges.length, "range");
-    const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call);
+    const hasNewStore = await acceptStore(client, { nodeId, dryRun: true }, listed, call).catch(
+      (error: unknown) => {
+        const isOld =
+          error instanceof CoordinationError &&
+          error.refusal.metadata["cause"] === "clusterVersion";
+        if (!isOld) throw error;
+        if (ranges.length === 0) context.note(`No store is accepted: ${error.message}.`);
+        return false;
+      },
+    );
     if (hasNewStore && options.yes !== true) {
       const lost = ranges.length > 0 ? `, and start over with ${count}` : "";
       throw new CliError({
@@ -122,13 +131,7 @@ async function acceptStore(
   const groups = await listShardGroups(client, call);
   const group = groups.find((one) => !unavailableGroups.includes(one));
   if (group === undefined) return false;
-  try {
-    return (await client.moves.acceptStore({ ...request, group }, call)).storeId !== undefined;
-  } catch (error) {
-    // Servers before 0.5.0 lack the call.
-    if (error instanceof CoordinationError && error.reason === "INVALID") return false;
-    throw error;
-  }
+  return (await client.moves.acceptStore({ ...request, group }, call)).storeId !== undefined;
 }
 
 async function rangesOf(

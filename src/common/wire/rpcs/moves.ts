@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
-import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, NODE_NAMES_VERSION } from "../../base/cluster-version.ts";
 import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, LINE_CHARS_MAX, MOVE_SETTLE_MS_MAX, MOVE_TIMEOUT_MS_MAX } from "../limits.ts";
 import { type Codec, optional } from "../protobuf/codec.ts";
@@ -328,17 +328,15 @@ export interface AcceptStoreAnswer {
   readonly storeId: string | undefined;
 }
 
-/**
- * Lets a running node put sole copies into the store that has replaced its own. It needs no
- * cluster version, because there is no such store on record before 6. Older servers answer INVALID.
- */
+/** Lets a running node put sole copies into the store that has replaced its own. */
 export const acceptStore: Rpc<
   "moves",
   AcceptStoreRequest,
   AcceptStoreAnswer,
   Loose<AcceptStoreRequest, "group">
 > = unary("moves", "AcceptStore", {
-  group: IN_GROUP.group,
+  ...IN_GROUP,
+  needs: () => [NODE_NAMES_VERSION, "accepting a replaced store"],
   role: "operator",
   retry: "idempotent",
   onSplit: "byCaller",

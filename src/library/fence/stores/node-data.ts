@@ -70,6 +70,8 @@ export interface NodeData extends EpochMemory {
   voidProof(): Promise<void>;
   /** The serial of the store that the node's mover last used, as of this opening. 0: none. */
   readonly storeSerial?: number | undefined;
+  /** A release before 0.4.0 used the directory last, so a serial of 0 tells nothing. */
+  readonly predatesStoreSerial?: boolean | undefined;
   /** The ids of the node's own store and of the one that it last used, as of this opening. */
   readonly storeIds?: StoreIds | undefined;
   /** Durably records that serial and those ids. */
@@ -158,6 +160,7 @@ class LevelNodeData implements NodeData {
   readonly dataUuid: string;
   readonly start: ProcessStart | undefined;
   readonly storeSerial: number;
+  readonly predatesStoreSerial: boolean;
   readonly storeIds: StoreIds | undefined;
   readonly origins: EpochMemory["origins"] = {
     note: (keyspaces, clusterId) =>
@@ -195,7 +198,8 @@ class LevelNodeData implements NodeData {
   ) {
     const { dataUuid, origins, storeIds, storeSerial } = opened;
     this.#meta = { dataUuid, origins, storeIds, storeSerial };
-    this.storeSerial = opened.storeSerial;
+    this.storeSerial = storeSerial ?? 0;
+    this.predatesStoreSerial = storeSerial === undefined;
     this.storeIds = storeIds;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;

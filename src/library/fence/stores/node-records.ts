@@ -13,16 +13,19 @@ const SCRATCH = Buffer.alloc(4 * 1024);
 export interface StoreIds {
   readonly accepted: string;
   readonly last: string;
+  /** The keyspaces of which other stores have received copies since the accepted one was used. */
+  readonly refilled?: readonly string[] | undefined;
 }
 
 export interface Meta {
   readonly dataUuid: string;
-  readonly storeSerial: number;
+  /** undefined: a release before 0.4.0 wrote the record. */
+  readonly storeSerial: number | undefined;
   readonly storeIds?: StoreIds | undefined;
   readonly origins: Origins;
 }
 
-export function metaToText({ dataUuid, origins, storeIds, storeSerial }: Meta): string {
+export function metaToText({ dataUuid, origins, storeIds, storeSerial = 0 }: Meta): string {
   const more = origins.size > 0 && { origins: Object.fromEntries(origins) };
   return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, storeIds, ...more });
 }
@@ -32,7 +35,7 @@ export function textToMeta(text: string): Meta | undefined {
   if (typeof meta !== "object" || meta === null) return undefined;
   if (!("format" in meta && meta.format === FORMAT && "dataUuid" in meta)) return undefined;
   const { dataUuid } = meta;
-  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : 0;
+  const storeSerial = "storeSerial" in meta ? Number(meta.storeSerial) : undefined;
   const storeIds = "storeIds" in meta ? (meta.storeIds as StoreIds) : undefined;
   const stored = "origins" in meta ? (meta.origins as Record<string, readonly string[]>) : {};
   const origins = new Map(Object.entries(stored));

@@ -61,7 +61,8 @@ export async function attachMover(
   if (store === undefined) return undefined;
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
-  const user = { nodeId: id, data, epochs: options.epochs ?? data };
+  const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
+  const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal };
   const opened = await openStore(store, user, clock, host.moverLimits);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
@@ -81,7 +82,10 @@ export async function attachMover(
         announce: (group) => defined(mover, "no range is granted yet").announce(group),
         prepare: async (group, records) => mover?.prepare(group, records),
         objectTo: (group, records) => mover?.objectTo(group, records),
-        provenEpoch: (record) => provenEpoch(opened, record),
+        provenEpoch: (record) => {
+          mover?.onDataAsked(record);
+          return provenEpoch(opened, record);
+        },
         onRecord: (record) => mover?.onRecord(record),
         handOver: async (record, ask) => {
           const syncing = mover?.handlers.syncing(record.descriptor);

@@ -28,9 +28,8 @@ interface Parts extends Pick<MoverContext, "epochs" | "holdings" | "owner" | "wa
 export class StoreAcceptance {
   readonly #with: Parts;
   #identity: StoreIdentity;
-  #accepting: Promise<void> | undefined;
-  /** The ranges that were given up to shards that cannot record an acceptance. */
-  readonly #givenUpIds = new Set<string>();
+  /** The ranges whose data a grant has asked for, while the store was not accepted. */
+  readonly #askedIds = new Set<string>();
 
   constructor(parts: Parts) {
     this.#with = parts;
@@ -71,17 +70,18 @@ export class StoreAcceptance {
   }
 
   /** Never rejects. If the record cannot be written, the next check-in tries again. */
-  accept(): Promise<void> {
-    if (this.#identity.kind !== "unaccepted") return Promise.resolve();
+  async accept(): Promise<void> {
+    if (this.#identity.kind !== "unaccepted") return;
     const onRecorded = (): void => {
       this.#identity = { kind: "own" };
-      this.#givenUpIds.clear();
+      this.#askedIds.clear();
       this.#with.onAccepted();
     };
-    return (this.#accepting ??= this.#identity
-      .accept()
-      .then(onRecorded, this.#with.warn)
-      .finally(() => (this.#accepting = undefined)));
+    await this.#identity.accept().then(onRecorded, this.#with.warn);
+  }
+
+  onDataAsked({ descriptor }: RangeRecord): void {
+    if (this.#identity.kind === "unaccepted") this.#askedIds.add(descriptor.rangeId);
   }
 
   /** Why the node must give up each of these grants, by range id. */
@@ -92,8 +92,8 @@ export class StoreAcceptance {
     await this.#readKeyspaces();
     const risky = records.filter((record) => this.#needsOwnStore(record));
     if (risky.length > 0 && (await this.#with.checkIn(group)).knowsStores !== true) {
-      if (risky.some((record) => this.#isGrantedAgain(record))) await this.accept();
-      else for (const { descriptor } of risky) this.#givenUpIds.add(descriptor.rangeId);
+      // This shard cannot record an acceptance, so the grant itself has to show it.
+      if (risky.some((record) => this.#isReOnboarded(record))) await this.accept();
     }
     const { warning } = this;
     const ids = warning === undefined ? [] : risky.map(({ descriptor }) => descriptor.rangeId);
@@ -104,9 +104,12 @@ export class StoreAcceptance {
   async checkCopy({ descriptor }: RangeRecord, isMember: boolean): Promise<void> {
     if (this.foreignError !== undefined)
       throw new Error(`its store is unusable: ${this.foreignError}`);
-    if (isMember) return;
-    await this.#readKeyspaces();
-    if ((this.#with.keyspaces.get(descriptor.keyspace)?.replicas ?? 1) > 1) return;
+    const { keyspace } = descriptor;
+    if (!isMember) await this.#readKeyspaces();
+    if (isMember || (this.#with.keyspaces.get(keyspace)?.replicas ?? 1) > 1) {
+      if (this.#identity.kind === "unaccepted") await this.#identity.noteRefill(keyspace);
+      return;
+    }
     const { knowsStores } = await this.#with.checkIn(descriptor.group);
     if (this.isOwn) return;
     const when = knowsStores === true ? "" : ` at cluster version ${NODE_NAMES_VERSION}`;
@@ -132,10 +135,10 @@ export class StoreAcceptance {
     return minInSync < 2 && !isWhole(span, this.#with.holdings.within({ namespace, span }));
   }
 
-  /** Only an operator's act brings a range back to a node that has lost its data. */
-  #isGrantedAgain({ descriptor, epochFloor }: RangeRecord): boolean {
+  /** Only after an operator's act does a range that had data ask for none. */
+  #isReOnboarded({ descriptor, epochFloor }: RangeRecord): boolean {
     const { keyspace, rangeId, span } = descriptor;
     const wasOwned = this.#with.epochs.highWater(keyspace, span) > (epochFloor ?? 0);
-    return wasOwned || this.#givenUpIds.has(rangeId);
+    return wasOwned || this.#askedIds.has(rangeId);
   }
 }

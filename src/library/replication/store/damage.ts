@@ -42,3 +42,20 @@ export async function giveUpIfDamaged(
   await holdings.write({ ...range, role: "partial", epoch, version });
   await tail?.store.damage?.forget({ namespace, span }, false);
 }
+
+/**
+ * Treats the complete copies of some keyspaces like damaged ones, before the node registers. Their
+ * data stays, but proves nothing until an owner has compared it.
+ */
+export async function distrustCopies(
+  holdings: MoverContext["holdings"],
+  isBehind: (keyspace: string) => boolean,
+): Promise<void> {
+  const behind = holdings.all().filter((one) => isComplete(one) && isBehind(one.keyspace));
+  await Promise.all(
+    behind.map(({ epoch, keyspace, namespace, span, version: last }) => {
+      const version = last && { ...last, nodeId: DAMAGED };
+      return holdings.write({ keyspace, namespace, span, role: "partial", epoch, version });
+    }),
+  );
+}

@@ -5,6 +5,7 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { type Bytes, EMPTY_BYTES, utf8ToBytes } from "../../../common/base/bytes.ts";
 import {
   type Codec,
@@ -19,9 +20,12 @@ import { largest } from "../../../common/base/collections/extremes.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import type { EpochMemory } from "../../fence/epochs/epochs.ts";
 import type { NodeData } from "../../fence/stores/node-data.ts";
+import type { StoreIds } from "../../fence/stores/node-records.ts";
 import type { Holdings } from "../holdings/holdings.ts";
 import type { RangeMover } from "../range-mover.ts";
+import { distrustCopies } from "./damage.ts";
 import { entryOf } from "./reading.ts";
+import { compareGrants } from "./unlabelled.ts";
 
 const NAMESPACE = "#serial";
 const LABEL_KEY = utf8ToBytes("id");
@@ -51,17 +55,27 @@ export interface StoreUser {
   readonly data: NodeData;
   /** The node's data directory, unless the application keeps the marks elsewhere. */
   readonly epochs: EpochMemory;
+  /** Whether the cluster has such a keyspace with local data. */
+  readonly isLocal: (keyspace: string) => boolean;
+}
+
+/** It has taken the place of the node's own store, and no operator has confirmed that. */
+interface UnacceptedStore {
+  readonly kind: "unaccepted";
+  readonly storeId: string;
+  /** Durably records that the store gets copies of the keyspace, so that others fall behind. */
+  noteRefill(keyspace: string): Promise<void>;
+  accept(): Promise<void>;
 }
 
 export type StoreIdentity =
   | { readonly kind: "own" }
-  /** It has taken the place of the node's own store, and no operator has confirmed that. */
-  | { readonly kind: "unaccepted"; readonly storeId: string; accept(): Promise<void> }
+  | UnacceptedStore
   | { readonly kind: "foreign"; readonly ownerId: string };
 
 /**
- * The node that the store belongs to, if that is another one. It only reads. A new data directory
- * may take any store over, because that is how a lost directory is replaced.
+ * The node that the store belongs to, if that is another one. It only reads. To a new data
+ * directory no store is foreign, because that is how a lost directory is replaced.
  */
 export async function foreignOwnerOf(
   store: RangeMover,
@@ -70,7 +84,8 @@ export async function foreignOwnerOf(
   const { owner, storeId } = (await read(store, LABEL_KEY, LABEL)) ?? {};
   const [marked] = data.markedKeyspaces?.() ?? [];
   if (!data.storeSerial && marked === undefined) return undefined;
-  const isOurs = storeId === data.storeIds?.accepted || owner?.dataUuid === data.dataUuid;
+  const { accepted, last } = data.storeIds ?? {};
+  const isOurs = storeId === accepted || storeId === last || owner?.dataUuid === data.dataUuid;
   return isOurs ? undefined : owner?.nodeId;
 }
 
@@ -86,31 +101,71 @@ export async function identifyStore(
     read(store, EMPTY_BYTES, STAMP),
     read(store, LABEL_KEY, LABEL),
   ]);
-  const isSame = isLastStore({ store, holdings, stamp, label }, user);
+  const match = await matchOf({ store, holdings, stamp, label }, user);
+  const isSame = match !== "differ";
   const storeId = label?.storeId ?? (isSame ? known?.last : undefined) ?? randomUUID();
-  // A directory of an earlier release has no id of the missing store, so it gets one that none has.
+  // A directory without an id of its missing store gets one that no store has.
   const accepted = known?.accepted ?? (isSame ? storeId : randomUUID());
   const serial = Math.max(expected, stamp?.serial ?? 0) + (isSame && stamp ? 0 : 1);
   const emptiedEpoch = isSame ? (stamp?.emptiedEpoch ?? 0) : highestEpoch(epochs);
-  const record = async (acceptedId: string, owner: Label["owner"]): Promise<void> => {
+  const refilled = known?.refilled ?? [];
+  if (!isSame) {
+    // The node has acknowledged writes to its other store, perhaps under these copies' own epochs.
+    const wasLeft = storeId !== accepted && label?.owner?.dataUuid === dataUuid;
+    await distrustCopies(holdings, (keyspace) => wasLeft || refilled.includes(keyspace));
+  }
+  const record = async (ids: StoreIds, owner: Label["owner"]): Promise<void> => {
     const entries = [
       { key: EMPTY_BYTES, value: encode(STAMP, { serial, emptiedEpoch }) },
-      { key: LABEL_KEY, value: encode(LABEL, { storeId, owner }) },
+      { key: LABEL_KEY, value: encode(LABEL, { storeId: ids.last, owner }) },
     ];
     // The store goes first, so a crash can only leave it ahead.
     await store.apply([{ namespace: NAMESPACE, entries }]);
-    await data.noteStore?.(serial, { accepted: acceptedId, last: storeId });
+    await data.noteStore?.(serial, ids);
   };
-  const accept = (): Promise<void> => record(storeId, { nodeId, dataUuid });
-  if (storeId === accepted && !isBorrowed(label, user)) {
-    const isRecorded = known && serial === expected && label?.owner?.dataUuid === dataUuid;
-    if (!isRecorded || label.owner.nodeId !== nodeId) await accept();
+  const self = { nodeId, dataUuid };
+  if (storeId === accepted) {
+    // A store that may be another node's is claimed only when the node starts on it again.
+    const owner = match === "unknown" ? label?.owner : self;
+    const isRecorded = known && serial === expected && isDeepStrictEqual(label?.owner, owner);
+    if (!isRecorded) await record({ accepted, last: accepted }, owner);
     return { emptiedEpoch, identity: { kind: "own" } };
   }
-  // Data of unknown origin gets no owner, so that its real owner can still have it back.
-  const isBlank = stamp === undefined && holdings.all().length === 0;
-  await record(accepted, isBlank ? { nodeId, dataUuid } : label?.owner);
-  return { emptiedEpoch, identity: { kind: "unaccepted", storeId, accept } };
+  // Data of another origin keeps its owner or has none, so that its real owner can have it back.
+  const owner = stamp === undefined && holdings.all().length === 0 ? self : label?.owner;
+  await record({ accepted, last: storeId, refilled }, owner);
+  // With a new id, a store that is taken over differs from its original, if it is a clone.
+  const ownId = owner === undefined || owner.dataUuid === dataUuid ? storeId : randomUUID();
+  const identity = unacceptedStore(storeId, refilled, {
+    refill: async (all) => data.noteStore?.(serial, { accepted, last: storeId, refilled: all }),
+    accept: () => record({ accepted: ownId, last: ownId }, self),
+  });
+  return { emptiedEpoch, identity };
+}
+
+/** Writes its records one at a time, so that none undoes the acceptance. */
+function unacceptedStore(
+  storeId: string,
+  refilled: readonly string[],
+  write: { refill(keyspaces: readonly string[]): Promise<void>; accept(): Promise<void> },
+): UnacceptedStore {
+  const keyspaces = new Set(refilled);
+  let [last, isAccepted] = [Promise.resolve(), false];
+  const inTurn = (work: () => Promise<void>): Promise<void> => (last = last.then(work, work));
+  return {
+    kind: "unaccepted",
+    storeId,
+    noteRefill: (keyspace) =>
+      inTurn(async () => {
+        if (!isAccepted && !keyspaces.has(keyspace)) await write.refill([...keyspaces, keyspace]);
+        keyspaces.add(keyspace);
+      }),
+    accept: () =>
+      inTurn(async () => {
+        if (!isAccepted) await write.accept();
+        isAccepted = true;
+      }),
+  };
 }
 
 interface FoundStore {
@@ -120,36 +175,26 @@ interface FoundStore {
   readonly label: Label | undefined;
 }
 
-/** Whether the node's last process had this store, or none. */
-function isLastStore({ holdings, label, stamp, store }: FoundStore, user: StoreUser): boolean {
-  const { data, epochs } = user;
-  const { storeIds: known, storeSerial: expected = 0 } = data;
-  if (stamp !== undefined && expected > 0 && stamp.serial !== expected) return false;
+/** "differ": the node's last process had another store, or this one was another node's. */
+async function matchOf(
+  { holdings, label, stamp, store }: FoundStore,
+  { data, epochs, isLocal, nodeId }: StoreUser,
+): ReturnType<typeof compareGrants> {
+  const { dataUuid, storeIds: known, storeSerial: expected = 0 } = data;
+  if (stamp !== undefined && expected > 0 && stamp.serial !== expected) return "differ";
   if (known !== undefined && stamp !== undefined && label !== undefined)
-    return label.storeId === known.last && !isBorrowed(label, user);
-  if (known === undefined && (stamp !== undefined || expected === 0))
-    return !wasOwnedByAnother(holdings, epochs);
+    return label.storeId === known.last ? "agree" : "differ";
+  if (known === undefined && (stamp !== undefined || expected === 0)) {
+    const { owner } = label ?? {};
+    if (owner && owner.nodeId !== nodeId && owner.dataUuid !== dataUuid) return "differ";
+    return compareGrants(store, holdings, data, isLocal);
+  }
   // Damage can take these records too, and the store itself then refuses what it has lost.
   const namespaces = [...holdings.namespaces(), ...(epochs.markedKeyspaces?.() ?? [])];
-  return namespaces.some((namespace) => store.damage?.in({ namespace, span: WHOLE_SPAN }));
-}
-
-/** Another node has taken the store over since, or a clone of it. */
-function isBorrowed(label: Label | undefined, { data, nodeId }: StoreUser): boolean {
-  const owner = label?.owner;
-  if (data.storeIds === undefined || owner === undefined) return false;
-  return owner.nodeId !== nodeId && owner.dataUuid !== data.dataUuid;
-}
-
-/**
- * Tells apart stores of earlier releases. A node records a grant's epoch before its store does, so
- * the store is another's if the node has no record of any range that the store has served.
- */
-function wasOwnedByAnother(holdings: Holdings, epochs: EpochMemory): boolean {
-  const marked = new Set(epochs.markedKeyspaces?.());
-  const owned = holdings.all().filter((one) => one.role === "owner" && marked.has(one.keyspace));
-  const isUnknown = owned.every((one) => epochs.highWater(one.keyspace, one.span) < one.epoch);
-  return owned.length > 0 && isUnknown;
+  const isDamaged = namespaces.some((namespace) =>
+    store.damage?.in({ namespace, span: WHOLE_SPAN }),
+  );
+  return isDamaged ? "agree" : "differ";
 }
 
 function highestEpoch(epochs: EpochMemory): number {

@@ -49,6 +49,7 @@ export async function openStore(
   const onDue = (): void => probes.wake();
   const tail = store && horizon && new Tail(store, holdings, horizon, nodeId, onDue, limits);
   await tail?.recover();
+  if (store) await StagedPatch.recover({ store, holdings, pageBytes: limits.pageBytes });
   let known: Pick<OpenStore, "emptiedEpoch" | "identity"> = {
     emptiedEpoch: 0,
     identity: { kind: "own" },
@@ -56,7 +57,6 @@ export async function openStore(
   if (ownerId !== undefined)
     known = { emptiedEpoch: Infinity, identity: { kind: "foreign", ownerId } };
   else if (store) known = await identifyStore(store, holdings, user);
-  if (store) await StagedPatch.recover({ store, holdings, pageBytes: limits.pageBytes });
   for (const one of holdings.all()) {
     one.mayBeBypassed = epochs.highWater(one.keyspace, one.span) > one.epoch;
   }

@@ -45,3 +45,10 @@ test("untrusted ranges show in the status, the list of nodes and the explanation
   expect(explained.out).toContain("n1 was granted it and gave it up");
   expect(explained.out).toContain("cadastre node re-onboard n1 --range 1.102.1 --yes");
 });
+
+test("with nothing to grant, an older cluster says that it cannot accept a store", async () => {
+  const fake = demo();
+  fake.addNode("n2");
+  const run = await runVerb(fake, ["node", "re-onboard", "n2", "--yes"]);
+  expect([run.exit, run.err]).toEqual([0, expect.stringContaining("needs cluster version 6")]);
+});
