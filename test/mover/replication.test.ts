@@ -199,5 +199,6 @@ test("a replica that has lost its store does not serve the range when it is gran
   const warnings: string[] = [];
   (await world.start("b")).on("warning", ({ message }) => warnings.push(message));
   await expect(world.read("apple", { deadlineMs: 8_000 })).rejects.toThrow("no owner served it");
-  expect(there(warnings[0])).toMatch(/cannot serve a range.*an in-sync replica takes it over/);
+  expect(there(warnings[0])).toMatch(/store is empty/);
+  expect(there(warnings[1])).toMatch(/cannot serve a range.*an in-sync replica takes it over/);
 });
