@@ -1,6 +1,7 @@
 // The process as the verbs meet it: a client over gRPC for the servers that local-cluster.ts
 // finds, Ctrl-C, files and the standard input. gRPC is loaded when a verb connects, not before:
 // every command line reads this file.
+import { createInterface } from "node:readline";
 import { randomUUID } from "node:crypto";
 import { startTimer } from "../common/base/time/long-timer.ts";
 import type { CliContext } from "./context.ts";
@@ -43,7 +44,6 @@ async function connect(context: CliContext): Promise<Connection> {
 async function ask(question: string): Promise<string | undefined> {
   const { stderr, stdin } = process;
   if (!stdin.isTTY || !stderr.isTTY) return undefined;
-  const { createInterface } = await import("node:readline");
   stderr.write(question);
   // The terminal edits the line itself, so Ctrl-C ends the process as usual.
   const lines = createInterface({ input: stdin, terminal: false });
