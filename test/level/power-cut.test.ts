@@ -84,3 +84,18 @@ test("the count follows the last write of an open store", async () => {
   await expect.poll(() => WrittenFile.read(dir), { timeout: 10_000 }).toBe(3);
   await store.close();
 });
+
+test("a rotten table does not excuse counted writes that were cut off", async () => {
+  const dir = testFolder();
+  for (const numbers of [[0, 1, 2, 3], [4]]) {
+    const store = await open(dir);
+    for (const number of numbers) await store.write(number);
+    await store.close();
+  }
+  const [table, wal] = [fileOf(dir, /\.ldb$/), fileOf(dir, /\.log$/)];
+  // The table's first block has only the store's own records.
+  writeFileSync(table, readFileSync(table).fill(7, 20, 30));
+  writeFileSync(wal, readFileSync(wal).fill(0, 512, 1_024));
+  warnings();
+  expect(await countIn(dir)).toMatch(/damaged: newest writes that are missing/);
+});

@@ -72,7 +72,7 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   const { db, folder: dir } = level;
   const damage = before?.damage ?? (await DamageRecord.load(dir));
   const written = await WrittenFile.read(dir);
-  const { found, unchecked } = await openFiles(opening, damage, written);
+  const { found, unchecked, wasCut } = await openFiles(opening, damage, written);
   if (unchecked.isDone)
     await rm(path.join(dir, UNCHECKED_FOLDER), { recursive: true, force: true });
   const { serial } = damage;
@@ -85,7 +85,9 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   const storedCount = await db.get(BATCH_COUNT).then((row) => row && unseal(BATCH_COUNT, row));
   const isExplained = damage.isLogDamaged;
   const isShort = writtenCount > rowToCount(storedCount);
-  if (isShort && !isExplained) damage.add("newest writes that are missing", [ALL_BOUNDS]);
+  // Other damage may have taken the count alone, but a cut has taken whole writes.
+  if (isShort && (wasCut || !isExplained))
+    damage.add("newest writes that are missing", [ALL_BOUNDS]);
   const loaded = isExplained ? undefined : await loadLog(db, damage, logBytes);
   const batchCount = Math.max(writtenCount, rowToCount(storedCount));
   if (damage.serial !== serial || damage.isLogDamaged) await damage.save();
@@ -137,7 +139,7 @@ async function openFiles(
   opening: Opening,
   damage: DamageRecord,
   written: number | undefined,
-): Promise<CheckedFiles> {
+): Promise<CheckedFiles & { readonly wasCut: boolean }> {
   const { before, checksFiles, level } = opening;
   let checked: CheckedFiles = { unchecked: before?.unchecked ?? new UncheckedTables(level.folder) };
   const check = async (damagedLogs: DamagedLogs): Promise<void> => {
@@ -151,8 +153,12 @@ async function openFiles(
     if (found.needsManifest) await Repairable.repair(level.folder);
   };
   const mayCreate = before === undefined;
-  await level.open({ mayCreate, check, isSynced: (write) => isCounted(write, written) });
-  return checked;
+  const opened = await level.open({
+    mayCreate,
+    check,
+    isSynced: (write) => isCounted(write, written),
+  });
+  return { ...checked, ...opened };
 }
 
 async function checkFiles(

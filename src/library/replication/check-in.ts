@@ -141,7 +141,8 @@ export class CheckIns {
     this.#last = answer;
     this.#probes = answer.probes ?? [];
     if (links.probe(this.#probes).join() !== reached.join()) this.wake();
-    if (answer.isStoreAccepted === true) await acceptance.accept();
+    // A store that hangs must not hold up the check-ins, which report that.
+    if (answer.isStoreAccepted === true) void acceptance.accept();
     return answer;
   }
 

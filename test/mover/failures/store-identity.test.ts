@@ -277,3 +277,12 @@ test.each(["the volumes", "the empty stores again"])(
     expect(await world.findings()).toEqual([]);
   },
 );
+
+test("a store that hangs while its acceptance is recorded is still reported", async () => {
+  const [world, b] = [await MoverWorld.start("ab"), new MemoryStore()];
+  await restartOn(world, { b });
+  vi.spyOn(b, "apply").mockImplementation(() => world.pass(30_000));
+  await world.cadastre.client.moves.acceptStore({ nodeId: "b" });
+  await world.pass(20_000);
+  expect(await storeProblems(world)).toEqual(["storeFails b"]);
+});

@@ -62,7 +62,7 @@ export class LockedLevel<Key, Value> {
   }
 
   /** `db` must be closed. Call `close` if this rejects. */
-  async open(opening: LevelOpening): Promise<void> {
+  async open(opening: LevelOpening): Promise<{ readonly wasCut: boolean }> {
     const { check, mayCreate, onTorn = emitWarning } = opening;
     const { db, folder } = this;
     const unfinished = mayCreate ? await unfinishedCreation(folder) : [];
@@ -77,6 +77,7 @@ export class LockedLevel<Key, Value> {
     await db.open({ createIfMissing: mayCreate });
     // LevelDB does not sync the rename that makes its new manifest count.
     await syncPath(folder).catch(unlessCannotSync);
+    return { wasCut: torn.length > 0 };
   }
 
   /**

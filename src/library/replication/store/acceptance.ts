@@ -20,7 +20,6 @@ interface Parts extends Pick<MoverContext, "epochs" | "holdings" | "owner" | "wa
     refresh(): void;
     whenFresh(): Promise<void>;
   };
-  /** Checks in now, which calls `accept` if an operator has accepted the store. */
   readonly checkIn: (group: GroupId) => Promise<CheckInAnswer>;
   readonly onAccepted: () => void;
 }
@@ -91,7 +90,7 @@ export class StoreAcceptance {
   ): Promise<ReadonlyMap<string, string>> {
     await this.#readKeyspaces();
     const risky = records.filter((record) => this.#needsOwnStore(record));
-    if (risky.length > 0 && (await this.#with.checkIn(group)).knowsStores !== true) {
+    if (risky.length > 0 && (await this.#checkIn(group)).knowsStores !== true) {
       // This shard cannot record an acceptance, so the grant itself has to show it.
       if (risky.some((record) => this.#isReOnboarded(record))) await this.accept();
     }
@@ -110,7 +109,7 @@ export class StoreAcceptance {
       if (this.#identity.kind === "unaccepted") await this.#identity.noteRefill(keyspace);
       return;
     }
-    const { knowsStores } = await this.#with.checkIn(descriptor.group);
+    const { knowsStores } = await this.#checkIn(descriptor.group);
     if (this.isOwn) return;
     const when = knowsStores === true ? "" : ` at cluster version ${NODE_NAMES_VERSION}`;
     const remedy = `mount its volume, or accept the store with \`${this.#command}\`${when}`;
@@ -119,6 +118,13 @@ export class StoreAcceptance {
 
   get #command(): string {
     return commandLine("node re-onboard", [this.#with.owner.nodeId]);
+  }
+
+  /** Resolves when an acceptance that the shard has is recorded here too. */
+  async #checkIn(group: GroupId): Promise<CheckInAnswer> {
+    const answer = await this.#with.checkIn(group);
+    if (answer.isStoreAccepted === true) await this.accept();
+    return answer;
   }
 
   #readKeyspaces(): Promise<void> {
