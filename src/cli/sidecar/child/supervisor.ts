@@ -27,6 +27,8 @@ export interface SupervisorOptions {
   /** How long the service gets between SIGTERM and SIGKILL. */
   readonly stopMs: number;
   readonly logger: Logger;
+  /** The command is about to be spawned, so all that its process reads is read after this call. */
+  readonly onStarting?: () => void;
   /** A new process accepts connections at `address`. */
   readonly onListening: () => void;
   /** The process has crashed, or is being stopped. It must get no further request. */
@@ -103,6 +105,7 @@ export class Supervisor {
       });
     }
     const own = upstream === undefined ? { HOST: LOOPBACK, PORT: String(port) } : {};
+    this.#options.onStarting?.();
     const group = await ProcessGroup.start({ ...command, env: { ...command.env, ...own } }).catch(
       (error: NodeJS.ErrnoException) => {
         const cause = error.code === "ENOENT" ? "it was not found" : (error.code ?? error.message);
