@@ -74,6 +74,8 @@ spec:
             - --keyspace=tenants
             - --key-path=/tenants/:key
             - --upstream=127.0.0.1:3000
+            # The service caches nothing. Otherwise replace this with --hooks-path.
+            - --memory=keep
             - --health-path=/healthz
             # With IPv6, write [::] and [$(POD_IP)].
             - --listen=0.0.0.0:8443

@@ -2,7 +2,7 @@
 # gives it a port, and sends it the requests of the users that this instance owns.
 #
 #   npx cadastre sidecar a --keyspace users --key-path /users/:key --listen 127.0.0.1:8021 \
-#     -- python3 python-service.py
+#     --memory keep -- python3 python-service.py
 #   curl -i http://127.0.0.1:8021/users/ada
 import json
 import os

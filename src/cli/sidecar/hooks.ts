@@ -16,11 +16,12 @@ import type {
   RangeParticipant,
   Reshaped,
 } from "../../library/fence/participant.ts";
-import { systemTimers } from "../../directory/server/transport/system.ts";
+import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
 import { callService, type Upstream } from "./call-service.ts";
 import { HOOKS_AT_ONCE } from "./limits.ts";
 import type { ServiceHealth, ServiceState } from "./service-health.ts";
 import { SpanQueue } from "./span-queue.ts";
+import { Unflushed } from "./unflushed.ts";
 
 /** A service that does not know an event must not hold up the later ones for ever. */
 const NOTICE_ATTEMPTS = 3;
@@ -63,6 +64,7 @@ export class Hooks implements RangeParticipant {
   readonly counts: Record<"ok" | "failed", number> = { ok: 0, failed: 0 };
   /** The `releasing` hooks that the service has been sent and has not answered. */
   flushCount = 0;
+  readonly unflushed: Unflushed = new Unflushed(systemClock);
   readonly #options: HooksOptions;
   readonly #queue: SpanQueue;
   readonly #ranges: Pick<RangeLookup, "all" | "get">;
@@ -87,12 +89,16 @@ export class Hooks implements RangeParticipant {
 
   onService(state: ServiceState): void {
     if (state === "gone" || state === "silent") this.#contact.abort();
-    if (state === "gone") this.#process.abort();
+    if (state === "gone") {
+      this.#process.abort();
+      this.unflushed.onProcessGone();
+    }
     const isKnownToAnswer = state === "unready" && !this.#process.signal.aborted;
     if (state !== "ready" && !isKnownToAnswer) return;
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     if (!this.#process.signal.aborted) return;
     this.#process = new AbortController();
+    this.unflushed.onNewProcess();
     void this.#notify("reset", EVERYTHING);
     for (const entry of this.#ranges.all()) void this.#remind(entry);
   }
@@ -109,6 +115,7 @@ export class Hooks implements RangeParticipant {
       const process = this.#process.signal;
       await this.#post("acquired", range);
       entry.application = { range, process } satisfies Told;
+      if (!process.aborted) this.unflushed.onLoaded(range);
     });
   }
 
@@ -121,6 +128,7 @@ export class Hooks implements RangeParticipant {
       if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
       this.flushCount++;
       await this.#post("releasing", range).finally(() => this.flushCount--);
+      this.unflushed.onSettled(range);
     };
     // Only a flush has a deadline, after which state is lost.
     await this.#whileInContact(this.#queue.run(range.span, flush, true));
@@ -134,6 +142,7 @@ export class Hooks implements RangeParticipant {
     // If only a part of the range is lost, `reshaped` follows for the rest.
     if (spansEqual(toldOf(entry)?.range.span ?? range.span, range.span))
       entry.application = undefined;
+    this.unflushed.onLost(range);
     return this.#notify("lost", range);
   }
 
@@ -145,6 +154,8 @@ export class Hooks implements RangeParticipant {
     if (parts.length === 0) return;
     const process = parts.every(isLoaded) ? this.#process.signal : undefined;
     for (const entry of entries.before) entry.application = undefined;
+    for (const range of before) this.unflushed.onSettled(range);
+    if (parts.some(isLoaded)) for (const range of after) this.unflushed.onLoaded(range);
     const spans = joinSpans(after.map(({ span }) => span));
     const span = { ...WHOLE_SPAN, ...spans[0], endKey: spans.at(-1)?.endKey };
     const lists = { before: before.map(rangeToJson), after: after.map(rangeToJson) };
@@ -164,7 +175,9 @@ export class Hooks implements RangeParticipant {
     const attempt = async (): Promise<void> => {
       if (!isDue() || this.#contact.signal.aborted) return;
       await this.#post("acquired", told.range);
-      if (isDue()) told.process = signal;
+      if (!isDue()) return;
+      told.process = signal;
+      this.unflushed.onLoaded(told.range);
     };
     await new Retry(DELAYS.patient, { timers: systemTimers }, signal).until(async () => {
       if (isDue()) await this.#queue.run(told.range.span, attempt).catch(this.#options.warn);
@@ -227,14 +240,17 @@ export class Hooks implements RangeParticipant {
 
 /** The span and the epochs are spelt as in the headers of a request. */
 export function rangeToJson({ epoch, epochFloor, fenceToken, rangeId, span }: RangeFields): object {
-  const end = span.endKey === undefined ? "" : bytesToHex(span.endKey);
   return {
     range: rangeId,
-    span: `${bytesToHex(span.startKey)}-${end}`,
+    span: spanText(span),
     epoch: String(epoch),
     epochFloor: String(epochFloor),
     cluster: fenceToken?.clusterId,
   };
+}
+
+export function spanText({ endKey, startKey }: RangeFields["span"]): string {
+  return `${bytesToHex(startKey)}-${endKey === undefined ? "" : bytesToHex(endKey)}`;
 }
 
 function toldOf(entry: ParticipantEntry | undefined): Told | undefined {

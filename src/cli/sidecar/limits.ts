@@ -19,3 +19,5 @@ export const HEALTH_TIMEOUT_MS = 5_000;
 export const HOOK_TIMEOUT_MS = 30_000;
 /** With a probe, this fits the listen backlog of Python's standard servers, which is 5. */
 export const HOOKS_AT_ONCE = 4;
+/** The values of --memory. */
+export const MEMORY_KINDS = ["lazy", "preloaded", "keep"] as const;

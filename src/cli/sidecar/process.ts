@@ -39,6 +39,8 @@ export interface Backend {
   /** Resolves if the cluster stops the node, or has been replaced. */
   readonly failed?: Promise<Error | undefined>;
   leave?(): Promise<void>;
+  /** After `leave`: logs what the stop has lost, and returns the error with which to exit. */
+  reportLosses?(): Error | undefined;
 }
 
 /** Serves until the signal. Throws a ListenError, and the backend's failure. */
@@ -72,6 +74,8 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     failure = await untilStop(signal, backend);
     logger.info("stopping");
     await backend.leave?.();
+    const loss = backend.reportLosses?.();
+    failure ??= loss;
     const count = await listener.drain();
     if (count > 0) logger.warn("requestsCutOff", { count, remedy: "raise --drain" });
     if (failure !== undefined) throw failure;

@@ -4,6 +4,7 @@
  */
 
 import { once } from "node:events";
+import type { RangeRecord } from "../../common/wire/api.ts";
 import { toError } from "../../library/errors.ts";
 import { LEAVE_MS } from "../../library/node/join-options.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
@@ -16,8 +17,14 @@ import type { Upstream } from "./call-service.ts";
 import type { Command } from "./child/process-group.ts";
 import { Supervisor } from "./child/supervisor.ts";
 import { Hooks } from "./hooks.ts";
+import { reportLostFlushes } from "./lost-flushes.ts";
 import { MemoryGuard } from "./memory/memory-guard.ts";
-import { MEMORY_RULES, type MemoryMode, memoryModeOf } from "./memory/modes.ts";
+import {
+  logMemoryRule,
+  type MemoryMode,
+  memoryModeOf,
+  type MemoryOptions,
+} from "./memory/modes.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
 import type { ServiceFacts } from "./surface.ts";
@@ -25,16 +32,14 @@ import type { ServiceFacts } from "./surface.ts";
 /** A planned restart counts as a fault after this time, and three times that of the first start. */
 const RESTART_MS = 30_000;
 
-export interface ServiceNodeOptions {
+export interface ServiceNodeOptions extends MemoryOptions {
   readonly id: string;
   readonly routing: ShardingOptions;
   /** host:port. It is needed unless there is a command. */
   readonly upstream?: string | undefined;
   readonly command?: Command | undefined;
-  readonly keepMemory?: boolean | undefined;
   readonly healthPath?: string | undefined;
   readonly healthTimeoutMs: number;
-  readonly hooksPath?: string | undefined;
   readonly hookTimeoutMs: number;
   readonly hookConcurrency?: number | undefined;
   readonly drainMs: number;
@@ -46,6 +51,8 @@ export interface ServiceNodeOptions {
    * true if it has created the keyspace.
    */
   readonly check: () => Promise<unknown>;
+  /** A preloaded service takes these ranges without a restart, unless another node is first. */
+  readonly unowned?: () => Promise<readonly RangeRecord[]>;
   /** Resolves to undefined if the signal came first. */
   readonly join: (options: Omit<JoinOptions, "address">) => Promise<StorageNode | undefined>;
 }
@@ -79,6 +86,7 @@ export class ServiceNode implements Backend {
         upstream: options.upstream,
         stopMs: drainMs,
         logger,
+        onStarting: () => this.#guard.onStarting(),
         onListening: () => health.onPresent(),
         onDown: (crash) => this.#onDown(crash),
         onCrashEnded: () => this.#onCrashEnded(),
@@ -107,11 +115,12 @@ export class ServiceNode implements Backend {
   }
 
   async start(): Promise<ProxyListener | undefined> {
-    const { check, hooksPath, id, join, logger, routing, signal } = this.#options;
+    const { check, hooksPath, id, join, logger, routing, signal, unowned } = this.#options;
     const [health, guard] = [this.#health, this.#guard];
     const isCreated = (await check()) === true;
+    if (this.#mode === "preloaded" && unowned) guard.noteUnowned(await unowned());
     if (signal.aborted) return undefined;
-    logger.info("starting", { memory: this.#mode, rule: MEMORY_RULES[this.#mode] });
+    logMemoryRule(logger, this.#options);
     if (isCreated) logger.info("keyspaceCreated", { keyspace: routing.keyspace });
     const startMs = performance.now();
     await this.#supervisor?.start();
@@ -152,8 +161,13 @@ export class ServiceNode implements Backend {
   }
 
   async leave(): Promise<void> {
+    this.#hooks?.unflushed.beginStop(this.#options.drainMs);
     await this.#node?.leave();
     this.#hooks?.onService("gone");
+  }
+
+  reportLosses(): Error | undefined {
+    return reportLostFlushes(this.#options.logger, this.#hooks?.unflushed.lost ?? []);
   }
 
   /** Stops the service. Until the port has closed, requests without a key still need it. */

@@ -60,6 +60,11 @@ export class Budget {
     return step.kind === "move" || this.#keepsPace(toNodeId) ? "taken" : "paced";
   }
 
+  /** Keeps other policies from a range whose step has to wait. It uses up nothing. */
+  reserve(rangeId: string): void {
+    this.#rangeIds.add(rangeId);
+  }
+
   hasStep(rangeId: string): boolean {
     return this.#rangeIds.has(rangeId);
   }

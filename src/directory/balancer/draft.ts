@@ -75,6 +75,10 @@ export class Draft {
   isPaced = false;
   /** The keyspaces whose unowned ranges were read, and wait until more nodes can take them. */
   readonly waiting: Set<string> = new Set();
+  /** By node id: the hand-overs that wait for its turn to restart. `owners` counts them as made. */
+  readonly awaitingTurns: Map<string, { keyspace: string; isOptional: boolean }> = new Map();
+  /** The keyspaces whose balancing waits for a node that has just joined, or a range just moved. */
+  readonly unfinished: Set<string> = new Set();
   deferredCount = 0;
   readonly #urgent = new Set<Data>();
 
@@ -89,7 +93,12 @@ export class Draft {
   }
 
   /** Returns whether the budget has admitted the step. */
-  propose(keyspace: KeyspaceView, step: Step): boolean {
+  propose(keyspace: KeyspaceView, step: Step, range?: RangeView): boolean {
+    if (step.kind === "handOver") {
+      const { fromNodeId = "", reason, toNodeId } = step;
+      if (keyspace.turns?.mustWait(reason, fromNodeId, toNodeId, range) === true)
+        return this.#awaitTurn(keyspace, step);
+    }
     const verdict = this.budget.take(keyspace, step);
     if (verdict === "refused") return false;
     if (verdict === "paced") this.isPaced = true;
@@ -102,6 +111,24 @@ export class Draft {
     const shares = step.kind === "move" ? this.copyShares : this.owners;
     shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
     return true;
+  }
+
+  /** The plan has counted as many hand-overs that must wait as it has time for. */
+  get isOverlong(): boolean {
+    return this.deferredCount >= DEFERRED_MAX;
+  }
+
+  #awaitTurn(keyspace: KeyspaceView, step: Grant): false {
+    const { fromNodeId, rangeId, toNodeId } = step;
+    if (this.budget.hasStep(rangeId)) return false;
+    this.budget.reserve(rangeId);
+    // Drains are planned before balance, so the first step is the most urgent.
+    if (!this.awaitingTurns.has(toNodeId))
+      this.awaitingTurns.set(toNodeId, { keyspace: keyspace.name, isOptional: isOptional(step) });
+    this.#cancelReturn(rangeId);
+    this.owners.move(keyspace, fromNodeId, toNodeId);
+    this.deferredCount++;
+    return false;
   }
 
   /** Balancing waits too, or its hand-overs would keep the nodes busy. */
@@ -133,7 +160,11 @@ export class Draft {
     const { holder, ownerId, rangeId } = range;
     const kind = ownerId === undefined ? "grant" : "handOver";
     const fromNodeId = ownerId ?? holder?.nodeId;
-    return this.propose(keyspace, { kind, reason, rangeId, fromNodeId, toNodeId: to.nodeId });
+    return this.propose(
+      keyspace,
+      { kind, reason, rangeId, fromNodeId, toNodeId: to.nodeId },
+      range,
+    );
   }
 
   /**

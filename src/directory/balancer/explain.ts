@@ -5,7 +5,7 @@
 
 import { commandLine, optionText } from "../../common/base/text/command-line.ts";
 import { crashesText, parkedText, releaseText, suspicionText } from "./blame/explain.ts";
-import { explainReadiness, putOffText, unfitText } from "./readiness/explain.ts";
+import { explainReadiness, putOffText, turnText, unfitText } from "./readiness/explain.ts";
 import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
   allowsBalance,
@@ -95,6 +95,8 @@ function explainPlace(cluster: ClusterView, keyspace: KeyspaceView, range: Range
   const to = new Shares(cluster).lightest(keyspace, fittest(keyspace, eligible, range));
   if (to === undefined)
     return say("noEligibleNode", `${why}, but ${noEligibleNodeText(cluster, keyspace)}`);
+  const turn = turnText(keyspace, range, to);
+  if (turn !== undefined) return say("moving", `${why}; the range stays, because ${turn}`);
   return new Intake().admitsDrain(keyspace, range, owner, to)
     ? say("moving", `${why}, so the range is about to be handed over`)
     : say("moving", `${why}; the range waits its turn, because ${unfitText(keyspace, to)}`);
@@ -243,7 +245,7 @@ function explainBalance(
     return waits(`because ${to.nodeId} ${why}`);
   }
   if (to.upMs < TUNING.settleMs) return waits(`because ${to.nodeId} has only just joined`);
-  const hindrance = putOffText(range) ?? unfitText(keyspace, to);
+  const hindrance = putOffText(range) ?? unfitText(keyspace, to) ?? turnText(keyspace, range, to);
   if (hindrance !== undefined) return waits(`because ${hindrance}`);
   if (isBarred(range, to)) return waits(`because this range has lately failed on ${to.nodeId}`);
   if (range.ageMs < TUNING.residenceMs) return waits("because the range has only just moved");

@@ -106,6 +106,10 @@ export interface KeyspaceView {
   unreadyOf?(nodeId: string): Iterable<RangeView>;
   /** Without it, every node counts as ready. */
   fitnessOf?(nodeId: string): Fitness;
+  /** Whether a hand-over has to wait for its target's turn to restart. Only the leader knows. */
+  readonly turns?:
+    | { mustWait(reason: MoveReason, fromId: string, toId: string, range?: RangeView): boolean }
+    | undefined;
 }
 
 /** The members on which suspect ranges are kept apart. */

@@ -26,6 +26,7 @@ import type { Observations } from "./observations.ts";
 import type { Moment } from "./processes.ts";
 import type { Readiness } from "./readiness/readiness.ts";
 import { FIT } from "./readiness/rules.ts";
+import { gathers, TurnRules } from "./readiness/turn-rules.ts";
 import type { Fitness } from "./readiness/types.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
 import { isWithheld } from "./unowned.ts";
@@ -80,7 +81,10 @@ export function clusterView(
   const keyspaces = shown.map((keyspace) => {
     const tally = { counts: new Map(), incoming: new Map(), nodes, isolatingIds };
     tallies.set(keyspace.terms.keyspaceId, tally);
-    return Object.assign(keyspaceView(source, keyspace, tally), {
+    const view = keyspaceView(source, keyspace, tally);
+    const readiness = source.ignoresHolds || view.hasLocalData ? undefined : source.readiness;
+    return Object.assign(view, {
+      turns: readiness && new TurnRules(source, readiness, view, nodes),
       hasWorkers: worked.has(keyspace.terms.name),
     });
   });
@@ -238,8 +242,8 @@ function readinessView(
       known.set(nodeId, fitness);
       if (isolatingIds.has(nodeId) && dataKind !== "local")
         return { ...fitness, state: "isolating", room: 0 };
-      const isUnpaced = source.ignoresHolds === true && fitness.state === "ready";
-      return isUnpaced ? { ...fitness, room: Infinity } : fitness;
+      const isUnpaced = source.ignoresHolds === true || gathers(readiness, nodeId);
+      return isUnpaced && fitness.state === "ready" ? { ...fitness, room: Infinity } : fitness;
     },
     unreadyOf(nodeId) {
       const condition = readiness?.processes.get(nodeId)?.conditions.get(keyspaceId);

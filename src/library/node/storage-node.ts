@@ -45,6 +45,7 @@ import type {
 import { type GrpcHandler, grpcHandler, type GrpcOptions } from "./grpc-handler.ts";
 import { drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { misplacedRangeWarner } from "./misplaced-ranges.ts";
+import type { RestartTurns } from "./life/restart-turns.ts";
 import type { ServiceFaults } from "./life/service-faults.ts";
 import { type NodeHooks, type NodeParts, openNode } from "./open-node.ts";
 import { Operations } from "./operations.ts";
@@ -131,8 +132,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   }
 
   /** Adds a participant. It is static, because applications never see the class. */
-  static add(node: StorageNode, participant: (ranges: RangeTable) => RangeParticipant): void {
-    node.#parts.life.ranges.add(participant(node.#parts.life.ranges));
+  static add(
+    node: StorageNode,
+    participant: (ranges: RangeTable, turns: RestartTurns) => RangeParticipant,
+  ): void {
+    const { ranges, turns } = node.#parts.life;
+    ranges.add(participant(ranges, turns));
   }
 
   /** For a sidecar, whose service can fail without it. */
@@ -274,7 +279,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     warnOfLeaveOptions(options, this.#parts.host.log);
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
-    this.#parts.life.onLeaving();
+    this.#parts.life.onLeaving(timeoutMs);
     // The planner asks for a few hundred ranges at a time, and each round would take a whole stop.
     if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishAll();
     this.#stopping ??= this.#stop(this.#leaveSeat(timeoutMs));

@@ -35,6 +35,10 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         unready: few(fc.record({ ...held, why: name, isSlow: flag })),
         handOvers: few(fc.record({ askId: count, state })),
         serviceFault: fc.option(fc.record({ why: name, isCrash: flag }), { nil: undefined }),
+        restart: fc.option(fc.record({ needsTurn: flag, isRestarting: flag, ticket: fc.nat() }), {
+          nil: undefined,
+        }),
+        isOutOfTime: fc.option(fc.constant(true), { nil: undefined }),
         mayRest: fc.option(fc.constant(true), { nil: undefined }),
       }),
       answer: fc.record({
@@ -42,6 +46,7 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         isLeader: flag,
         nextReportMs: fc.nat(),
         asks: few(fc.record({ ...held, askId: count, isOptional: flag })),
+        turnTicket: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
         restMs: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
       }),
     },

@@ -1,25 +1,31 @@
 /**
  * Keeps a service from answering with what it remembers of keys that another instance has owned
- * since (decision 0083). Every request is checked just before it is sent, so safety does not depend
- * on the order of events. A restart empties all memory, so the other keys that are on their way
- * back need no second one.
+ * since (decisions 0083 and 0103). Every request is checked just before it is sent, so safety does
+ * not depend on the order of events. A restart empties a lazy service, so the other keys that are
+ * on their way back need no second one. A preloaded service must have them all before it starts.
  */
 
 import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { Logger } from "../../../directory/replica/ports.ts";
 import type { Timers } from "../../../library/client/ports.ts";
+import { sleep } from "../../../library/client/wait.ts";
 import type { OwnedRange, RangeParticipant, Reshaped } from "../../../library/fence/participant.ts";
 import { isReadMethod } from "../../../library/http/answer.ts";
+import type { RestartTurns } from "../../../library/node/life/restart-turns.ts";
 import { POLL_MS } from "../../../library/node/life/running-requests.ts";
 import type { RangeTable } from "../../../library/node/ranges/range-table.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
 import type { Leg } from "../../../library/proxy/leg.ts";
-import type { MemoryMode } from "./modes.ts";
+import { type MemoryMode, UNPROTECTED_REMEDY } from "./modes.ts";
 import { RequestHold, type RequestHoldParts, type Verdict } from "./request-hold.ts";
-import { ServedKeys, type Tenure } from "./served-keys.ts";
+import { lastServedEpoch, ServedKeys, type Tenure } from "./served-keys.ts";
 
 /** A restart waits so long for a slow request, which has done nothing to deserve a failure. */
 const SLOW_REQUEST_MS = 60_000;
+/** Grants that no shard has announced, as in a failover, follow each other within this time. */
+const GRANT_GAP_MS = 100;
+/** A hand-over can take so much longer than its owner's drain time. */
+const HAND_OVER_MS = 2_000;
 const RESTARTING = "the service is being restarted";
 
 export interface MemoryGuardParts extends Pick<RequestHoldParts, "send" | "upstream"> {
@@ -32,10 +38,11 @@ export interface MemoryGuardParts extends Pick<RequestHoldParts, "send" | "upstr
 }
 
 /**
+ * "gathering": more ranges are on their way, and only the requests for stale keys wait.
  * "quieting": all requests wait, so that the running ones can end. "postponed": a slow one is still
  * running, so only those for stale keys wait. "replacing": the process is being replaced.
  */
-type Phase = "serving" | "quieting" | "postponed" | "replacing" | "down";
+type Phase = "serving" | "gathering" | "quieting" | "postponed" | "replacing" | "down";
 
 export class MemoryGuard implements RangeParticipant {
   readonly requests: RequestHold;
@@ -45,6 +52,11 @@ export class MemoryGuard implements RangeParticipant {
   #ranges: RangeTable | undefined;
   /** Those of the present process. undefined: nothing depends on them. */
   #served: ServedKeys | undefined;
+  #turns: RestartTurns | undefined;
+  #processNumber = 0;
+  #grantCount = 0;
+  /** Keys that the present process has served have left, so their return would restart it. */
+  #hasLostKeys = false;
 
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
@@ -53,12 +65,16 @@ export class MemoryGuard implements RangeParticipant {
       judge: (tenure) => this.#judge(tenure),
       isLeaving: (rangeId) => this.#isLeaving(rangeId),
     });
+    if (parts.mode === "preloaded") this.#served = new ServedKeys(true);
     this.#forget();
   }
 
   /** Pass this to `StorageNode.add`. */
-  readonly attach = (ranges: RangeTable): this => {
+  readonly attach = (ranges: RangeTable, turns: RestartTurns): this => {
     this.#ranges = ranges;
+    if (this.#parts.mode !== "unprotected") this.#turns = turns;
+    for (const record of this.#granted()) this.onGranted(record);
+    this.#report();
     return this;
   };
 
@@ -73,12 +89,33 @@ export class MemoryGuard implements RangeParticipant {
     this.#enter("down");
   }
 
-  onReady(): void {
-    if (this.#phase === "replacing" || this.#phase === "down") this.#enter("serving");
+  /** These ranges had no owner before the first process started. */
+  noteUnowned(records: readonly RangeRecord[]): void {
+    this.#served?.noteStart(
+      records.map((one) => ({ ...one.descriptor, epoch: lastServedEpoch(one) })),
+    );
   }
 
-  onGranted({ acceptedEpoch, descriptor }: RangeRecord): void {
-    this.#served?.noteGrant(descriptor, acceptedEpoch);
+  /** The last process has ended, and the next is about to start. */
+  onStarting(): void {
+    if (this.#parts.mode !== "preloaded") return;
+    this.#served?.noteStart(this.#granted().map(({ descriptor }) => descriptor));
+  }
+
+  onReady(): void {
+    if (this.#phase !== "replacing" && this.#phase !== "down") return;
+    if (this.#hasStaleRanges()) void this.#restart();
+    else this.#enter("serving");
+  }
+
+  onGranted(record: RangeRecord): void {
+    this.#grantCount++;
+    this.#served?.noteGrant(record.descriptor, lastServedEpoch(record));
+  }
+
+  lost(range: OwnedRange): void {
+    this.#hasLostKeys ||= this.#served?.remembers(range) === true;
+    this.#report();
   }
 
   acquired(range: OwnedRange): void {
@@ -93,7 +130,7 @@ export class MemoryGuard implements RangeParticipant {
     if (this.#phase === "down") return "refuse";
     if (tenure !== undefined && this.#served?.isStale(tenure) === true) {
       this.#onReturn();
-      if (this.#parts.mode === "restart") return "hold";
+      if (this.#parts.mode !== "unprotected") return "hold";
     }
     if (this.#phase === "quieting" || this.#phase === "replacing") return "hold";
     if (tenure !== undefined) this.#served?.noteRequest(tenure);
@@ -107,21 +144,46 @@ export class MemoryGuard implements RangeParticipant {
 
   #onReturn(): void {
     const { logger, mode } = this.#parts;
-    if (mode === "restart") return void (this.#phase === "serving" && this.#restart());
+    if (mode !== "unprotected") return void (this.#phase === "serving" && this.#restart());
     this.#served = undefined;
     const problem =
       "keys have come back from another instance, and a cache of them in the service is stale";
-    const remedy = "let the sidecar run the service, or give --hooks-path or --keep-memory";
-    logger.warn("keysReturned", { problem, remedy });
+    logger.warn("keysReturned", { problem, remedy: UNPROTECTED_REMEDY });
+  }
+
+  #granted(): RangeRecord[] {
+    const holds = this.#ranges?.shards.flatMap(({ keeper }) => keeper.holds()) ?? [];
+    return holds.map(({ record }) => record);
+  }
+
+  #hasStaleRanges(): boolean {
+    return this.#granted().some(({ descriptor }) => this.#served?.isStale(descriptor) === true);
+  }
+
+  /** Waits for the other ranges of the hand-over, which would each take another restart. */
+  async #gather(): Promise<void> {
+    const { drainMs, timers } = this.#parts;
+    this.#enter("gathering");
+    for (let waitedMs = 0; waitedMs < drainMs + HAND_OVER_MS; waitedMs += GRANT_GAP_MS) {
+      const count = this.#grantCount;
+      await sleep(timers, GRANT_GAP_MS);
+      if (count === this.#grantCount && this.#turns?.expectsRanges !== true) return;
+    }
   }
 
   async #restart(): Promise<void> {
-    const { drainMs, logger, restart } = this.#parts;
-    const [{ requests }, served] = [this, this.#served];
+    const { drainMs, logger, mode, restart } = this.#parts;
+    const [{ requests }, number] = [this, this.#processNumber];
     // A crash in the meantime has done the restart's work.
-    const proceeds = (phase: Phase): boolean => this.#served === served && this.#enter(phase);
-    logger.info("restartingService", { why: "keys have come back from another instance" });
-    this.#enter("quieting");
+    const proceeds = (phase: Phase): boolean =>
+      this.#processNumber === number && this.#enter(phase);
+    if (mode === "preloaded") {
+      await this.#gather();
+      if (!this.#hasStaleRanges()) return void proceeds("serving");
+    }
+    if (!proceeds("quieting")) return;
+    const why = `keys have come ${mode === "preloaded" ? "" : "back "}from another instance`;
+    logger.info("restartingService", { why });
     if (!(await requests.untilNone(isAwaited, drainMs))) {
       const overdue = new Map(requests.running.toArray().filter(([, call]) => !isPoll(call)));
       const isSlow = (leg: Leg, call: Call): boolean => overdue.has(leg) && mayEnd(leg, call);
@@ -145,12 +207,23 @@ export class MemoryGuard implements RangeParticipant {
 
   #enter(phase: Phase): true {
     this.#phase = phase;
+    this.#report();
     if (phase !== "quieting" && phase !== "replacing") void this.requests.review();
     return true;
   }
 
+  #report(): void {
+    const phase = this.#phase;
+    const isRestarting = phase !== "serving" && phase !== "down";
+    const needsTurn =
+      this.#parts.mode === "preloaded" ? phase !== "gathering" : this.#hasLostKeys && !isRestarting;
+    this.#turns?.set({ isRestarting, needsTurn });
+  }
+
   #forget(): void {
     const { mode } = this.#parts;
+    this.#processNumber++;
+    this.#hasLostKeys = false;
     if (mode === "restart" || mode === "unprotected") this.#served = new ServedKeys();
   }
 }

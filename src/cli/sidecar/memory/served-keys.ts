@@ -1,11 +1,13 @@
 /**
  * The keys that one process of a service has served, each with the epoch up to which its memory of
  * them is known to be current. Under a later epoch that memory is stale, unless the cluster's
- * records show that no other node has accepted the keys in between.
+ * records show that no other node has accepted the keys in between. A preloaded service counts
+ * as having served all keys, so those without an epoch here are stale too.
  */
 
 import { type Epoch, generationOf, type Revision } from "../../../common/base/brands.ts";
 import { spansOverlap } from "../../../common/base/span.ts";
+import type { RangeRecord } from "../../../common/wire/api.ts";
 import { EpochMap } from "../../../library/fence/epochs/epoch-map.ts";
 import type { RememberedEpoch } from "../../../library/fence/epochs/epochs.ts";
 import type { Reshaped } from "../../../library/fence/participant.ts";
@@ -13,15 +15,38 @@ import type { Reshaped } from "../../../library/fence/participant.ts";
 /** Some keys under one epoch. */
 export type Tenure = Pick<RememberedEpoch, "keyspace" | "span" | "epoch">;
 
+/** The last epoch under which a node could serve the range, or else one before its first grant. */
+export function lastServedEpoch({ acceptedEpoch, epochFloor }: RangeRecord): Epoch {
+  return acceptedEpoch || epochFloor || (1 as Epoch);
+}
+
 export class ServedKeys {
   readonly #marks = new EpochMap();
   /** All requests of a range share its span, so most of them need no search. */
   readonly #noted = new WeakMap<Tenure["span"], Epoch>();
+  readonly #isPreloaded: boolean;
 
-  isStale({ epoch, keyspace, span }: Tenure): boolean {
+  constructor(isPreloaded = false) {
+    this.#isPreloaded = isPreloaded;
+  }
+
+  /** Whether the process may have some of the keys in its memory. */
+  remembers({ keyspace, span }: Tenure): boolean {
+    return this.#isPreloaded || this.#marks.highWater(keyspace, span) > 0;
+  }
+
+  isStale(tenure: Tenure): boolean {
+    const { epoch, keyspace, span } = tenure;
     if (this.#noted.get(span) === epoch) return false;
-    const marks = this.#marks;
-    return marks.highWater(keyspace, span) > 0 && marks.lowWater(keyspace, span) < epoch;
+    return this.remembers(tenure) && this.#marks.lowWater(keyspace, span) < epoch;
+  }
+
+  /**
+   * A preloaded process is about to start, and no other node can write these keys under these
+   * epochs or earlier ones. That stays true, so the marks serve every later process too.
+   */
+  noteStart(tenures: readonly Tenure[]): void {
+    for (const tenure of tenures) this.#mark(tenure);
   }
 
   /** The process gets a request for keys that are not stale. */
@@ -43,8 +68,7 @@ export class ServedKeys {
   noteReshaping({ after, before }: Reshaped<Tenure>): void {
     const stale = before.filter((part) => this.isStale(part));
     for (const tenure of after) {
-      const isServed = this.#marks.highWater(tenure.keyspace, tenure.span) > 0;
-      if (isServed && !stale.some(({ span }) => spansOverlap(span, tenure.span)))
+      if (this.remembers(tenure) && !stale.some(({ span }) => spansOverlap(span, tenure.span)))
         this.#mark(tenure);
     }
   }

@@ -58,6 +58,25 @@ export function checkSidecarFlags(flags: SidecarFlags, hasCommand: boolean): voi
     );
   }
   checkLabels(label, "--label");
+  checkMemory(flags, hasCommand);
+}
+
+function checkMemory({ hooksPath, keepMemory, memory }: SidecarFlags, hasCommand: boolean): void {
+  if (keepMemory === true && (memory ?? "keep") !== "keep")
+    throw usageError(`--keep-memory contradicts --memory ${memory}`, "give only one of them");
+  if (memory !== "preloaded") return;
+  if (!hasCommand) {
+    throw usageError(
+      "--memory preloaded needs a command, because the sidecar has to restart the service",
+      "give the service's command after --",
+    );
+  }
+  if (hooksPath !== undefined) {
+    throw usageError(
+      "--memory preloaded restarts the service, and one with --hooks-path would lose unsaved state",
+      "leave --memory out, and load each span anew in the acquired hook",
+    );
+  }
 }
 
 export function missingKeyspace(name: string, isDenied = false): CliError {

@@ -7,6 +7,7 @@ import {
   HEADER_TIMEOUT_MS,
   KEEP_ALIVE_MS,
 } from "../../sidecar/limits.ts";
+import type { MemoryKind } from "../../sidecar/memory/modes.ts";
 import type { TlsMode } from "../../sidecar/port-tls.ts";
 import { parseAddress, parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
 import { parseName } from "../directory/options.ts";
@@ -34,6 +35,7 @@ export interface FrontFlags extends KeyFlags {
 
 export interface SidecarFlags extends FrontFlags {
   readonly upstream?: string;
+  readonly memory?: MemoryKind;
   readonly keepMemory?: boolean;
   readonly advertise?: string;
   readonly dataDir?: string;

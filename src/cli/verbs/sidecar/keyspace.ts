@@ -1,12 +1,15 @@
 // Finds the keyspace of a sidecar or gateway. A sidecar that runs its service creates a missing
 // one, so that one command is enough to start.
-import type { KeyspaceRecord } from "../../../common/wire/api.ts";
+import type { KeyspaceRecord, RangeRecord } from "../../../common/wire/api.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
-import { CoordinationError } from "../../../library/client/errors.ts";
+import { asCoordinationError, CoordinationError } from "../../../library/client/errors.ts";
 import { keyspacesByName } from "../../../library/client/shards/keyspace-list.ts";
 import { untilAvailable } from "../../../library/client/until-available.ts";
 import { missingKeyspace } from "./checks.ts";
 import type { Parts } from "./parts.ts";
+
+const UNOWNED_MAX = 10_000;
+const UNOWNED_MS = 2_000;
 
 export interface FoundKeyspace {
   readonly record: KeyspaceRecord;
@@ -34,4 +37,17 @@ export function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeys
       throw isDenied ? missingKeyspace(name, true) : error;
     }
   });
+}
+
+/** The ranges without an owner. A list that is cut short costs only a restart of the service. */
+export async function unownedRanges({ cadastre, routing, signal }: Parts): Promise<RangeRecord[]> {
+  const records: RangeRecord[] = [];
+  const request = { keyspace: routing.keyspace, unownedOnly: true };
+  try {
+    for await (const record of cadastre.client.scan(request, { deadlineMs: UNOWNED_MS, signal }))
+      if (records.push(record) === UNOWNED_MAX) break;
+  } catch (error) {
+    asCoordinationError(error);
+  }
+  return records;
 }

@@ -1,7 +1,7 @@
 // `cadastre sidecar`: a storage node on behalf of any HTTP service. It passes each request to its
 // own service or to the sidecar that owns the request's key.
-import type { Command } from "commander";
-import { HEALTH_TIMEOUT_MS, HOOK_TIMEOUT_MS } from "../../sidecar/limits.ts";
+import { type Command, Option } from "commander";
+import { HEALTH_TIMEOUT_MS, HOOK_TIMEOUT_MS, MEMORY_KINDS } from "../../sidecar/limits.ts";
 import type { CliContext, CommandModule } from "../../context.ts";
 import { gatherPairs, parseName } from "../directory/options.ts";
 import { addExamples } from "../../messages/help.ts";
@@ -39,13 +39,13 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
         {
           run:
             "npx cadastre sidecar a --keyspace tenants --key-path /tenants/:key " +
-            "--listen 127.0.0.1:8001 -- python3 app.py",
+            "--listen 127.0.0.1:8001 --memory lazy -- python3 app.py",
           does: "run a service on $PORT, and shard it by path",
         },
         {
           run:
             "npx cadastre sidecar b --keyspace tenants --key-header x-tenant " +
-            "--listen 127.0.0.1:8002 --upstream 127.0.0.1:3002",
+            "--listen 127.0.0.1:8002 --memory keep --upstream 127.0.0.1:3002",
           does: "shard a running service by header",
         },
       ]);
@@ -54,13 +54,16 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
 }
 
 function addNodeFlags(sidecar: Command): Command {
+  const memory =
+    "the service caches a key at its first request (lazy), sooner (preloaded), or never (keep)";
   return sidecar
     .option(
       "--upstream <host:port>",
       "address of the service (default with a command: a free port, given as $PORT)",
       parseHttpAddress,
     )
-    .option("--keep-memory", "do not restart the service when keys come back from another instance")
+    .addOption(new Option("--memory <kind>", memory).choices(MEMORY_KINDS))
+    .option("--keep-memory", "the same as --memory keep")
     .option("--advertise <host:port>", "address for others (default: --listen)", parseHttpAddress)
     .option("--data-dir <dir>", "directory for identity and epochs (default: .cadastre-node-ID)")
     .option("--health-path <path>", "the service's health check (default: its port)", parsePath)

@@ -40,6 +40,16 @@ export interface ServiceFault {
   readonly isCrash: boolean;
 }
 
+/** The place in the queue of a node that may restart its service when it is given ranges. */
+export interface RestartState {
+  /** Another range could cause another restart. */
+  readonly needsTurn: boolean;
+  /** A restart is needed or under way. */
+  readonly isRestarting: boolean;
+  /** The first ticket that any shard has offered. 0: the node waits for no turn. */
+  readonly ticket: number;
+}
+
 export interface ReportReadinessRequest {
   readonly owner: Owner;
   readonly group: GroupId;
@@ -50,6 +60,9 @@ export interface ReportReadinessRequest {
   readonly serviceFault?: ServiceFault | undefined;
   /** The node expects no change, and would hear a summons on its watch. */
   readonly mayRest?: boolean | undefined;
+  readonly restart?: RestartState | undefined;
+  /** The node is stopping, and its ranges can no longer wait for their next owners' turns. */
+  readonly isOutOfTime?: boolean | undefined;
 }
 
 export interface HandOverAsk {
@@ -68,6 +81,8 @@ export interface ReportReadinessAnswer {
   readonly asks: readonly HandOverAsk[];
   /** The next report can wait so long, unless something changes or the node is summoned. */
   readonly restMs?: number | undefined;
+  /** Set while ranges wait for the node's turn to restart, or are on their way to it. */
+  readonly turnTicket?: number | undefined;
 }
 
 const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
@@ -106,6 +121,8 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       ),
       serviceFault: optional(message({ why: text({ max: WHY_CHARS_MAX }), isCrash: bool })),
       mayRest: flag,
+      restart: optional(message({ needsTurn: bool, isRestarting: bool, ticket: uint32() })),
+      isOutOfTime: flag,
     }),
     answer: message({
       header,
@@ -113,5 +130,6 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       nextReportMs: uint32(),
       asks: list(message({ askId: uint64(), ...range, isOptional: bool }), { max: ITEMS_MAX }),
       restMs: optional(uint32()),
+      turnTicket: optional(uint32()),
     }),
   });

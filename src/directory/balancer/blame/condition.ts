@@ -71,7 +71,11 @@ export class Condition {
 
   /** No range is failing or on its way to being ready. */
   get isSettled(): boolean {
-    return this.failing.size + this.#pace.backlog + this.#preparingCount === 0;
+    return this.failing.size === 0 && !this.isPreparing;
+  }
+
+  get isPreparing(): boolean {
+    return this.#pace.backlog + this.#preparingCount > 0;
   }
 
   /** How long the ranges that the node had before its first report took to prepare is not known. */

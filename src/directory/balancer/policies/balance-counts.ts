@@ -39,15 +39,22 @@ function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total
     if (from === undefined || to === undefined) return true;
     const gain = draft.owners.gain(keyspace, from, to);
     if (gain !== "keyspace" && gain !== goal) return draft.deferredCount === deferredBefore;
-    if (to.upMs < TUNING.settleMs || !draft.budget.mayBalance(steady.length)) return false;
+    if (to.upMs < TUNING.settleMs) return pause(draft, keyspace);
+    if (!draft.budget.mayBalance(steady.length)) return false;
     const offers = sources.get(from) ?? new Offers(draft, keyspace, from);
     sources.set(from, offers);
     const hasRoom = draft.budget.intake.hasRoom(keyspace, to);
     const range = hasRoom ? offers.take(to) : undefined;
-    if (range !== undefined) draft.grant(keyspace, "balance", range, to);
-    else if ((hasRoom && offers.passed.length === 0) || !draft.defer(keyspace, from, to))
-      return false;
+    if (range !== undefined) {
+      if (!draft.grant(keyspace, "balance", range, to) && draft.isOverlong) return false;
+    } else if (hasRoom && offers.passed.length === 0) return pause(draft, keyspace);
+    else if (!draft.defer(keyspace, from, to)) return false;
   }
+}
+
+function pause(draft: Draft, { name }: KeyspaceView): false {
+  draft.unfinished.add(name);
+  return false;
 }
 
 /** The ranges that balancing may take from one node, read only as far as they are needed. */

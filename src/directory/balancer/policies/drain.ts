@@ -27,7 +27,8 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
       const to = draft.targetOf(keyspace, range, targetsOf(range));
       if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
       if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
-        draft.grant(keyspace, rule === "draining" ? "drain" : "rules", range, to);
+        const reason = rule === "draining" ? "drain" : "rules";
+        if (!draft.grant(keyspace, reason, range, to) && draft.isOverlong) break;
       } else if (!draft.returns.has(range.rangeId) && !draft.defer(keyspace, node, to)) break;
     }
   }

@@ -22,6 +22,17 @@ export function unfitText(keyspace: KeyspaceView, node: NodeView): string | unde
   return `${node.nodeId} ${texts[state]}`;
 }
 
+/** Why a planned hand-over to the node waits for a turn; undefined: it does not. */
+export function turnText(
+  keyspace: KeyspaceView,
+  range: RangeView,
+  to: NodeView,
+): string | undefined {
+  if (keyspace.turns?.mustWait("drain", range.ownerId ?? "", to.nodeId, range) !== true)
+    return undefined;
+  return unfitText(keyspace, to) ?? `${to.nodeId} waits for its turn to restart its service`;
+}
+
 /** Why balancing passes this range over; undefined: it does not. */
 export function putOffText({ ownerId, putOffMs }: RangeView): string | undefined {
   if (!putOffMs) return undefined;

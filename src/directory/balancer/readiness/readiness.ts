@@ -19,6 +19,7 @@ import { Condition } from "../blame/condition.ts";
 import type { Observations } from "../observations.ts";
 import { isUnchanged } from "../processes.ts";
 import { Asks } from "./asks.ts";
+import { Turns } from "./turns.ts";
 import {
   type Fitness,
   muteAfterMs,
@@ -47,7 +48,7 @@ interface Process {
   readonly conditions: Map<number, Condition>;
   /** The stamp at which it was last followed, unless it has a trial or a failing range. */
   calmAt?: number | undefined;
-  lastReport?: { readonly sequence: number; readonly atMs: number };
+  lastReport?: Pick<Report, "sequence" | "isOutOfTime"> & { readonly atMs: number };
   /** No report is expected before this time. */
   restsUntilMs?: number | undefined;
   fault?: (ServiceFault & { readonly sinceMs: number }) | undefined;
@@ -57,6 +58,7 @@ export class Readiness {
   /** By node id. */
   readonly processes: Map<string, Process> = new Map();
   asks: Asks = new Asks(0);
+  turns: Turns = new Turns();
   /** The resting nodes that are wanted, and that no entry has summoned yet. */
   readonly toSummon: Set<string> = new Set();
   readonly #onNews: (hasAnswers: boolean) => void;
@@ -74,6 +76,7 @@ export class Readiness {
   noteTerm(source: Source, term: number | undefined): void {
     if (term === this.#term) return;
     [this.#term, this.#ledSinceMs, this.asks] = [term, source.nowMs, new Asks(term ?? 0)];
+    this.turns = new Turns();
     this.toSummon.clear();
     for (const nodeId of this.processes.keys()) {
       if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
@@ -154,7 +157,11 @@ export class Readiness {
     const process = this.#process(session);
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
-    process.lastReport = { sequence: report.sequence, atMs: nowMs };
+    process.lastReport = {
+      sequence: report.sequence,
+      isOutOfTime: report.isOutOfTime,
+      atMs: nowMs,
+    };
     process.restsUntilMs = undefined;
     const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     const unready = report.unready.map((one) => ({
@@ -162,6 +169,7 @@ export class Readiness {
       record: ownedRecord(shard, session, one),
     }));
     let hasNews = this.#noteFault(source, process, report) || isFirst;
+    hasNews = this.turns.noteReport(session.nodeId, report.restart, nowMs) || hasNews;
     this.#follow(source, session);
     for (const [keyspaceId, condition] of process.conditions) {
       const named = unready.filter(({ record }) => record?.keyspaceId === keyspaceId);
@@ -213,7 +221,10 @@ export class Readiness {
     for (const [nodeId, { incarnation }] of this.processes) {
       const session = shard.sessions.get(nodeId);
       if (session?.incarnation === incarnation) this.#follow(source, session);
-      else this.processes.delete(nodeId);
+      else {
+        this.processes.delete(nodeId);
+        this.turns.forget(nodeId);
+      }
     }
     this.asks.prune(nowMs);
   }
@@ -321,6 +332,7 @@ export class Readiness {
     if (known?.incarnation === incarnation) return known;
     const fresh = { incarnation, conditions: new Map() };
     this.processes.set(nodeId, fresh);
+    this.turns.forget(nodeId);
     return fresh;
   }
 

@@ -31,6 +31,19 @@ export interface Report {
     readonly state: "waiting" | "ready" | "putOff";
   }[];
   readonly serviceFault?: ServiceFault | undefined;
+  readonly restart?: RestartState | undefined;
+  /** The node is stopping, and its ranges can no longer wait for their next owners' turns. */
+  readonly isOutOfTime?: boolean | undefined;
+}
+
+/** The place in the queue of a node that may restart its service when it is given ranges. */
+export interface RestartState {
+  /** Another range could cause another restart. */
+  readonly needsTurn: boolean;
+  /** A restart is needed or under way. */
+  readonly isRestarting: boolean;
+  /** The first ticket that any shard has offered. 0: the node waits for no turn. */
+  readonly ticket: number;
 }
 
 /** A fault of a whole service that runs in another process than its node. */

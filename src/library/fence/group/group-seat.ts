@@ -38,7 +38,7 @@ export class GroupSeat {
     step: (input, heardMs) => this.#step(input, heardMs),
     renewSoon: () => this.session.wake(),
     renewUnless: (isNeedless) => this.session.wakeUnless(isNeedless),
-    mayGiveUp: () => this.session.isRenewed,
+    mayGiveUp: () => this.session.isRenewed && this.#with.users?.mustKeepRanges !== true,
   };
   readonly #takeOver: TakeOver;
   readonly #handOvers: HandOvers;

@@ -37,6 +37,8 @@ export interface RangeUsers {
   readonly ranges: RangeEntries;
   /** Ranges that other nodes would take are waiting for their turn to be flushed. */
   readonly isFlushing: boolean;
+  /** Work on the ranges may be going on out of reach, so none is released before its lease ends. */
+  readonly mustKeepRanges?: boolean;
   /** Reports the node's readiness to one group until `context.stopped`. */
   report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void>;
   /** The application has released the range, or the range fails its health check. */

@@ -13,6 +13,7 @@ import type { KnownKeyspaces } from "../known-keyspaces.ts";
 import { isInUse } from "../ranges/lifecycle.ts";
 import type { RangeEntry } from "../ranges/range-entry.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
+import type { ServiceFaults } from "./service-faults.ts";
 
 const PROBE_EVERY_MS = 1_000;
 /** A node with many ranges rests between slices of this size. */
@@ -25,6 +26,7 @@ export interface HealthParts {
   readonly isHealthy: (range: EventRange) => boolean;
   readonly keyspaces: KnownKeyspaces;
   readonly ranges: RangeTable;
+  readonly faults: Pick<ServiceFaults, "mayHaveSurvivors">;
   /** The range's shard, if its leader hears this node's reports. */
   readonly heardGroupOf: (rangeId: string) => GroupId | undefined;
   readonly onHealth: (entry: RangeEntry) => void;
@@ -41,7 +43,8 @@ export class Health {
 
   /** Takes the place of `isHealthy` at the seat. */
   readonly isRenewed = (range: EventRange): boolean =>
-    this.#managingGroup(range) !== undefined || this.#parts.isHealthy(range);
+    !this.#parts.faults.mayHaveSurvivors &&
+    (this.#managingGroup(range) !== undefined || this.#parts.isHealthy(range));
 
   /** Runs until the node stops. */
   async run(): Promise<void> {

@@ -22,6 +22,7 @@ import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
 import { Health, type HealthParts } from "./health.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
+import { RestartTurns } from "./restart-turns.ts";
 import { ServiceFaults } from "./service-faults.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
@@ -31,6 +32,8 @@ const MERGE_MS = 2_000;
  */
 const COPIED_DRAIN_MS = 20_000;
 const HAND_OVERS_PER_TURN = 2_000;
+/** A stop keeps so much of its time for the hand-overs that have been waiting for a turn. */
+const LAST_HAND_OVERS_MS = 2_000;
 
 type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
@@ -43,6 +46,7 @@ export class RangeLife implements RangeUsers {
   readonly queue: NodeQueue;
   readonly health: Health | undefined;
   readonly faults: ServiceFaults;
+  readonly turns: RestartTurns;
   readonly #parts: Parts;
   readonly #lapses: Lapses;
   #reports: readonly ReadinessReports[] = [];
@@ -63,11 +67,9 @@ export class RangeLife implements RangeUsers {
         this.#reportsOf(rangeId)?.wake();
       },
     });
-    this.faults = new ServiceFaults({
-      ...parts,
-      ranges: this.ranges,
-      report: () => this.#reports.forEach(({ wake }) => wake()),
-    });
+    const report = (): void => this.#reports.forEach(({ wake }) => wake());
+    this.faults = new ServiceFaults({ ...parts, ranges: this.ranges, report });
+    this.turns = new RestartTurns(report);
     this.queue = new NodeQueue({
       ...parts,
       preparingSinceMs: (id) => this.ranges.unsettled.get(id),
@@ -77,6 +79,7 @@ export class RangeLife implements RangeUsers {
       new Health({
         ...parts,
         isHealthy,
+        faults: this.faults,
         ranges: this.ranges,
         heardGroupOf: (rangeId) =>
           this.#reports.some(({ isHeard }) => isHeard)
@@ -94,7 +97,8 @@ export class RangeLife implements RangeUsers {
   }
 
   async report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void> {
-    const sources = { faults: this.faults, lapses: this.#lapses, ranges: this.ranges, summons };
+    const { faults, ranges, turns } = this;
+    const sources = { faults, lapses: this.#lapses, ranges, summons, turns };
     const reports = new ReadinessReports(context, keeper, sources);
     this.#reports = [...this.#reports, reports];
     await reports.run();
@@ -103,6 +107,10 @@ export class RangeLife implements RangeUsers {
 
   get isFlushing(): boolean {
     return this.ranges.pace.hasQueue;
+  }
+
+  get mustKeepRanges(): boolean {
+    return this.faults.mayHaveSurvivors;
   }
 
   isUnusable(rangeId: string): boolean {
@@ -122,9 +130,11 @@ export class RangeLife implements RangeUsers {
   }
 
   /** The node is about to be drained, so it listens for asks more closely. */
-  onLeaving(): void {
+  onLeaving(timeoutMs: number): void {
+    const atMs = this.#parts.clock.nowMs() + timeoutMs - LAST_HAND_OVERS_MS;
     for (const reports of this.#reports) {
       reports.isLeaving = true;
+      reports.outOfTimeAtMs = Math.min(reports.outOfTimeAtMs, atMs);
       reports.wake();
     }
   }

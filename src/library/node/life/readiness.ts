@@ -16,6 +16,7 @@ import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../com
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
 import { type Lapses, LAPSING } from "./lapses.ts";
+import type { RestartTurns } from "./restart-turns.ts";
 import type { ServiceFaults } from "./service-faults.ts";
 
 const DEADLINE_MS = 2_000;
@@ -45,6 +46,7 @@ interface Sources {
   readonly ranges: RangeTable;
   readonly lapses: Lapses;
   readonly faults: ServiceFaults;
+  readonly turns: RestartTurns;
   readonly summons: Summons;
 }
 
@@ -52,11 +54,14 @@ export class ReadinessReports {
   /** A leader has taken a report, so the cluster moves the ranges that this node cannot serve. */
   isHeard = false;
   isLeaving = false;
+  /** From then on, a leaving node's ranges wait for no turn of their next owners. */
+  outOfTimeAtMs: number = Infinity;
   readonly keeper: LeaseKeeper;
   readonly #with: GroupContext;
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
+  readonly #turns: RestartTurns;
   readonly #summons: Summons;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
@@ -72,7 +77,8 @@ export class ReadinessReports {
   #fleetMs: number | undefined;
 
   constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
-    const { faults, lapses, ranges, summons } = sources;
+    const { faults, lapses, ranges, summons, turns } = sources;
+    this.#turns = turns;
     this.#summons = summons;
     summons.onChange = () => this.#waker.wake();
     this.#faults = faults;
@@ -101,7 +107,7 @@ export class ReadinessReports {
 
   /** Runs until the seat stops. */
   async run(): Promise<void> {
-    const { clock, stopped, timers } = this.#with;
+    const { clock, group, stopped, timers } = this.#with;
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
@@ -109,7 +115,10 @@ export class ReadinessReports {
       let answer = await this.#send();
       if (answer?.isLeader === false) answer = await this.#send();
       if (answer?.isLeader !== true) {
-        if (clock.nowMs() - heardMs > ASK_LIFE_MS) this.#follow([]);
+        if (clock.nowMs() - heardMs > ASK_LIFE_MS) {
+          this.#follow([]);
+          this.#turns.onOffer(group, undefined);
+        }
         const patienceMs = this.#patienceMs();
         await retry.wait(patienceMs, this.isHeard ? HEARD_RETRY_MS_MAX + patienceMs : undefined);
         continue;
@@ -118,11 +127,13 @@ export class ReadinessReports {
       this.#fleetMs = Math.max(0, answer.nextReportMs - CHANGE_MS);
       retry.reset();
       this.#follow(answer.asks);
+      this.#turns.onOffer(group, answer.turnTicket);
       // Counting must not take a noticeable share of the time of a node with very many ranges.
       const gapMs = (this.#asks.size > 0 ? 0 : GAP_MS) + this.#ranges.unsettled.size / 100;
       if (gapMs >= 1) await sleep(timers, Math.min(gapMs, answer.nextReportMs), stopped);
       await this.#untilDue(answer);
     }
+    this.#turns.onOffer(group, undefined);
   }
 
   async #untilDue({ header, nextReportMs, restMs = 0 }: ReportReadinessAnswer): Promise<void> {
@@ -149,7 +160,7 @@ export class ReadinessReports {
   }
 
   async #send(): Promise<ReportReadinessAnswer | undefined> {
-    const { client, group, owner, stopped: signal } = this.#with;
+    const { client, clock, group, owner, stopped: signal } = this.#with;
     this.#waker.clear();
     [this.#isWoken, this.#changedAtMs, this.#obeyed] = [false, Infinity, this.#summons.revision];
     const handOvers = [...this.#asks]
@@ -158,7 +169,8 @@ export class ReadinessReports {
     const fault = this.#faults.faultFor(this.keeper);
     const serviceFault = fault && { ...fault, why: shortened(fault.why) };
     const counts = this.#faults.isReleasing(this.keeper) ? NO_RANGES : this.#count();
-    const state = { handOvers, serviceFault, ...counts };
+    const isOutOfTime = clock.nowMs() >= this.outOfTimeAtMs || undefined;
+    const state = { handOvers, serviceFault, restart: this.#turns.state, isOutOfTime, ...counts };
     const mayRest = this.#mayRest(state) || undefined;
     const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
@@ -179,7 +191,7 @@ export class ReadinessReports {
     const knownMs = this.#summons.knownUntilMs + (this.#fleetMs ?? 0);
     if (this.isLeaving || this.#with.clock.nowMs() >= knownMs) return false;
     if (state.handOvers.length > 0 || state.serviceFault !== undefined) return false;
-    if (this.#faults.isReleasing(this.keeper)) return false;
+    if (this.#faults.isReleasing(this.keeper) || this.#turns.isQueued) return false;
     return state.keyspaces.every(({ preparing, unready }) => preparing + unready === 0);
   }
 

@@ -30,6 +30,14 @@ export class ServiceFaults {
     this.#parts = parts;
   }
 
+  /**
+   * Some processes of the crashed service may still be working on requests. Its ranges are then
+   * neither released nor renewed, so their leases run out.
+   */
+  get mayHaveSurvivors(): boolean {
+    return this.#fault?.isCrash === true && this.#release === undefined;
+  }
+
   /** undefined: the service is well. */
   set(fault: ServiceFault | undefined): void {
     const [{ ranges, report }, wasDown] = [this.#parts, this.#fault?.isCrash === true];

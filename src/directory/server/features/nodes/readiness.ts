@@ -29,11 +29,14 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
   if (!readiness || shard.sessions.get(nodeId)?.incarnation !== incarnation) return ok(answer);
   readiness.take(source, report, report.unready.length === UNREADY_RANGES_MAX);
   const { asks, isBusy } = readiness.asks.listFor(nodeId, nowMs);
-  const mayRest = report.mayRest === true && !isBusy && source.root.version >= GROWTH_VERSION;
+  const offer = readiness.turns.offerTo(nodeId);
+  const mayRest =
+    report.mayRest === true && !isBusy && !offer && source.root.version >= GROWTH_VERSION;
   return ok({
     ...answer,
     restMs: mayRest ? readiness.grantRest(source, nodeId) : undefined,
-    nextReportMs: isBusy ? BUSY_REPORT_MS : answer.nextReportMs,
+    turnTicket: offer?.ticket,
+    nextReportMs: isBusy || offer?.isUsed ? BUSY_REPORT_MS : answer.nextReportMs,
     asks: asks.slice(0, ITEMS_MAX).map((ask) => {
       const { askId, epoch, rangeId } = ask;
       return { askId, rangeId, epoch, isOptional: isOptional(ask) };

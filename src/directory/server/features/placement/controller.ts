@@ -16,6 +16,7 @@ import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { isUnchanged } from "../../../balancer/processes.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
+import { queueForTurns } from "../../../balancer/readiness/turn-rules.ts";
 import { Takers } from "../../../balancer/takers.ts";
 import { TUNING } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
@@ -180,7 +181,9 @@ export class PlacementController {
     const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
     const round = { number: this.#round++, source, copies, ...kept };
     this.#takers.beginPlan(source);
-    const { isPaced, steps, waiting } = plan(cluster, round, this.#policiesDueAtMs);
+    const draft = plan(cluster, round, this.#policiesDueAtMs);
+    const { isPaced, steps, waiting } = draft;
+    queueForTurns(source, draft);
     for (const name of waiting) {
       const id = source.root.keyspaceIds.get(name);
       if (id !== undefined) cursors.set(id, this.#cursors.get(id) ?? EMPTY_BYTES);

@@ -53,6 +53,7 @@ export class Executor {
       } else direct.push(step);
     }
     if (direct.length < steps.length) this.review(source);
+    else if (readiness) this.#summon(readiness.toSummon);
     return batches(shard, direct).map((batch) => this.#carryOut(source, batch));
   }
 
