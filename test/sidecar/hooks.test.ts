@@ -8,6 +8,7 @@ import type {
 } from "../../src/library/fence/participant.ts";
 import { Hooks } from "../../src/cli/sidecar/hooks.ts";
 import { SpanQueue } from "../../src/cli/sidecar/span-queue.ts";
+import { there } from "../there.ts";
 import { eventually, Service } from "./support.ts";
 
 function range(rangeId: string, start: number, end: number): OwnedRange {
@@ -52,7 +53,7 @@ async function setUp(hookTimeoutMs = 60_000) {
   };
   hooks.onService("ready");
   onTestFinished(() => hooks.onService("gone"));
-  return { hooks, service, warnings };
+  return { hooks, service, warnings, unflushed: real.unflushed };
 }
 
 test("a service hears reset first, and then each event with its range", async () => {
@@ -207,4 +208,41 @@ test("urgent hooks go first, but never before an earlier one for their keys", as
     run("d", 4),
   ]);
   expect(started.join("")).toBe("aCDbBd");
+});
+
+test.each([
+  ["stop flush lost", ""],
+  ["lost stop", ""],
+  ["gone ready stop flush lost", ""],
+  ["gone lost lateStop", ""],
+  ["stop flush gone lost", ""],
+  ["stop lost", "l"],
+  ["stop", "l"],
+  ["gone lost stop", "l"],
+  ["stop gone flush lost", "l"],
+  ["stop gone ready flush lost", "l"],
+  ["stop silent flush lost", "l"],
+  ["stop fail flush lost", "l"],
+  ["split stop flush lost", "r"],
+])("after %s, a stop has lost the flushes of [%s]", async (steps, lostIds) => {
+  const { hooks, service, unflushed } = await setUp();
+  let owned = WHOLE;
+  await hooks.acquired(owned);
+  const actions: Record<string, () => unknown> = {
+    stop: () => unflushed.beginStop(60_000),
+    lateStop: () => unflushed.beginStop(-1),
+    flush: () => hooks.releasing(owned).catch(() => {}),
+    lost: () => hooks.lost(owned),
+    gone: () => hooks.onService("gone"),
+    silent: () => hooks.onService("silent"),
+    ready: () => {
+      hooks.onService("ready");
+      return eventually(() => expect(hooks.isUnheard("l")).toBe(false));
+    },
+    fail: () => (service.handle = (_, response) => (response.statusCode = 500)),
+    split: () => hooks.reshaped({ before: [WHOLE], after: [(owned = LEFT), RIGHT] }),
+  };
+  for (const step of steps.split(" ")) await there(actions[step])();
+  hooks.onService("gone");
+  expect(unflushed.lost.map(({ rangeId }) => rangeId).join()).toBe(lostIds);
 });

@@ -19,15 +19,25 @@ function tenureOf({ epoch, from, to }: Range) {
   return { keyspace: "kv", span, epoch: epoch as Epoch };
 }
 
-test("no key that another node has owned since it was served counts as current", () => {
+test.each(["lazy", "preloaded"])("no outdated key of a %s service counts as current", (mode) => {
+  const isPreloaded = mode === "preloaded";
   const kinds = ["serve", "serve", "toUs", "toThem", "sameEntry", "restore", "split", "merge"];
   const step = fc.tuple(fc.constantFrom(...kinds), fc.nat(KEYS - 1));
   const steps = fc.array(step, { minLength: 20, maxLength: 40 });
   fc.assert(
     fc.property(steps, (list) => {
-      let [served, epoch] = [new ServedKeys(), 1];
+      let [served, epoch] = [new ServedKeys(isPreloaded), 1];
       const memory = new Map<number, string>();
       let ranges: Range[] = [{ from: 0, to: KEYS, epoch, owner: "us" }];
+      const start = (): void => {
+        memory.clear();
+        if (!isPreloaded) return void (served = new ServedKeys());
+        served.noteStart(ranges.filter(({ owner }) => owner === "us").map(tenureOf));
+        for (const { from, owner, to } of ranges)
+          for (let key = from; key < to; key++)
+            memory.set(key, owner === "us" ? "current" : "stale");
+      };
+      start();
       for (const [kind, key] of list) {
         const at = ranges.findIndex(({ to }) => key < to);
         const [range, next] = ranges.slice(at) as [Range, Range?];
@@ -38,10 +48,8 @@ test("no key that another node has owned since it was served counts as current",
             served.noteReshaping({ before: before.map(tenureOf), after: after.map(tenureOf) });
         };
         if (kind === "serve" && range.owner === "us") {
-          if (served.isStale(tenureOf(range))) {
-            served = new ServedKeys();
-            memory.clear();
-          }
+          if (served.isStale(tenureOf(range))) start();
+          expect(served.isStale(tenureOf(range))).toBe(false);
           expect(memory.get(key)).not.toBe("stale");
           served.noteRequest(tenureOf(range));
           memory.set(key, "current");

@@ -80,6 +80,19 @@ test("ranges leave when the service's last process has ended, and go home after"
   expect(await world.problems()).toEqual([]);
 });
 
+test.each(["no change", "a stop", "a drain"])(
+  "the leases of a service that may have survivors run out, with %s",
+  async (what) => {
+    const world = await Services.of("abc");
+    world.beginCrash("a");
+    if (what === "a stop") void world.node("a").leave({ timeoutMs: 1_000 });
+    if (what === "a drain") await world.cadastre.client.ownership.drainNode({ nodeId: "a" });
+    const tookMs = await world.msUntil(() => world.servedCount > 8);
+    expect(tookMs).toBeGreaterThan(6_000);
+    expect(tookMs + (await world.msUntil(() => world.servedCount === 12))).toBeLessThan(12_000);
+  },
+);
+
 test.each([20, 500, 2_000])(
   "a port that closes %i ms before a crash delays no return",
   async (ms) => {

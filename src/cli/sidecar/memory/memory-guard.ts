@@ -62,7 +62,7 @@ export class MemoryGuard implements RangeParticipant {
     this.#parts = parts;
     this.requests = new RequestHold({
       ...parts,
-      judge: (tenure) => this.#judge(tenure),
+      judge: (tenure) => this.judge(tenure),
       isLeaving: (rangeId) => this.#isLeaving(rangeId),
     });
     if (parts.mode === "preloaded") this.#served = new ServedKeys(true);
@@ -126,7 +126,8 @@ export class MemoryGuard implements RangeParticipant {
     this.#served?.noteReshaping(ranges);
   }
 
-  #judge(tenure: Tenure | undefined): Verdict {
+  /** After "send", the request counts as having reached the present process. */
+  judge(tenure: Tenure | undefined): Verdict {
     if (this.#phase === "down") return "refuse";
     if (tenure !== undefined && this.#served?.isStale(tenure) === true) {
       this.#onReturn();
@@ -215,8 +216,9 @@ export class MemoryGuard implements RangeParticipant {
   #report(): void {
     const phase = this.#phase;
     const isRestarting = phase !== "serving" && phase !== "down";
+    // A range that came during a restart would only wait here, while its owner could serve it.
     const needsTurn =
-      this.#parts.mode === "preloaded" ? phase !== "gathering" : this.#hasLostKeys && !isRestarting;
+      this.#parts.mode === "preloaded" ? phase !== "gathering" : this.#hasLostKeys || isRestarting;
     this.#turns?.set({ isRestarting, needsTurn });
   }
 

@@ -42,7 +42,7 @@ export interface ServiceFault {
 
 /** The place in the queue of a node that may restart its service when it is given ranges. */
 export interface RestartState {
-  /** Another range could cause another restart. */
+  /** Another range could cause a restart, or would have to wait for one. */
   readonly needsTurn: boolean;
   /** A restart is needed or under way. */
   readonly isRestarting: boolean;

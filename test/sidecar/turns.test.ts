@@ -1,0 +1,189 @@
+// Planned restarts take turns, and a preloaded service gathers its ranges (decision 0103).
+import { describe, expect, test } from "vitest";
+import { Turns } from "../../src/directory/balancer/readiness/turns.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
+import { there } from "../there.ts";
+import { RestartingFleet, START_MS } from "./restarting-fleet.ts";
+
+const LONG = { timeout: 120_000 };
+const sorted = (ids: readonly string[]): string => ids.toSorted().join("");
+
+describe.each(["restart", "preloaded"] as const)("in the mode %s", LONG, (mode) => {
+  test.each([
+    ["ab", 1],
+    ["abcdefg", 1],
+    ["abcdefgh", 2],
+  ])("a scale-in to %s restarts %i at a time", async (ids, count) => {
+    const fleet = await RestartingFleet.of(mode, `${ids}z`, 144);
+    fleet.startMs = 2_000;
+    await fleet.stop("z");
+    await fleet.settle();
+    expect(fleet.mostAtOnce).toBe(count);
+    expect(sorted(fleet.restarts)).toBe(ids);
+    expect(fleet.spread).toBeLessThanOrEqual(1);
+  });
+
+  test("ranges stay served where they are until their turn, and explain says so", async () => {
+    const fleet = await RestartingFleet.of(mode, "abz");
+    const z = there(fleet.nodes.get("z"));
+    const tookMs = await fleet.stop("z", async () => {
+      await fleet.pass(START_MS - 500);
+      expect(fleet.counts()).toEqual({ a: 36, b: 24, z: 12 });
+      const { epoch, rangeId, span } = there(z.ranges()[0]);
+      const claim = { keyspace: "kv", key: span.startKey, epoch, operationId: "op" };
+      expect(await fleet.run(z.run(claim, () => 1, { isPosition: true }))).toMatchObject({
+        ok: true,
+      });
+      const { message } = await fleet.run(fleet.client.ownership.explainRange({ rangeId }));
+      expect(message).toContain("b waits for its turn to restart");
+    });
+    expect(tookMs).toBeLessThan(START_MS + 2_000);
+  });
+
+  test.each(["abcd", "wxyz"])("a rolling deploy to %s restarts one at a time", async (names) => {
+    const fleet = await RestartingFleet.of(mode, "abcd");
+    for (const [at, id] of ["a", "b", "c", "d"].entries()) {
+      await fleet.stop(id);
+      await fleet.pass(START_MS);
+      await fleet.add(there(names[at]));
+      await fleet.pass(at * 2_500);
+    }
+    await fleet.settle();
+    expect([fleet.mostAtOnce, fleet.spread]).toEqual([1, 0]);
+  });
+
+  test("a failover waits for no turn", async () => {
+    const fleet = await RestartingFleet.of(mode, "abz");
+    await fleet.kill("z");
+    await fleet.until({ a: 36, b: 36 }, 11_000);
+    await fleet.pass(300);
+    expect(sorted([...fleet.restarting])).toBe("ab");
+    await fleet.settle();
+    expect(fleet.restarts).toHaveLength(2);
+  });
+
+  test.each([
+    [17_000, 1],
+    [60_000, 2],
+  ])("with a start of %i ms, a stop ends in time with %i at once", async (startMs, count) => {
+    const fleet = Object.assign(await RestartingFleet.of(mode, "abz"), { startMs });
+    expect(await fleet.stop("z")).toBeLessThan(19_500);
+    await fleet.pass(1_000);
+    expect([fleet.mostAtOnce, fleet.counts()]).toEqual([count, { a: 36, b: 36 }]);
+  });
+
+  test("a drain has no limit, and takes all its turns", async () => {
+    const fleet = Object.assign(await RestartingFleet.of(mode, "abz"), { startMs: 25_000 });
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));
+    await fleet.settle();
+    expect([fleet.mostAtOnce, fleet.counts()]).toEqual([1, { a: 36, b: 36 }]);
+  });
+
+  test.each([0, 150, 1_000, 3_200])("the turns outlast a leader killed at %i ms", async (atMs) => {
+    const fleet = await RestartingFleet.of(mode, "abcz");
+    await fleet.stop("z", async () => {
+      await fleet.pass(atMs);
+      fleet.cluster.crash(await fleet.cluster.leader(SHARD));
+    });
+    await fleet.settle();
+    expect([fleet.mostAtOnce, sorted(fleet.restarts)]).toEqual([1, "abc"]);
+  });
+
+  test("an instance that dies in its turn holds up no other for long", async () => {
+    const fleet = await RestartingFleet.of(mode, "abcz");
+    await fleet.stop("z", async () => {
+      await fleet.cluster.until(() => fleet.restarting.has("a"));
+      await fleet.kill("a");
+      await fleet.cluster.until(() => fleet.restarting.has("b"), 6_000);
+    });
+    await fleet.settle();
+    expect(fleet.counts()).toEqual({ b: 36, c: 36 });
+  });
+
+  test.each([16, 32, 128])("three shards with %i ranges share the turns", async (partitions) => {
+    const fleet = await RestartingFleet.of(mode, "abcz", partitions, "@p");
+    await fleet.stop("z");
+    await fleet.settle();
+    expect(fleet.mostAtOnce).toBe(1);
+    expect(fleet.restarts).toEqual([...new Set(fleet.restarts)]);
+  });
+});
+
+describe("a scale-out", LONG, () => {
+  test("restarts no lazy service", async () => {
+    const fleet = await RestartingFleet.of("restart", "a");
+    for (const id of "bcd") await fleet.add(id);
+    await fleet.until({ a: 18, b: 18, c: 18, d: 18 }, 5_000);
+    expect(fleet.restarts).toEqual([]);
+  });
+
+  test.each([
+    [72, 0, ""],
+    [72, 1_500, ""],
+    [720, 500, ""],
+    [128, 500, "@p"],
+  ])(
+    "of %i ranges restarts preloaded services %i ms apart once each",
+    async (count, gapMs, splits) => {
+      const fleet = await RestartingFleet.of("preloaded", "a", count, splits);
+      for (const id of "bcd") await fleet.add(id).then(() => fleet.pass(gapMs));
+      await fleet.settle();
+      expect([sorted(fleet.restarts), fleet.mostAtOnce, fleet.spread]).toEqual(["bcd", 1, 0]);
+    },
+  );
+});
+
+describe("a preloaded service", LONG, () => {
+  test("is not restarted for keys that had no owner since before its start", async () => {
+    const fleet = await RestartingFleet.of("preloaded", "");
+    await fleet.add("a").then(() => fleet.settle());
+    await fleet.stop("a");
+    await fleet.add("b").then(() => fleet.settle());
+    await fleet.run(there(fleet.nodes.get("b")).seat.release("all"));
+    await fleet.settle();
+    expect([fleet.restarts, fleet.counts()]).toEqual([[], { b: 72 }]);
+  });
+
+  test("is restarted again for keys that are granted while it starts", async () => {
+    const fleet = Object.assign(await RestartingFleet.of("preloaded", "ayz"), { startMs: 25_000 });
+    await fleet.stop("z");
+    await fleet.pass(1_000);
+    await fleet.run(there(fleet.nodes.get("y")).seat.close({ release: true }));
+    await fleet.settle();
+    expect([sorted(fleet.restarts), fleet.counts()]).toEqual(["aay", { a: 72 }]);
+  });
+
+  test.each([
+    [8_000, "a"],
+    [14_000, "aa"],
+  ])("whose last range is held up for %i ms has the restarts %s", async (holdMs, restarts) => {
+    const fleet = await RestartingFleet.of("preloaded", "az");
+    const slow = new Promise<void>((resolve) => void fleet.cluster.clock.after(holdMs, resolve));
+    const z = there(fleet.nodes.get("z"));
+    const slowId = z.ranges()[0]?.rangeId;
+    z.on("releasing", ({ rangeId }) => (rangeId === slowId ? slow : undefined));
+    await fleet.stop("z");
+    await fleet.settle();
+    expect(sorted(fleet.restarts)).toBe(restarts);
+  });
+});
+
+test("shards that have offered tickets to different nodes at once agree on the order", () => {
+  const shards = { a: new Turns(), b: new Turns() };
+  const waiting = { needsTurn: true, isRestarting: false };
+  const report = (id: string, ticket: number, atMs: number) => {
+    for (const turns of Object.values(shards)) turns.noteReport(id, { ...waiting, ticket }, atMs);
+  };
+  const holders = (atMs: number) =>
+    Object.values(shards).flatMap((turns) => [
+      ...turns.holders(["a", "b"], { instanceCount: 2, isShared: true }, atMs),
+    ]);
+  for (const [id, turns] of Object.entries(shards)) {
+    report(id, 0, 0);
+    turns.notePlan(new Map([[id, { isWaiting: true, isPartial: false }]]), () => false, 0);
+  }
+  report("b", there(shards.b.offerTo("b")).ticket, 0);
+  expect(holders(499)).toEqual([]);
+  report("a", there(shards.a.offerTo("a")).ticket, 499);
+  expect([holders(998), holders(999)]).toEqual([[], ["a", "a"]]);
+});
