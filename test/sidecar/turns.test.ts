@@ -1,12 +1,14 @@
 // Planned restarts take turns, and a preloaded service gathers its ranges (decision 0103).
 import { describe, expect, test } from "vitest";
 import { Turns } from "../../src/directory/balancer/readiness/turns.ts";
+import { StorageNode } from "../../src/library/node/storage-node.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
+import { byCode } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
 import { RestartingFleet, START_MS } from "./restarting-fleet.ts";
 
 const LONG = { timeout: 120_000 };
-const sorted = (ids: readonly string[]): string => ids.toSorted().join("");
+const sorted = (ids: readonly string[]): string => ids.toSorted(byCode).join("");
 
 describe.each(["restart", "preloaded"] as const)("in the mode %s", LONG, (mode) => {
   test.each([
@@ -110,6 +112,22 @@ describe.each(["restart", "preloaded"] as const)("in the mode %s", LONG, (mode) 
 });
 
 describe("a scale-out", LONG, () => {
+  test("takes turns when it is balanced by load", async () => {
+    const fleet = await RestartingFleet.of("preloaded", "a", 12);
+    await fleet.run(fleet.client.keyspaces.updateBalancing({ keyspace: "kv", balanceBy: "load" }));
+    for (const id of "bc") await fleet.add(id);
+    for (let ms = 0; ms < 150_000; ms += 250) {
+      for (const node of fleet.nodes.values()) {
+        for (const { epoch, keyspace, span } of node.ranges()) {
+          const admitted = node.seat.guard({ keyspace, key: span.startKey, epoch });
+          if (admitted.ok) admitted.value.finish();
+        }
+      }
+      await fleet.pass(250);
+    }
+    expect([fleet.mostAtOnce, fleet.counts()]).toEqual([1, { a: 4, b: 4, c: 4 }]);
+  });
+
   test("restarts no lazy service", async () => {
     const fleet = await RestartingFleet.of("restart", "a");
     for (const id of "bcd") await fleet.add(id);
@@ -161,7 +179,7 @@ describe("a preloaded service", LONG, () => {
     const slow = new Promise<void>((resolve) => void fleet.cluster.clock.after(holdMs, resolve));
     const z = there(fleet.nodes.get("z"));
     const slowId = z.ranges()[0]?.rangeId;
-    z.on("releasing", ({ rangeId }) => (rangeId === slowId ? slow : undefined));
+    StorageNode.add(z, () => ({ releasing: ({ rangeId }) => rangeId === slowId && slow }));
     await fleet.stop("z");
     await fleet.settle();
     expect(sorted(fleet.restarts)).toBe(restarts);

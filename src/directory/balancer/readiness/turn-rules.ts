@@ -1,29 +1,26 @@
 /**
- * How the queue of restarts (turns.ts) meets the planner: which hand-overs wait for their target's
- * turn, and what a plan leaves in the queue.
+ * Which hand-overs wait for their target's turn in the queue of restarts (turns.ts).
  */
 
-import type { Draft } from "../draft.ts";
+import type { NodeSource } from "../node-view.ts";
 import { obstacleOf, serves } from "../rules.ts";
 import type { ClusterView, KeyspaceView, MoveReason, RangeView } from "../types.ts";
-import type { ViewSource } from "../view.ts";
 import type { Readiness } from "./readiness.ts";
 import { fitnessOf } from "./rules.ts";
-import type { Demand } from "./turns.ts";
 
 /** The other reasons are faults, for which no range can wait. */
 const PLANNED: readonly MoveReason[] = ["balance", "load", "drain", "rules"];
 
 /** The turns in one keyspace, for one picture of the cluster. */
 export class TurnRules {
-  readonly #source: ViewSource;
+  readonly #source: NodeSource;
   readonly #readiness: Readiness;
   readonly #keyspace: KeyspaceView;
   readonly #nodes: ClusterView["nodes"];
   #holderIds: ReadonlySet<string> | undefined;
 
   constructor(
-    source: ViewSource,
+    source: NodeSource,
     readiness: Readiness,
     keyspace: KeyspaceView,
     nodes: ClusterView["nodes"],
@@ -70,24 +67,4 @@ export class TurnRules {
 export function gathers(readiness: Readiness | undefined, nodeId: string): boolean {
   const state = readiness?.turns.stateOf(nodeId);
   return state !== undefined && (state.needsTurn || state.isRestarting);
-}
-
-export function queueForTurns({ nowMs, readiness, shard }: ViewSource, draft: Draft): void {
-  if (readiness === undefined) return;
-  const demands = new Map<string, Demand>();
-  for (const [nodeId, { isOptional, keyspace }] of draft.awaitingTurns) {
-    const isPartial = isOptional && draft.unfinished.has(keyspace);
-    if (gathers(readiness, nodeId)) demands.set(nodeId, { isWaiting: true, isPartial });
-  }
-  for (const step of draft.steps) {
-    if (step.kind === "handOver" && gathers(readiness, step.toNodeId))
-      demands.set(step.toNodeId, { isWaiting: false, isPartial: false });
-  }
-  const isReceiving = (nodeId: string): boolean =>
-    draft.isPaced ||
-    shard.succeeding.has(nodeId) ||
-    [...readiness.asks.standing.values()].some(({ to }) => to?.nodeId === nodeId) ||
-    [...(readiness.processes.get(nodeId)?.conditions.values() ?? [])].some((it) => it.isPreparing);
-  for (const nodeId of readiness.turns.notePlan(demands, isReceiving, nowMs))
-    readiness.summon(nodeId, nowMs);
 }

@@ -16,7 +16,7 @@ import { Observations } from "../../../balancer/observations.ts";
 import { plan, type Policy } from "../../../balancer/planner.ts";
 import { isUnchanged } from "../../../balancer/processes.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
-import { queueForTurns } from "../../../balancer/readiness/turn-rules.ts";
+import { queueForTurns } from "../../../balancer/readiness/turn-demands.ts";
 import { Takers } from "../../../balancer/takers.ts";
 import { TUNING } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
