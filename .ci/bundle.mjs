@@ -12,6 +12,7 @@ const PRIVATE_ENTRIES = {
   "cli-main": "cli/main",
   "code-cache": "common/code-cache/code-cache",
   "renewal-worker": "library/fence/grpc/renewal-worker",
+  "watchdog-main": "cli/sidecar/child/watchdog-main",
   "cli-command-loaders": "cli/command-loaders",
   "cli-program": "cli/program",
   "cli-dev": "cli/verbs/dev/dev",

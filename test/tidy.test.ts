@@ -37,6 +37,7 @@ const ENTRY_POINTS: Record<string, string> = {
   "src/library/fence/index.ts": "the public entry point cadastre/fence",
   "src/library/fence/grpc/index.ts": "the public entry point cadastre/fence/grpc",
   "src/library/fence/grpc/renewal-worker.ts": "the thread that renewal-thread.ts starts",
+  "src/cli/sidecar/child/watchdog-main.ts": "the process that watchdog.ts starts",
   "src/common/keys/index.ts": "the public entry point cadastre/keys",
   "src/library/postgres/index.ts": "the public entry point cadastre/postgres",
   "src/library/level/index.ts": "the public entry point cadastre/level",

@@ -38,10 +38,15 @@ function run() {
     .catch((error) => fail(error instanceof Error ? error.stack : String(error)));
 }
 
-/** Read once, when the first task enters the pool. The servers that we start inherit it. */
+/**
+ * Read once, when the first task enters the pool. The servers that we start inherit it. A sidecar's
+ * service must not, so the user's own value is kept where verbs/sidecar/run.ts finds it.
+ */
 function growThreadPool() {
   const asked = Number(process.env.UV_THREADPOOL_SIZE);
   if (asked >= THREAD_POOL_SIZE_MIN) return;
+  const given = { UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE };
+  globalThis[Symbol.for("cadastre.givenVariables")] = given;
   process.env.UV_THREADPOOL_SIZE = String(THREAD_POOL_SIZE_MIN);
 }
 

@@ -58,8 +58,7 @@ test("every export of cadastre, and each of its methods, has TSDoc for the refer
 });
 
 test("the testing page names every Debian package that CI installs", () => {
-  const lists =
-    read(".ci/install-tools").match(/(?<=provide (from_\w+|without_cluster) ).+/g) ?? [];
+  const lists = read(".ci/install-tools").match(/(?<=provide (from_\w+|without_\w+) ).+/g) ?? [];
   const packages = lists.flatMap((list) => list.split(" "));
   const named = read("docs/internals/testing.md").split(/[\s`]/);
   expect(packages).toContain("python3-grpcio");

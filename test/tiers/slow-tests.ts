@@ -77,6 +77,10 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       integration/sidecar/verbs`,
   },
   {
+    sources: "src/cli/sidecar/child",
+    tests: "integration/sidecar-child/tree integration/sidecar-child/wrappers",
+  },
+  {
     sources: "src/library/postgres test/postgres docs",
     tests: `integration/postgres/builders integration/postgres/documented
       integration/postgres/fronts integration/postgres/owners`,

@@ -14,7 +14,7 @@ import { LogLimit } from "../../directory/net/log-limit.ts";
 import type { Logger } from "../../directory/replica/ports.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
 import type { Upstream } from "./call-service.ts";
-import type { Command } from "./child/process-group.ts";
+import type { Command } from "./child/protocol.ts";
 import { Supervisor } from "./child/supervisor.ts";
 import { Hooks } from "./hooks.ts";
 import { reportLostFlushes } from "./lost-flushes.ts";

@@ -57,7 +57,9 @@ test("a verb loads only what it uses", async () => {
 });
 
 test("every file loads where require cannot take an ES module", async () => {
-  const files = readdirSync(BUNDLE).filter((file) => /(?<!^renewal-worker)\.js$/.test(file));
+  const files = readdirSync(BUNDLE).filter((file) =>
+    /(?<!^renewal-worker|^watchdog-main)\.js$/.test(file),
+  );
   const script = `const files = ${JSON.stringify(files)};
     console.log(files.map((file) => require("./dist/bundle/" + file)).length)`;
   expect(await printedBy(script, "--no-experimental-require-module")).toBeGreaterThan(100);

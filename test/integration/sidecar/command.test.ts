@@ -3,7 +3,6 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { ProcessGroup } from "../../../src/cli/sidecar/child/process-group.ts";
 import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
 import { start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
@@ -136,29 +135,4 @@ test("a service that keeps crashing is started ever more slowly, and its sidecar
     problem: "the service exited with code 3",
   });
   expect(await one.stop("SIGTERM")).toMatchObject({ code: 0 });
-});
-
-test("a group that ignores SIGTERM is killed when its time is up", async () => {
-  const cwd = freshFolder();
-  const args = ["-c", 'trap "" TERM; sleep 600 & echo $! > pid; wait'];
-  const group = await ProcessGroup.start({ program: "sh", args, cwd, env: process.env });
-  const pid = (): number => Number(readFileSync(path.join(cwd, "pid"), "utf8"));
-  await eventually(() => expect(pid()).toBeGreaterThan(0));
-  expect(await group.stop(100)).toBe(false);
-  expect([await group.exited, runs(pid())]).toEqual(["was ended by SIGKILL", false]);
-});
-
-test("without a shell, Node is the watchdog", async () => {
-  const module = new URL("../../../src/cli/sidecar/child/process-group.ts", import.meta.url);
-  const hooks = new URL("../../typescript.mjs", import.meta.url);
-  const script = `await import(${JSON.stringify(hooks)});
-    const { ProcessGroup } = await import(${JSON.stringify(module)});
-    const command = { program: "sleep", args: ["600"], cwd: ".", env: process.env };
-    console.log((await ProcessGroup.start(command, false)).id, "started");`;
-  const parent = start("--input-type=module", ["-e", script]);
-  await parent.says("started");
-  const pid = parseInt(parent.stdout(), 10);
-  expect(runs(pid)).toBe(true);
-  await parent.stop("SIGKILL");
-  await eventually(() => expect(runs(pid)).toBe(false));
 });

@@ -22,6 +22,9 @@ import { readKeyspace } from "./keyspace.ts";
 import type { Parts } from "./parts.ts";
 import { advertisedAddress, portTlsOf, tlsModeOf } from "./port-security.ts";
 
+/** Where cadastre.cjs keeps the user's values of the variables that it has changed. */
+const GIVEN_VARIABLES = Symbol.for("cadastre.givenVariables");
+
 /** `close` comes last, when the port has closed and no request is left for the service. */
 type ClosingBackend = Backend & { close?(): Promise<void> };
 
@@ -45,7 +48,8 @@ export function runSidecar(
   flags: SidecarFlags & { readonly id: string; readonly command: readonly string[] },
 ): Promise<void> {
   const [program, ...args] = flags.command;
-  const { cwd, env } = context;
+  const { cwd } = context;
+  const env = { ...context.env, ...(Reflect.get(globalThis, GIVEN_VARIABLES) as object) };
   return run(world, context, flags, (parts) => {
     const node = {
       address: advertisedAddress(parts.tls, flags.id, flags.advertise ?? flags.listen),
@@ -56,13 +60,14 @@ export function runSidecar(
       labels: flags.label ?? {},
       capacity: flags.capacity ?? 0,
     };
+    const identity = `${flags.id} ${node.dataDir}`;
     return new ServiceNode({
       ...flags,
       ...parts,
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,
       hookTimeoutMs: flags.hookTimeout,
-      command: program === undefined ? undefined : { program, args, cwd, env },
+      command: program === undefined ? undefined : { program, args, cwd, env, identity },
       check: async () => {
         const found = await readKeyspace(parts, program !== undefined);
         if (found !== undefined) checkServable(found.record);

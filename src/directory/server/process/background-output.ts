@@ -44,12 +44,16 @@ export class BackgroundOutput {
   }
 
   /** Never blocks and never throws. */
-  write(text: string): void {
+  write(text: string | Buffer): void {
     const length = Buffer.byteLength(text);
     if (this.#unwrittenBytes + length > BACKLOG_BYTES_MAX) {
       return this.#reportLoss("its reader is too slow");
     }
-    this.#text += text;
+    if (typeof text === "string") this.#text += text;
+    else {
+      this.#rests.push(Buffer.concat([Buffer.from(this.#text), text]));
+      this.#text = "";
+    }
     this.#unwrittenBytes += length;
     this.#pumping ??= Promise.resolve().then(() => this.#pump());
   }
