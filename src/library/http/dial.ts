@@ -14,6 +14,7 @@ import { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { hasTls, workloadOf } from "./address.ts";
 import { NodeAgent, type NodeRequestArgs } from "./node-agent.ts";
+import type { PoolRequestArgs } from "./pool.ts";
 
 export interface NodeAddress {
   readonly address: string;
@@ -35,7 +36,7 @@ const ENDPOINTS_MAX = 16_384;
  * headers named "0", "1" and so on. Only a list keeps a caller's headers as they came, so such a
  * request is constructed directly, and must bring its own `traceHeaders`.
  */
-export function openRequest(options: RequestOptions): ClientRequest {
+export function openRequest(options: PoolRequestArgs): ClientRequest {
   return Array.isArray(options.headers) ? new ClientRequest(options) : httpRequest(options);
 }
 
@@ -46,14 +47,15 @@ export function openRequest(options: RequestOptions): ClientRequest {
 export function requestNode(
   agent: Agent,
   { address, nodeId = "" }: NodeAddress,
-  { headers, method, path }: Pick<RequestOptions, "headers" | "method" | "path">,
+  request: Pick<PoolRequestArgs, "headers" | "isUnrepeatable" | "method" | "path">,
 ): ClientRequest | undefined {
   const endpoint = ENDPOINTS.get(address) ?? parseEndpoint(address);
   if (endpoint === undefined) return undefined;
   const { auth, host, isTls, port, workload } = endpoint;
+  const { headers, isUnrepeatable, method, path } = request;
   // A proxy adds a few headers to those of its service.
   const maxHeaderSize = RESPONSE_HEADER_BYTES_MAX + 1_024;
-  const options = { agent, auth, headers, host, method, path, port, maxHeaderSize };
+  const options = { agent, auth, headers, host, isUnrepeatable, method, path, port, maxHeaderSize };
   if (!isTls) return openRequest(options);
   const secure: NodeRequestArgs = { ...options, defaultPort: 443, tlsNodeId: nodeId, workload };
   return agent instanceof NodeAgent ? openRequest(secure) : undefined;

@@ -31,6 +31,17 @@ const SWEEP_MS = 100;
 const DOUBT_MS = 600;
 /** An idle connection that has carried a response so lately is above that doubt. */
 const FRESH_MS = 400;
+/** For a server that states no keep-alive timeout. Gunicorn's is the shortest common default. */
+const ASSUMED_TIMEOUT_MS = 2_000;
+/** A sweep that is so late shows a busy machine, on which the server may be pausing too. */
+const STALL_MS = 500;
+/** For so long after a stall or a broken connection, we do not rely on the assumed timeout. */
+const CAUTION_MS = 60_000;
+
+export interface PoolRequestArgs extends ClientRequestArgs {
+  /** The request fails for good if it meets the server's closing of an idle connection. */
+  readonly isUnrepeatable?: boolean | undefined;
+}
 
 /** `timeout` is the longest time for which a connection may be idle. */
 export type PoolOptions = Pick<AgentOptions, "keepAlive" | "timeout">;
@@ -49,6 +60,10 @@ interface Connection {
   usableUntilMs: number;
   /** When it was last taken or released. */
   sinceMs: number;
+  /** When it was last taken. The server's idle time cannot have begun before that. */
+  takenAtMs: number;
+  /** The keep-alive timeout that its last response has stated. */
+  timeoutMs: number | undefined;
 }
 
 export class Pool extends Agent {
@@ -59,6 +74,8 @@ export class Pool extends Agent {
   /** Those that were taken from the idle ones, oldest first, until they bring a response. */
   readonly #reused = new Set<Connection>();
   #sweeper: NodeJS.Timeout | undefined;
+  #sweptAtMs = 0;
+  #cautiousUntilMs = 0;
 
   constructor({ keepAlive = false, timeout = Infinity }: PoolOptions = {}) {
     super({ keepAlive });
@@ -66,15 +83,20 @@ export class Pool extends Agent {
   }
 
   /** Node calls this for every new request. */
-  addRequest(request: AgentRequest, options: ClientRequestArgs): void {
+  addRequest(request: AgentRequest, options: PoolRequestArgs): void {
     if (typeof request.onSocket !== "function") {
       return (Agent.prototype as Pool).addRequest.call(this, request, options);
     }
     const name = this.getName(options);
     const idle = this.#idle.get(name);
     for (let connection = idle?.pop(); connection !== undefined; connection = idle?.pop()) {
-      connection.sinceMs = performance.now();
-      if (!keepIfUsable(connection, connection.sinceMs)) continue;
+      const nowMs = performance.now();
+      if (!keepIfUsable(connection, nowMs)) continue;
+      if (options.isUnrepeatable === true && !this.#isFarFromClosing(connection, nowMs)) {
+        connection.socket.destroy();
+        break;
+      }
+      connection.takenAtMs = connection.sinceMs = nowMs;
       this.#reused.add(connection);
       connection.request = request;
       request.reusedSocket = true;
@@ -94,6 +116,17 @@ export class Pool extends Agent {
     this.#sweep();
   }
 
+  /**
+   * A server that wakes from a pause may run its idle timer before it reads our request, so most of
+   * its timeout must be left. After a pause of our own, we have read the last response late, and
+   * only the time of its request is a safe bound (decision 0102).
+   */
+  #isFarFromClosing({ sinceMs, takenAtMs, timeoutMs }: Connection, nowMs: number): boolean {
+    if (timeoutMs === undefined && nowMs < this.#cautiousUntilMs) return false;
+    const limitMs = timeoutMs ?? ASSUMED_TIMEOUT_MS;
+    return nowMs - sinceMs < limitMs / 8 && nowMs - takenAtMs < limitMs / 2;
+  }
+
   #connect(name: string, request: AgentRequest, options: ClientRequestArgs): void {
     let isCreated = false;
     const onCreated = (error: Error | null, socket: Duplex): void => {
@@ -101,7 +134,15 @@ export class Pool extends Agent {
       isCreated = true;
       if (error) return request.onSocket(undefined, error);
       request.onSocket(socket as Socket);
-      this.#watch({ name, socket: socket as Socket, request, usableUntilMs: 0, sinceMs: 0 });
+      this.#watch({
+        name,
+        socket: socket as Socket,
+        request,
+        usableUntilMs: 0,
+        sinceMs: 0,
+        takenAtMs: performance.now(),
+        timeoutMs: undefined,
+      });
     };
     const tcp = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
     // `net` would take the request's path for that of a Unix socket.
@@ -121,6 +162,12 @@ export class Pool extends Agent {
     };
     this.#all.add(socket);
     socket.on("data", closeIfIdle).on("error", closeIfIdle).on("close", forget);
+    const noteBreak = (): void => {
+      const { request, timeoutMs } = connection;
+      if (timeoutMs === undefined && request?.reusedSocket === true && !request.res)
+        this.#cautiousUntilMs = performance.now() + CAUTION_MS;
+    };
+    socket.on("end", noteBreak).on("error", noteBreak);
     // Node emits these two when a response has ended, and when an upgrade takes the socket away.
     socket.on("free", () => this.#release(connection)).on("agentRemove", forget);
   }
@@ -129,7 +176,8 @@ export class Pool extends Agent {
     const { name, request, socket } = connection;
     connection.request = undefined;
     this.#reused.delete(connection);
-    const idleMs = Math.min(this.#idleMs, allowedIdleMs(request));
+    connection.timeoutMs = statedTimeoutMs(request);
+    const idleMs = Math.min(this.#idleMs, (connection.timeoutMs ?? Infinity) - MARGIN_MS);
     const idle = this.#idle.get(name) ?? [];
     if (idleMs <= 0 || idle.length >= IDLE_CONNECTIONS_MAX) return void socket.destroy();
     connection.sinceMs = performance.now();
@@ -137,11 +185,15 @@ export class Pool extends Agent {
     // Node leaves this to the agent. The finished request would stay in memory with its body.
     (socket.unref() as { _httpMessage?: unknown })._httpMessage = null;
     if (idle.push(connection) === 1) this.#idle.set(name, idle);
-    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    if (this.#sweeper !== undefined) return;
+    this.#sweptAtMs = connection.sinceMs;
+    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
 
   #sweep(): void {
     const nowMs = performance.now();
+    if (nowMs - this.#sweptAtMs >= SWEEP_MS + STALL_MS) this.#cautiousUntilMs = nowMs + CAUTION_MS;
+    this.#sweptAtMs = nowMs;
     this.#closeDoubtful(nowMs);
     for (const [name, idle] of this.#idle) {
       const usable = idle.filter((connection) => keepIfUsable(connection, nowMs));
@@ -174,9 +226,9 @@ function keepIfUsable({ socket, usableUntilMs }: Connection, nowMs: number): boo
   return isUsable;
 }
 
-/** For how long the server lets us keep the connection after this request. */
-function allowedIdleMs(request: AgentRequest | undefined): number {
+/** For how long the server keeps the connection after this request, if it has said so. */
+function statedTimeoutMs(request: AgentRequest | undefined): number | undefined {
   if (request?.res?.complete !== true || !request.shouldKeepAlive) return 0;
   const seconds = /^timeout=(\d+)/.exec(String(request.res.headers["keep-alive"]))?.[1];
-  return seconds === undefined ? Infinity : Number(seconds) * 1_000 - MARGIN_MS;
+  return seconds === undefined ? undefined : Number(seconds) * 1_000;
 }

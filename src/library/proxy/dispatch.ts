@@ -32,6 +32,8 @@ import type { Owner, Waiter } from "./service/owner.ts";
 /** With a limit for attempts, the route cache sends no repeat beside a slow one. */
 const ATTEMPT_MS = 2 ** 30;
 const PAUSE_MS = 50;
+/** A write that is sent just before its deadline still gets so long to learn its outcome. */
+const LAST_ANSWER_MS = 5_000;
 
 type Sent = Result<undefined, Refusal | Signal>;
 /** A leg that an owner has accepted. */
@@ -192,6 +194,7 @@ export class Dispatcher {
       method: call.method,
       path: call.url,
       headers,
+      isUnrepeatable: !call.isIdempotent,
     });
     if (outgoing === undefined) return unanswered("TRANSIENT", address, "not host:port");
     call.ownerId = nodeId;
@@ -200,11 +203,13 @@ export class Dispatcher {
       const { epoch = 0, nodeId: ownerId } = this.#routes?.peek(claim.key) ?? {};
       return epoch > claim.epoch || (epoch === claim.epoch && ownerId !== nodeId);
     };
+    const { deadlineMs = DEADLINE_MS } = this.#options;
     const options = {
       address,
       epoch: claim.epoch,
       isDeposed,
       control,
+      timeoutMs: Math.max(timeoutMs, Math.min(deadlineMs, LAST_ANSWER_MS)),
       onAccepted: waiter.onAccepted,
     };
     return new NodeLeg(call, outgoing, options).outcome;

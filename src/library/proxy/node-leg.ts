@@ -7,6 +7,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { failed, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import { Attempt } from "../client/routing/attempts/attempt.ts";
 import type { AttemptControl } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
 import { readBody } from "../http/body.ts";
@@ -27,11 +28,6 @@ const REFUSAL_BYTES_MAX = 256 * 1024;
 const ACCEPT_WAIT_MS = 2_000;
 /** A former owner is left after one whole period of this length in which nothing came from it. */
 const QUIET_MS = 500;
-/**
- * Giving up a write that cannot be repeated only makes it fail. So a busy node gets this long to
- * accept it or send it back, even if the map names another owner by then.
- */
-const WRITE_PATIENCE_MS = 5_000;
 
 export interface NodeLegOptions extends LegOptions {
   readonly address: string;
@@ -39,6 +35,8 @@ export interface NodeLegOptions extends LegOptions {
   /** Whether the map shows that the node has lost the key. */
   readonly isDeposed: () => boolean;
   readonly control: AttemptControl | undefined;
+  /** How long the node gets to accept or send back a write that cannot be repeated. */
+  readonly timeoutMs: number;
 }
 
 export class NodeLeg extends HttpLeg {
@@ -67,13 +65,16 @@ export class NodeLeg extends HttpLeg {
 
   override look(): void {
     super.look();
-    const isPatient = !this.call.isIdempotent && this.ageMs < WRITE_PATIENCE_MS;
-    if (isPatient && this.isReached && !this.isAccepted) this.#options.control?.noteProgress();
+    const isPatient = !this.call.isIdempotent && this.ageMs < this.#options.timeoutMs;
+    if (!this.call.isIdempotent && !isPatient && !this.isAccepted)
+      this.cut("it did not accept the request in time");
     if (this.isOver || !this.isReached || this.ageMs % QUIET_MS !== 0) return;
     if (this.ageMs >= ACCEPT_WAIT_MS) this.acceptBody();
     const { socket } = this.outgoing;
+    const mayComeBack = isPatient && this.#isHeld && !this.isCommitted;
     // The rest of a finished response may be waiting for a slow caller to read it.
-    const isSuspect = this.isAccepted && !this.isHeldBack && this.#options.isDeposed();
+    const isSuspect =
+      this.isAccepted && !this.isHeldBack && !mayComeBack && this.#options.isDeposed();
     const bytes = isSuspect ? (socket?.bytesRead ?? 0) : undefined;
     if (isSuspect && bytes === this.#bytesAtLoss) this.cut("it fell silent and lost the range");
     this.#bytesAtLoss = bytes;
@@ -93,8 +94,14 @@ export class NodeLeg extends HttpLeg {
     if (!this.#isHeld || this.isCommitted) super.acceptBody();
   }
 
-  /** A node may still send the request back. */
-  protected override onSent(): void {}
+  /**
+   * A node may still send the request back. Giving up a write that cannot be repeated only makes it
+   * fail, so we wait for that even if the map names another owner by then (decision 0102).
+   */
+  protected override onSent(): void {
+    const { control } = this.#options;
+    if (!this.call.isIdempotent && control instanceof Attempt) control.keepOpen();
+  }
 
   protected override describe({ message }: Error): string {
     return message;

@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from "node:http";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http/pool.ts";
+import { Pool, type PoolRequestArgs } from "../../../src/library/http/pool.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */
@@ -26,8 +26,8 @@ async function setUp(header = "x: y") {
   });
   const { port } = server.address() as AddressInfo;
   const used: Socket[] = [];
-  const ask = async (path = "/"): Promise<string> => {
-    const request = get({ agent, host: "127.0.0.1", port, path });
+  const ask = async (path = "/", more: PoolRequestArgs = {}): Promise<string> => {
+    const request = get({ agent, host: "127.0.0.1", port, path, ...more });
     request.on("socket", (socket) => used.push(socket));
     const [response] = (await once(request, "response")) as [IncomingMessage];
     try {
@@ -36,7 +36,8 @@ async function setUp(header = "x: y") {
       await nextTurn();
     }
   };
-  return { accepted, agent, ask, used };
+  const write = (): Promise<string> => ask("/", { isUnrepeatable: true });
+  return { accepted, agent, ask, used, write };
 }
 
 test("a connection carries one request at a time, and is used again", async () => {
@@ -106,3 +107,63 @@ test("a slow request costs no connection that has just carried a response", asyn
   }
   expect(accepted).toHaveLength(2);
 });
+
+const TIMEOUTS = [
+  ["x: y", 2_000],
+  ["keep-alive: timeout=5", 5_000],
+] as const;
+
+test.each(TIMEOUTS)("after %s, a write allows an eighth of %i ms of idling", async (line, ms) => {
+  const { used, write } = await setUp(line);
+  await write();
+  vi.advanceTimersByTime(ms / 8 - 1);
+  expect(await write()).toBe("1");
+  vi.advanceTimersByTime(ms / 8);
+  expect([await write(), used[0]?.destroyed]).toEqual(["2", true]);
+});
+
+test.each(TIMEOUTS)(
+  "after %s, a write distrusts a response that was read late",
+  async (line, ms) => {
+    const { write } = await setUp(line);
+    const afterLateResponse = (lateMs: number): Promise<string> => {
+      const written = write();
+      vi.advanceTimersByTime(lateMs);
+      return written.then(write);
+    };
+    expect([await afterLateResponse(ms / 2 - 1), await afterLateResponse(ms / 2)]).toEqual([
+      "1",
+      "2",
+    ]);
+  },
+);
+
+test.each([
+  [499, "x: y", true],
+  [500, "x: y", false],
+  [500, "keep-alive: timeout=5", true],
+])("after a stall of %i ms and %s, writes share a connection: %s", async (ms, line, shares) => {
+  const { ask, write } = await setUp(line);
+  await ask();
+  const now = performance.now.bind(performance);
+  const stalled = vi.spyOn(performance, "now").mockImplementation(() => now() + ms);
+  onTestFinished(() => stalled.mockRestore());
+  vi.advanceTimersByTime(100);
+  expect((await write()) === (await write())).toBe(shares);
+  expect(await ask()).toBe(await ask());
+});
+
+test.each(["end", "resetAndDestroy"] as const)(
+  "after a request has met the server's %s, writes share no connection for a minute",
+  async (close) => {
+    const { accepted, ask, write } = await setUp();
+    await ask();
+    const crossing = ask("/hang");
+    accepted[0]?.[close]();
+    await expect(crossing).rejects.toThrow(/hang up|ECONNRESET/);
+    vi.advanceTimersByTime(59_999);
+    expect([await write(), await write()]).toEqual(["2", "3"]);
+    vi.advanceTimersByTime(1);
+    expect(await write()).toBe("3");
+  },
+);

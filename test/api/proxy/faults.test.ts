@@ -151,19 +151,6 @@ describe.each(FACES)("%s", (face) => {
     },
   );
 
-  test("a write that a busy owner reads only after its hand-over goes to the next", async () => {
-    const { a, b, world } = await fleet(face);
-    const [serve] = a.server.listeners("request") as ((...args: unknown[]) => void)[];
-    const unread: unknown[][] = [];
-    a.server.removeAllListeners("request").on("request", (...args) => unread.push(args));
-    const sent = send(b, undefined, { method: "POST" });
-    await world.until(() => unread.length === 1);
-    await world.grant(b.node);
-    await world.pass(2_000);
-    serve?.(...(unread[0] ?? []));
-    expect(await sent).toMatchObject({ status: 200, body: "b" });
-  });
-
   test("waiting is bounded in number and in time", async () => {
     const { a, b, world } = await fleet(face, undefined, { maxWaiting: 2, deadlineMs: 2_000 });
     a.kill();

@@ -59,6 +59,8 @@ export class Drain {
   /** When the drain began to wait, or stopped being optional. */
   #sinceMs = 0;
   #stalledMs = 0;
+  /** The time that was added for pauses of this process. */
+  #excusedMs = 0;
   #isSecondAttempt = false;
 
   /** The drain is optional until `insist` is called. */
@@ -100,9 +102,11 @@ export class Drain {
       const restMs = this.untilMs - nowMs;
       if (isIdle() || !mayGoOn || restMs <= 0) break;
       const isStalling = this.#isClosed;
-      const mustLook = this.#isOptional || lists.some(({ hasStreams }) => hasStreams);
+      const isProxying = lists.some(({ hasStreams }) => hasStreams);
+      const mustLook = this.#isOptional || isProxying;
       await this.#waker.pause(timers, mustLook ? Math.min(LOOK_MS, restMs) : restMs, signal);
       if (isStalling) this.#stalledMs += clock.nowMs() - nowMs;
+      if (isProxying && !this.#isOptional) this.#excuse(clock.nowMs() - nowMs - LOOK_MS);
     }
     for (const { onIdle } of lists) onIdle.delete(wake);
     return isIdle();
@@ -112,6 +116,17 @@ export class Drain {
   end(): void {
     this.#close(false);
     this.#hasEnded = true;
+  }
+
+  /**
+   * A proxied request makes no progress while this process is paused, and a write that is cut fails
+   * for good. So it gets that time back (law 43), up to one more drain time.
+   */
+  #excuse(lateMs: number): void {
+    if (lateMs < LOOK_MS) return;
+    const addedMs = Math.min(lateMs, this.#parts.drainMs - this.#excusedMs);
+    this.#excusedMs += addedMs;
+    this.untilMs += addedMs;
   }
 
   /** Opens or closes the ranges, and moves their long polls. False: the drain gives up early. */

@@ -7,13 +7,13 @@ import { urlToHttpOptions } from "node:url";
 import type { Link } from "../../../common/base/collections/linked-list.ts";
 import { isAddress } from "../../claim.ts";
 import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
-import { Pool } from "../../http/pool.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
 import { HttpLeg } from "../http-leg.ts";
 import type { LegOptions } from "../leg.ts";
 import type { ProxyOptions } from "../options.ts";
+import { ServicePool, type ServiceRequestArgs } from "./service-pool.ts";
 import type { Service } from "./service.ts";
 
 /**
@@ -44,7 +44,7 @@ export function upstreamSender(
   listeners: Pick<ProxyOptions, "onUpstreamError" | "onUpstreamResponse">,
 ): SendUpstream {
   const { onUpstreamError: onError, onUpstreamResponse } = listeners;
-  const agent = new Pool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
+  const agent = new ServicePool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
   let last: { readonly address: string; readonly to: RequestOptions } | undefined;
   return (address, call, { admitted, onAccepted, onLongPoll, operation }) => {
     if (last?.address !== address)
@@ -55,15 +55,18 @@ export function upstreamSender(
       Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
       socket !== undefined,
     );
-    const outgoing = openRequest({
+    const args: ServiceRequestArgs = {
       agent,
       host: last.to.hostname,
       port: last.to.port,
       method,
       path,
       headers,
+      isUnrepeatable: !call.isIdempotent,
       maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
-    });
+      isAbandoned: () => outgoing.destroyed,
+    };
+    const outgoing = openRequest(args);
     if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
     const options = { admitted, onAccepted, onError, onLongPoll, operation };
     return new UpstreamLeg(call, outgoing, options);

@@ -21,7 +21,7 @@ export class Attempt implements AttemptControl {
   readonly to: Destination;
   readonly sentMs: number;
   /** When it counts as unanswered, even if `send` has not returned. */
-  readonly endMs: number;
+  endMs: number;
   /** When the last part of its response arrived. */
   progressMs: number = -Infinity;
   isSpare = false;
@@ -43,6 +43,14 @@ export class Attempt implements AttemptControl {
 
   noteProgress(): void {
     this.progressMs = this.#clock.nowMs();
+  }
+
+  /**
+   * Keeps the attempt open through a change of owner and past the deadline. It is for a request
+   * that cannot be repeated, and `send` must then time it out itself.
+   */
+  keepOpen(): void {
+    this.endMs = this.progressMs = Infinity;
   }
 
   abandon(): void {

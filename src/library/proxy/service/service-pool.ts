@@ -1,0 +1,68 @@
+/**
+ * The connections to a service, opened at a pace that its listen backlog can take. Linux ignores a
+ * connection attempt while the backlog is full, and TCP repeats it a second later. Attempts that
+ * are repeated together can all seem to succeed, and those without room are then reset or left
+ * hanging, after their requests were written. So we end an ignored attempt before TCP repeats it,
+ * and try again one at a time. Only on loopback does a short wait show that it was ignored.
+ */
+
+import { createConnection, type NetConnectOpts } from "node:net";
+import type { Duplex } from "node:stream";
+import { Pool, type PoolRequestArgs } from "../../http/pool.ts";
+
+const IGNORED_MS = 20;
+/** A host name does not count, because resolving it and trying its addresses may take any time. */
+const LOOPBACK = /^(127(\.\d+){3}|::1)$/;
+
+export interface ServiceRequestArgs extends PoolRequestArgs {
+  /** Whether the request has ended while it waited for a connection. */
+  readonly isAbandoned?: () => boolean;
+}
+
+interface Dial {
+  readonly options: ServiceRequestArgs;
+  readonly done: (error: Error | null, socket: Duplex) => void;
+}
+
+export class ServicePool extends Pool {
+  /** The dials that wait for room in the backlog, oldest first. The first one is being tried. */
+  readonly #waiting = new Set<Dial>();
+
+  override createConnection(options: ServiceRequestArgs, done?: Dial["done"]): Duplex | undefined {
+    if (done === undefined || process.platform !== "linux" || !LOOPBACK.test(options.host ?? ""))
+      return createConnection(options as NetConnectOpts);
+    void this.#dial({ options, done });
+    return undefined;
+  }
+
+  async #dial(dial: Dial): Promise<void> {
+    if (this.#waiting.size === 0 && (await attempt(dial))) return;
+    if (this.#waiting.add(dial).size > 1) return;
+    for (const next of this.#waiting) {
+      let isDone = false;
+      while (!isDone) isDone = next.options.isAbandoned?.() === true || (await attempt(next));
+      this.#waiting.delete(next);
+    }
+  }
+}
+
+/** Resolves to false if the attempt was ignored. Otherwise `done` has been called. */
+function attempt({ done, options }: Dial): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = createConnection(options as NetConnectOpts);
+    const giveUp = (): void => {
+      if (!socket.connecting || socket.destroyed) return;
+      socket.destroy();
+      resolve(false);
+    };
+    // After a pause of this process, the timer runs before the news of the connection is read.
+    const timer = setTimeout(() => setImmediate(giveUp), IGNORED_MS);
+    const onDone = (error?: Error): void => {
+      clearTimeout(timer);
+      socket.off("error", onDone);
+      done(error ?? null, socket);
+      resolve(true);
+    };
+    socket.once("connect", onDone).on("error", onDone);
+  });
+}
