@@ -39,6 +39,10 @@ const TOO_LARGE = {
     "the request has too many or too large headers; " +
     `send at most ${HEADER_COUNT_MAX}, and ${HEADER_BYTES_MAX} bytes with the URL`,
 } as const;
+const NOT_READ = {
+  reason: "TRANSIENT",
+  message: "the connection was closed before the request was read; send it again",
+} as const;
 
 const NO_HTTP2 =
   "a caller speaks HTTP/2, as gRPC does, which is not supported; " +
@@ -61,6 +65,8 @@ export class Listener {
   readonly #options: ListenerOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  /** The connections on which another proxy may send its next request: its own, and unused ones. */
+  readonly #ofProxies = new Set<Socket>();
   #acceptedCount = 0;
   #requestCount = 0;
 
@@ -81,7 +87,11 @@ export class Listener {
     server.maxHeadersCount = 0;
     // A connection in use takes a second descriptor, for the next hop.
     server.maxConnections = Math.ceil(connectionCounts(2 * options.maxConnections).grpc / 2);
-    tls?.secure(server, { hasProbes: false });
+    const onOpen = (socket: Socket): void =>
+      void this.#ofProxies.add(socket.once("close", () => this.#ofProxies.delete(socket)));
+    if (tls === undefined) server.on("connection", onOpen);
+    else tls.secure(server, { hasProbes: false, onOpen });
+    server.on("timeout", (socket: Socket) => void this.#onIdle(socket));
     server.on("connection", (socket) => {
       this.#acceptedCount++;
       this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
@@ -93,6 +103,7 @@ export class Listener {
     const upgrades = createServer();
     proxy.attach(upgrades);
     server.on("upgrade", (request, socket, head) => {
+      this.#ofProxies.delete(request.socket);
       const calls = openCallsOf(proxy);
       if (calls && options.signal?.aborted) calls.isStopping = true;
       if (this.#admit(request, request.socket)) upgrades.emit("upgrade", request, socket, head);
@@ -140,6 +151,7 @@ export class Listener {
     await within(Math.max(0, untilMs - performance.now()), this.proxy.drain());
     await this.#untilRelayed(untilMs + (RELAY_DRAINS - 1) * drainMs);
     const { open } = this.proxy.stats();
+    this.#dismissIdleProxies();
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
     return open;
@@ -147,9 +159,33 @@ export class Listener {
 
   #admit(request: IncomingMessage, reply: ServerResponse | Socket): boolean {
     this.#requestCount++;
+    if (!isRouted(request)) this.#ofProxies.delete(request.socket);
     if (isWithinLimits(request)) return true;
+    this.#ofProxies.delete(request.socket);
     refuse(reply, 431, TOO_LARGE);
     return false;
+  }
+
+  /** After a pause of this process, its timers run before it reads the requests that have come. */
+  async #onIdle(socket: Socket): Promise<void> {
+    const { bytesRead } = socket;
+    await nextTurn();
+    if (socket.bytesRead === bytesRead) this.#closeIdle(socket);
+  }
+
+  #dismissIdleProxies(): void {
+    const calls = openCallsOf(this.proxy)?.all.toArray() ?? [];
+    const busy = new Set(calls.map(({ request }) => request.socket));
+    for (const socket of this.#ofProxies) if (!busy.has(socket)) this.#closeIdle(socket);
+  }
+
+  /**
+   * A slow proxy may write a request before it notices the close. It then reads this refusal as the
+   * response, and can send the request elsewhere. Nothing is read afterwards, so that is safe.
+   */
+  #closeIdle(socket: Socket): void {
+    if (this.#ofProxies.has(socket) && socket.writable) refuse(socket, 408, NOT_READ);
+    socket.destroy();
   }
 
   /** Quiet is counted in looks, so that a stall of this process does not pass for it. */
@@ -164,6 +200,7 @@ export class Listener {
   /** These requests hold up no hand-over. One may be between two owners for a moment. */
   async #untilRelayed(untilMs: number): Promise<void> {
     const calls = openCallsOf(this.proxy);
+    this.#dismissIdleProxies();
     this.#server.closeIdleConnections();
     for (let quietMs = 0; quietMs < QUIET_MS && performance.now() < untilMs;) {
       if (calls?.all.isEmpty !== false) return;
@@ -183,11 +220,15 @@ export class Listener {
   }
 }
 
-function isWithinLimits({ headers, rawHeaders, url = "" }: IncomingMessage): boolean {
+function isRouted({ headers }: IncomingMessage): boolean {
+  return "cadastre-node" in headers && "cadastre-keyspace" in headers;
+}
+
+function isWithinLimits(request: IncomingMessage): boolean {
+  const { rawHeaders, url = "" } = request;
   const count = rawHeaders.length / 2;
   // A routed request is never forwarded, and the parser has checked its size.
-  const isRouted = "cadastre-node" in headers && "cadastre-keyspace" in headers;
-  if (isRouted) return count <= ROUTED_HEADER_COUNT_MAX;
+  if (isRouted(request)) return count <= ROUTED_HEADER_COUNT_MAX;
   let bytes = url.length;
   for (const text of rawHeaders) bytes += text.length;
   return count <= HEADER_COUNT_MAX && bytes <= HEADER_BYTES_MAX;

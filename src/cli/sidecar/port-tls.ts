@@ -34,6 +34,12 @@ export interface PortTlsOptions {
   readonly log: Pick<LogLimit, "warn">;
 }
 
+interface SecuredPort {
+  readonly hasProbes: boolean;
+  /** Gets each socket that the parser has been given. */
+  readonly onOpen?: (socket: Socket) => void;
+}
+
 export class PortTls {
   readonly #options: PortTlsOptions;
   readonly #trust: Trust;
@@ -65,7 +71,7 @@ export class PortTls {
   };
 
   /** Makes a new server's parser get each connection only after the handshake and the checks. */
-  secure(server: Server, { hasProbes }: { readonly hasProbes: boolean }): Server {
+  secure(server: Server, { hasProbes, onOpen }: SecuredPort): Server {
     const [parse] = server.listeners("connection") as ((socket: Socket) => void)[];
     const { files, log, mode, revocations } = this.#options;
     const acceptor = new TlsAcceptor(files, "http/1.1", () =>
@@ -84,6 +90,7 @@ export class PortTls {
           this.#denials.set(socket, message);
         }
         defined(parse, "an HTTP server listens for its connections").call(server, socket);
+        onOpen?.(socket);
       };
       if (hasProbes || mode !== "mutual" || revocations.isKnown)
         return acceptor.accept(raw, onReady);

@@ -16,6 +16,8 @@ const PROBE_EVERY_MS = 1_000;
 const PROBE_UNREADY_EVERY_MS = 250;
 /** The least time between two probes, however many requests fail. */
 const PROBE_GAP_MS = 50;
+/** Silence is counted in waits of this length, so a pause of this process does not pass for it. */
+const LOOK_MS = 100;
 const PORT_PATIENCE_MS = 5_000;
 const ABSENT: readonly unknown[] = ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND"];
 
@@ -171,14 +173,15 @@ export class ServiceHealth extends EventEmitter<HealthEvents> {
     const probe = linkAborts(signal);
     try {
       const answer = callService(upstream, { path, signal: probe.signal });
-      for (let restMs = healthTimeoutMs; restMs > 0;) {
-        const ended = await limited(answer, systemTimers, restMs);
+      const timeoutMs = (): number => Math.max(healthTimeoutMs, this.#options.patienceMs?.() ?? 0);
+      for (let silentMs = 0; silentMs < timeoutMs();) {
+        const answeredAtMs = this.#answeredAtMs;
+        const ended = await limited(answer, systemTimers, LOOK_MS);
         if (ended.kind === "answered") {
           const { headers, statusCode = 0 } = ended.value;
           return this.#judge(statusCode, headers["cadastre-instance"]?.toString());
         }
-        const timeoutMs = Math.max(healthTimeoutMs, this.#options.patienceMs?.() ?? 0);
-        restMs = this.#answeredAtMs + timeoutMs - performance.now();
+        silentMs = answeredAtMs === this.#answeredAtMs ? silentMs + LOOK_MS : 0;
       }
       this.#become("silent", `the service has answered nothing for ${healthTimeoutMs} ms`);
     } catch (error) {

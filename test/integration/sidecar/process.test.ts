@@ -238,6 +238,17 @@ test.each([
   expect(await status(dial(http, { ca: pki.ca }), "/livez")).toBe(200);
 });
 
+test("with TLS too, a stop tells an unused connection that no request was read", async () => {
+  const pki = await createPki();
+  const files = new TlsFiles(await pki.issue("node/a"));
+  const tls = { mode: "required", files, revocations: new Publisher().feed } as const;
+  const { listen, stop } = await setUp({ tls });
+  const socket = dial(listen, { ca: pki.ca });
+  await once(socket, "secureConnect");
+  stop.abort();
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 408 .*not-applied.*}$/s);
+});
+
 test("a mutual port serves only probes until it has the revocation list", async () => {
   const [pki, servers] = [await createPki(), new Publisher()];
   servers.trouble = "unavailable";

@@ -10,7 +10,7 @@ import {
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
-import { quietWindow } from "../../kit/processes/waiting.ts";
+import { quietWindow, stallFor } from "../../kit/processes/waiting.ts";
 
 function watch(upstream: { address: string }, options: Partial<ServiceHealthOptions> = {}) {
   const stop = new AbortController();
@@ -64,6 +64,12 @@ test("a health check may wait for as long as the service answers other requests"
   clearInterval(answers);
   expect(states).toEqual([]);
   expect(await once(health, "change")).toEqual(["silent"]);
+});
+
+test("the sidecar's own pause does not pass for the service's silence", async () => {
+  const { health } = watch(await Service.start(), { healthPath: "/healthz", healthTimeoutMs: 800 });
+  stallFor(900);
+  expect(await once(health, "change")).toEqual(["ready"]);
 });
 
 test.each([

@@ -23,6 +23,11 @@ export const pace: typeof delay = delay;
 /** A time in which something must not happen. A slow machine can hide a bug, but not fake one. */
 export const quietWindow: typeof delay = delay;
 
+/** Blocks this process, as a busy machine does, without using the processor. */
+export function stallFor(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
 /** Waits for a condition that may well not come true. */
 export async function comesTrue(condition: Condition, timeoutMs: number): Promise<boolean> {
   const deadlineMs = performance.now() + timeoutMs;
