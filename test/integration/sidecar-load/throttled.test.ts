@@ -1,6 +1,5 @@
 // Planned changes fail no POST at a gateway, and run none twice, while every process keeps pausing.
 import { readFileSync } from "node:fs";
-import { Agent } from "node:http";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type * as library from "../../../src/index.ts";
@@ -68,14 +67,14 @@ test(
     const [a, gateway] = [await run(["sidecar", "a"]), await run(["gateway"], [])];
     const routes = await cadastre.routes("t");
 
-    const [agent, failures] = [new Agent({ keepAlive: true }), [] as string[]];
+    const failures: string[] = [];
     const load = { count: 0, isOver: false };
     onTestFinished(() => void (load.isOver = true));
     const writers = TENANTS.map(async (tenant) => {
       const entries: number[] = [];
       while (!load.isOver) {
         const [entry, headers] = [load.count++, { "content-type": "application/json" }];
-        const options = { agent, headers, method: "POST", body: String(entry) };
+        const options = { headers, method: "POST", body: String(entry) };
         await send(gateway, `/tenants/${tenant}/entries`, options).then(
           ({ body, status = 0 }) => (status < 300 ? entries.push(entry) : failures.push(body)),
           (error: unknown) => failures.push(String(error)),
@@ -85,9 +84,12 @@ test(
       return entries;
     });
     const untilServedBy = async (ids: string): Promise<void> => {
-      const owners = () =>
-        new Set<string>(TENANTS.map((tenant) => routes.peek(tenant)?.nodeId ?? "?"));
-      await until(() => [...owners()].toSorted().join("") === ids, `owners ${ids}`, 2 * WAIT_MS);
+      const owners = () => new Set(TENANTS.map((tenant) => routes.peek(tenant)?.nodeId ?? "?"));
+      await until(
+        () => [...owners()].toSorted((x, y) => x.localeCompare(y)).join("") === ids,
+        `owners ${ids}`,
+        2 * WAIT_MS,
+      );
       await untilMore(2 * TENANTS.length, "writes", () => load.count);
       expect(failures).toEqual([]);
     };

@@ -30,7 +30,8 @@ async function connection(keepAliveMs = 60_000) {
   const socket = connect(splitAddress(address));
   await until(() => listener.connectionCount === 1);
   const post = (key: string, isRouted = false): void => {
-    const claim = `${ROUTED}cadastre-key: ${key}\r\ncadastre-epoch: ${a.node.ranges()[0]?.epoch}\r\n`;
+    const epoch = a.node.ranges()[0]?.epoch;
+    const claim = `${ROUTED}cadastre-key: ${key}\r\ncadastre-epoch: ${epoch}\r\n`;
     socket.write(`POST /t/${key} HTTP/1.1\r\nhost: a\r\n${isRouted ? claim : ""}\r\n`);
   };
   return { address, listener, post, seen, socket };
