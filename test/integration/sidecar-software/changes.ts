@@ -15,15 +15,20 @@ const RESUME_MS = PROMPT_MS + 10_000;
 export type Use = (key: string) => Promise<void>;
 
 /** Uses every key again and again. */
-class Users {
+export class Users {
   readonly failures: string[] = [];
   /** When the latest successful use of each key began. */
   readonly #servedAtMs = new Map<string, number>();
+  readonly #keys: readonly string[];
   #loops: Promise<void>[] = [];
   #isStopped = false;
 
+  constructor(keys: readonly string[]) {
+    this.#keys = keys;
+  }
+
   start(use: Use, pauseMs: number): void {
-    this.#loops = KEYS.map(async (key) => {
+    this.#loops = this.#keys.map(async (key) => {
       while (!this.#isStopped) {
         const startMs = performance.now();
         await use(key).then(
@@ -39,7 +44,7 @@ class Users {
   async untilServed(): Promise<void> {
     const nowMs = performance.now();
     const isServed = (key: string): boolean => (this.#servedAtMs.get(key) ?? 0) > nowMs;
-    await until(() => KEYS.every(isServed), "every key is served", RESUME_MS);
+    await until(() => this.#keys.every(isServed), "every key is served", RESUME_MS);
   }
 
   async stop(): Promise<void> {
@@ -58,7 +63,7 @@ export interface Scenario {
 
 /** Declares the tests. Each begins with the instances that the one before has left. */
 export function testChanges(deployment: Deployment, { check, pauseMs, use }: Scenario): void {
-  const users = new Users();
+  const users = new Users(KEYS);
   const takeFailures = (): string[] => [
     ...users.failures.splice(0),
     ...deployment.nginx.takeErrors(),

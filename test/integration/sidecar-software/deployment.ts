@@ -1,24 +1,25 @@
 // A service as the manual deploys it: one command for each instance, and nginx in front.
 import { readdirSync, readFileSync } from "node:fs";
-import { afterAll, expect } from "vitest";
+import { expect } from "vitest";
 import type * as library from "../../../src/index.ts";
 import { BINARY, moduleOf, TODAY } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
-import { freshFolder } from "../../kit/processes/cleanups.ts";
+import { freshFolder, TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddresses } from "../../kit/processes/ports.ts";
 import { delay, until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { eventsOf, type LogEvent } from "./log-events.ts";
 import { type Nginx, startNginx } from "./nginx.ts";
 
 const INSTANCES = ["a", "b", "c"] as const;
-type Instance = (typeof INSTANCES)[number];
+export type Instance = (typeof INSTANCES)[number];
 /** The tenants, rooms or documents that are in use. */
 export const KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `key-${at}`);
 const KEYSPACE = "tenants";
 
 export interface Software {
-  /** The one flag that says where the key is. All others keep their defaults. */
-  readonly keyFlag: readonly [string, string];
+  /** They say where the key is and what the service remembers. All others keep their defaults. */
+  readonly flags: readonly string[];
   readonly command: readonly string[];
   /** What nginx needs beside `proxy_pass`. */
   readonly nginxSettings?: string;
@@ -43,7 +44,7 @@ export class Deployment {
     this.#addresses = addresses;
     this.nginx = nginx;
     this.#cadastre = moduleOf<typeof library>(TODAY, "index.js").connect(endpoints);
-    afterAll(() => this.#cadastre.close());
+    TEST_PROCESSES.add(() => this.#cadastre.close());
   }
 
   /** Starts a cluster without keyspaces, and the instance a. */
@@ -59,21 +60,21 @@ export class Deployment {
 
   /** Resolves when the instance takes requests, which is when an orchestrator would go on. */
   async run(id: Instance): Promise<void> {
-    const { command, keyFlag } = this.#software;
+    const { command, flags: own } = this.#software;
     const listen = this.#addresses[INSTANCES.indexOf(id)] ?? "";
-    const flags = ["--keyspace", KEYSPACE, ...keyFlag, "--listen", listen];
+    const flags = ["--keyspace", KEYSPACE, ...own, "--listen", listen, "-o", "json"];
     const sidecar = start(BINARY, ["sidecar", id, ...flags, "--", ...command], {
       cwd: this.folder,
       env: { CADASTRE_ENDPOINTS: this.#endpoints.join() },
       onOutput: (text) => (this.log += text),
     });
     this.#sidecars.set(id, sidecar);
-    await sidecar.says(`address=${listen}`);
+    await sidecar.says('"event":"listening"');
   }
 
   /** Signals the sidecar alone. Its service must end with it. */
   async stop(id: Instance, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    const service = this.#serviceOf(id);
+    const service = this.serviceOf(id);
     const ended = await this.#sidecars.get(id)?.stop(signal);
     if (signal === "SIGTERM") expect([ended?.code, membersOf(service)]).toEqual([0, []]);
     await until(() => membersOf(service).length === 0, `the service of ${id} ends`);
@@ -81,10 +82,10 @@ export class Deployment {
 
   /** Kills the command's own process. What it has forked must end too, and another must start. */
   async killService(id: Instance): Promise<void> {
-    const service = this.#serviceOf(id);
+    const service = this.serviceOf(id);
     process.kill(service, "SIGKILL");
     await until(() => membersOf(service).length === 0, `the workers of ${id} end`);
-    await until(() => this.#servicesOf(id).at(-1) !== service, `the service of ${id} restarts`);
+    await until(() => this.serviceOf(id) !== service, `the service of ${id} restarts`);
   }
 
   /** The instance that owns the most of the keys in use. */
@@ -92,16 +93,17 @@ export class Deployment {
     return INSTANCES.reduce((one, other) => (this.#load(other) > this.#load(one) ? other : one));
   }
 
-  /** Waits until each instance has its third of the ranges, and none is on its way. */
+  /** Waits until each running instance has its share of the ranges, and none is on its way. */
   async untilBalanced(): Promise<void> {
     const isBalanced = async (): Promise<boolean> => {
       const owners: (string | undefined)[] = [];
       for await (const range of this.#cadastre.client.scan({ keyspace: KEYSPACE })) {
         owners.push(range.successor === undefined ? range.descriptor.owner?.nodeId : undefined);
       }
-      const share = Math.floor(owners.length / INSTANCES.length);
+      const ids = this.running();
+      const share = Math.floor(owners.length / ids.length);
       const hasShare = (id: Instance): boolean => owners.filter((it) => it === id).length >= share;
-      return owners.every(Boolean) && INSTANCES.every(hasShare);
+      return owners.every(Boolean) && ids.every(hasShare);
     };
     // Each look is a scan of the keyspace.
     await until(() => delay(200).then(isBalanced), "the ranges are balanced", WAIT_MS);
@@ -111,16 +113,19 @@ export class Deployment {
     return KEYS.filter((key) => this.#routes?.peek(key)?.nodeId === id).length;
   }
 
-  #servicesOf(id: Instance): number[] {
-    const starts = this.#sidecars
-      .get(id)
-      ?.output()
-      .matchAll(/service started.*servicePid=(\d+)/g);
-    return [...(starts ?? [])].map(([, pid]) => Number(pid));
+  /** The instances whose sidecars run. */
+  running(): Instance[] {
+    return INSTANCES.filter((id) => this.#sidecars.get(id)?.isRunning());
   }
 
-  #serviceOf(id: Instance): number {
-    const pid = this.#servicesOf(id).at(-1);
+  /** What the instance's latest sidecar has logged under this name. */
+  events(id: Instance, name: string): LogEvent[] {
+    return eventsOf(this.#sidecars.get(id)?.stdout() ?? "", name);
+  }
+
+  /** The process id of the instance's latest service. */
+  serviceOf(id: Instance): number {
+    const pid = this.events(id, "serviceStarted").at(-1)?.servicePid;
     if (pid === undefined) throw new Error(`${id} has not logged the process id of its service`);
     return pid;
   }

@@ -7,6 +7,7 @@ import { scriptPath } from "../../kit/processes/builds.ts";
 import { versionLine } from "../../kit/processes/child.ts";
 import { testChanges } from "./changes.ts";
 import { Deployment, KEYS } from "./deployment.ts";
+import { flagsFor } from "./guide.ts";
 
 const APPS = scriptPath("sidecar-software/apps");
 /** Python would write its compiled files into the checkout. */
@@ -16,7 +17,7 @@ if (versionLine("gunicorn", ["--check-config", "--chdir", APPS, "ledger:app"]) =
 }
 
 const deployment = await Deployment.start({
-  keyFlag: ["--key-path", "/tenants/:key"],
+  flags: flagsFor("Flask under gunicorn"),
   // By itself gunicorn reads PORT but not HOST, and listens on every interface.
   command: ["sh", "-c", 'exec gunicorn --bind "$HOST:$PORT" --pythonpath "$0" ledger:app', APPS],
 });

@@ -8,9 +8,10 @@ import { expect } from "vitest";
 import { scriptPath } from "../../kit/processes/builds.ts";
 import { testChanges } from "./changes.ts";
 import { Deployment } from "./deployment.ts";
+import { flagsFor } from "./guide.ts";
 
 const deployment = await Deployment.start({
-  keyFlag: ["--key-path", "/tenants/:key"],
+  flags: flagsFor("An MCP server"),
   command: [process.execPath, scriptPath("sidecar-software/apps/reports.mjs")],
   nginxSettings: "proxy_http_version 1.1; proxy_buffering off;",
 });

@@ -6,10 +6,11 @@ import { scriptPath } from "../../kit/processes/builds.ts";
 import { comesTrue, until } from "../../kit/processes/waiting.ts";
 import { PROMPT_MS, testChanges } from "./changes.ts";
 import { Deployment, KEYS } from "./deployment.ts";
+import { flagsFor } from "./guide.ts";
 import { WEBSOCKET_SETTINGS } from "./nginx.ts";
 
 const deployment = await Deployment.start({
-  keyFlag: ["--key-query", "room"],
+  flags: flagsFor("Socket.IO"),
   command: [process.execPath, scriptPath("sidecar-software/apps/chat.mjs")],
   nginxSettings: WEBSOCKET_SETTINGS,
 });

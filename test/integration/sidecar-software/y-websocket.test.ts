@@ -9,10 +9,11 @@ import { ROOT } from "../../kit/processes/builds.ts";
 import { until } from "../../kit/processes/waiting.ts";
 import { PROMPT_MS, testChanges } from "./changes.ts";
 import { Deployment, KEYS } from "./deployment.ts";
+import { flagsFor } from "./guide.ts";
 import { WEBSOCKET_SETTINGS } from "./nginx.ts";
 
 const deployment = await Deployment.start({
-  keyFlag: ["--key-path", "/:key"],
+  flags: flagsFor("y-websocket"),
   command: [path.join(ROOT, "node_modules/.bin/y-websocket-server")],
   nginxSettings: WEBSOCKET_SETTINGS,
 });
