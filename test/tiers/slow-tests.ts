@@ -124,6 +124,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "cli/bootstrap",
   },
   { sources: "test/bench", tests: "integration/bench" },
+  {
+    sources: `src/library/proxy src/library/node src/cli/sidecar src/cli/verbs/sidecar
+      src/directory/balancer docs/build/http-services.md test/integration/sidecar-software`,
+    tests: "integration/sidecar-memory/rows",
+  },
 ];
 
 export function namesIn(list: string): string[] {

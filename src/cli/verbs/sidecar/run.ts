@@ -18,7 +18,7 @@ import { checkServable } from "./checks.ts";
 import type { FrontFlags, SidecarFlags } from "./flags.ts";
 import { joinSidecar } from "./join.ts";
 import { keySourceOf } from "./key-source.ts";
-import { readKeyspace } from "./keyspace.ts";
+import { readKeyspace, unownedRanges } from "./keyspace.ts";
 import type { Parts } from "./parts.ts";
 import { advertisedAddress, portTlsOf, tlsModeOf } from "./port-security.ts";
 
@@ -73,6 +73,7 @@ export function runSidecar(
         if (found !== undefined) checkServable(found.record);
         return found?.isCreated === true;
       },
+      unowned: () => unownedRanges(parts),
       join: (own) => joinSidecar(parts, { ...node, ...own }),
     });
   });
