@@ -57,8 +57,8 @@ export class RestartingFleet extends VirtualNodes {
         clock.after(this.startMs, () => this.restarting.delete(id) && guard.onReady());
       },
     });
-    const unowned = (await this.ranges()).filter(({ descriptor }) => !descriptor.owner);
-    if (this.mode === "preloaded") guard.noteUnowned(unowned);
+    const records = await this.ranges();
+    if (this.mode === "preloaded") guard.noteUnowned(records);
     let cache = load();
     const node = await this.join(id, { keyspaces: ["kv"], leaveTimeoutMs: 20_000 });
     StorageNode.add(node, guard.attach);

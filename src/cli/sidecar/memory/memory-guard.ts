@@ -89,10 +89,11 @@ export class MemoryGuard implements RangeParticipant {
     this.#enter("down");
   }
 
-  /** These ranges had no owner before the first process started. */
+  /** The records are from before the first process. Those with an owner are ignored. */
   noteUnowned(records: readonly RangeRecord[]): void {
+    const unowned = records.filter(({ descriptor }) => descriptor.owner === undefined);
     this.#served?.noteStart(
-      records.map((one) => ({ ...one.descriptor, epoch: lastServedEpoch(one) })),
+      unowned.map((one) => ({ ...one.descriptor, epoch: lastServedEpoch(one) })),
     );
   }
 

@@ -8,7 +8,7 @@ import { untilAvailable } from "../../../library/client/until-available.ts";
 import { missingKeyspace } from "./checks.ts";
 import type { Parts } from "./parts.ts";
 
-const UNOWNED_MAX = 10_000;
+const UNOWNED_MAX = 1_000;
 const UNOWNED_MS = 2_000;
 
 export interface FoundKeyspace {
@@ -40,14 +40,16 @@ export function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeys
 }
 
 /** The ranges without an owner. A list that is cut short costs only a restart of the service. */
-export async function unownedRanges({ cadastre, routing, signal }: Parts): Promise<RangeRecord[]> {
-  const records: RangeRecord[] = [];
-  const request = { keyspace: routing.keyspace, unownedOnly: true };
+export async function unownedRanges(parts: Parts): Promise<readonly RangeRecord[]> {
+  const { cadastre, routing, signal } = parts;
   try {
-    for await (const record of cadastre.client.scan(request, { deadlineMs: UNOWNED_MS, signal }))
-      if (records.push(record) === UNOWNED_MAX) break;
+    const { ranges } = await cadastre.client.directory.listRanges(
+      { keyspace: routing.keyspace, unownedOnly: true, pageSize: UNOWNED_MAX },
+      { deadlineMs: UNOWNED_MS, signal },
+    );
+    return ranges;
   } catch (error) {
     asCoordinationError(error);
+    return [];
   }
-  return records;
 }
