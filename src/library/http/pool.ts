@@ -33,10 +33,6 @@ const DOUBT_MS = 600;
 const FRESH_MS = 400;
 /** For a server that states no keep-alive timeout. Gunicorn's is the shortest common default. */
 const ASSUMED_TIMEOUT_MS = 2_000;
-/** A sweep that is so late shows a busy machine, on which the server may be pausing too. */
-const STALL_MS = 500;
-/** For so long after a stall or a broken connection, we do not rely on the assumed timeout. */
-const CAUTION_MS = 60_000;
 
 export interface PoolRequestArgs extends ClientRequestArgs {
   /** The request fails for good if it meets the server's closing of an idle connection. */
@@ -74,8 +70,6 @@ export class Pool extends Agent {
   /** Those that were taken from the idle ones, oldest first, until they bring a response. */
   readonly #reused = new Set<Connection>();
   #sweeper: NodeJS.Timeout | undefined;
-  #sweptAtMs = 0;
-  #cautiousUntilMs = 0;
 
   constructor({ keepAlive = false, timeout = Infinity }: PoolOptions = {}) {
     super({ keepAlive });
@@ -116,13 +110,18 @@ export class Pool extends Agent {
     this.#sweep();
   }
 
+  /** Whether the next write gets a new connection, because its server has stated no timeout. */
+  protected affordsNewConnection(_nowMs: number): boolean {
+    return false;
+  }
+
   /**
    * A server that wakes from a pause may run its idle timer before it reads our request, so most of
    * its timeout must be left. After a pause of our own, we have read the last response late, and
    * only the time of its request is a safe bound (decision 0102).
    */
   #isFarFromClosing({ sinceMs, takenAtMs, timeoutMs }: Connection, nowMs: number): boolean {
-    if (timeoutMs === undefined && nowMs < this.#cautiousUntilMs) return false;
+    if (timeoutMs === undefined && this.affordsNewConnection(nowMs)) return false;
     const limitMs = timeoutMs ?? ASSUMED_TIMEOUT_MS;
     return nowMs - sinceMs < limitMs / 8 && nowMs - takenAtMs < limitMs / 2;
   }
@@ -162,12 +161,6 @@ export class Pool extends Agent {
     };
     this.#all.add(socket);
     socket.on("data", closeIfIdle).on("error", closeIfIdle).on("close", forget);
-    const noteBreak = (): void => {
-      const { request, timeoutMs } = connection;
-      if (timeoutMs === undefined && request?.reusedSocket === true && !request.res)
-        this.#cautiousUntilMs = performance.now() + CAUTION_MS;
-    };
-    socket.on("end", noteBreak).on("error", noteBreak);
     // Node emits these two when a response has ended, and when an upgrade takes the socket away.
     socket.on("free", () => this.#release(connection)).on("agentRemove", forget);
   }
@@ -185,15 +178,11 @@ export class Pool extends Agent {
     // Node leaves this to the agent. The finished request would stay in memory with its body.
     (socket.unref() as { _httpMessage?: unknown })._httpMessage = null;
     if (idle.push(connection) === 1) this.#idle.set(name, idle);
-    if (this.#sweeper !== undefined) return;
-    this.#sweptAtMs = connection.sinceMs;
-    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
 
   #sweep(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#sweptAtMs >= SWEEP_MS + STALL_MS) this.#cautiousUntilMs = nowMs + CAUTION_MS;
-    this.#sweptAtMs = nowMs;
     this.#closeDoubtful(nowMs);
     for (const [name, idle] of this.#idle) {
       const usable = idle.filter((connection) => keepIfUsable(connection, nowMs));

@@ -5,16 +5,17 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Pool, type PoolRequestArgs } from "../../../src/library/http/pool.ts";
+import { ServicePool } from "../../../src/library/proxy/service/service-pool.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */
-async function setUp(header = "x: y") {
+async function setUp(header = "x: y", Kind = Pool) {
   vi.useFakeTimers({ toFake: ["performance", "setInterval", "clearInterval"] });
-  const agent = new Pool({ keepAlive: true, timeout: 4_000 });
+  const agent = new Kind({ keepAlive: true, timeout: 4_000 });
   const accepted: Socket[] = [];
   const server = createServer((socket) => {
-    const head = `HTTP/1.1 200 OK\r\n${header}\r\ncontent-length: 1\r\n\r\n`;
-    const number = accepted.push(socket);
+    const number = String(accepted.push(socket));
+    const head = `HTTP/1.1 200 OK\r\n${header}\r\ncontent-length: ${number.length}\r\n\r\n`;
     socket.on("error", () => {});
     socket.on("data", (sent) => sent.includes("/hang") || socket.write(`${head}${number}`));
   });
@@ -138,32 +139,21 @@ test.each(TIMEOUTS)(
   },
 );
 
-test.each([
-  [499, "x: y", true],
-  [500, "x: y", false],
-  [500, "keep-alive: timeout=5", true],
-])("after a stall of %i ms and %s, writes share a connection: %s", async (ms, line, shares) => {
-  const { ask, write } = await setUp(line);
+test("a service that states no timeout gets new connections for writes, within a rate", async () => {
+  const { ask, used, write } = await setUp("x: y", ServicePool);
   await ask();
-  const now = performance.now.bind(performance);
-  const stalled = vi.spyOn(performance, "now").mockImplementation(() => now() + ms);
-  onTestFinished(() => stalled.mockRestore());
-  vi.advanceTimersByTime(100);
-  expect((await write()) === (await write())).toBe(shares);
+  const connectionsFor = async (writeCount: number): Promise<number> => {
+    const { size } = new Set(used);
+    for (let at = 0; at < writeCount; at++) await write();
+    return new Set(used).size - size;
+  };
   expect(await ask()).toBe(await ask());
-});
+  expect(await connectionsFor(2_001)).toBe(2_000);
+  vi.advanceTimersByTime(100);
+  expect(await connectionsFor(21)).toBe(20);
+}, 60_000);
 
-test.each(["end", "resetAndDestroy"] as const)(
-  "after a request has met the server's %s, writes share no connection for a minute",
-  async (close) => {
-    const { accepted, ask, write } = await setUp();
-    await ask();
-    const crossing = ask("/hang");
-    accepted[0]?.[close]();
-    await expect(crossing).rejects.toThrow(/hang up|ECONNRESET/);
-    vi.advanceTimersByTime(59_999);
-    expect([await write(), await write()]).toEqual(["2", "3"]);
-    vi.advanceTimersByTime(1);
-    expect(await write()).toBe("3");
-  },
-);
+test("a service that states its timeout gets writes on one connection", async () => {
+  const { write } = await setUp("keep-alive: timeout=5", ServicePool);
+  expect(await write()).toBe(await write());
+});

@@ -8,11 +8,15 @@
 
 import { createConnection, type NetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
+import type { MonotonicMs } from "../../../common/base/brands.ts";
+import { TokenBucket } from "../../../common/base/time/token-bucket.ts";
 import { Pool, type PoolRequestArgs } from "../../http/pool.ts";
 
 const IGNORED_MS = 20;
 /** A host name does not count, because resolving it and trying its addresses may take any time. */
 const LOOPBACK = /^(127(\.\d+){3}|::1)$/;
+/** A closed connection holds its port for a minute, so these take at most half of Linux's ports. */
+const NEW_CONNECTIONS = { perSecond: 200, burst: 2_000, nowMs: 0 as MonotonicMs };
 
 export interface ServiceRequestArgs extends PoolRequestArgs {
   /** Whether the request has ended while it waited for a connection. */
@@ -27,12 +31,18 @@ interface Dial {
 export class ServicePool extends Pool {
   /** The dials that wait for room in the backlog, oldest first. The first one is being tried. */
   readonly #waiting = new Set<Dial>();
+  readonly #allowance = new TokenBucket(NEW_CONNECTIONS);
 
   override createConnection(options: ServiceRequestArgs, done?: Dial["done"]): Duplex | undefined {
     if (done === undefined || process.platform !== "linux" || !LOOPBACK.test(options.host ?? ""))
       return createConnection(options as NetConnectOpts);
     void this.#dial({ options, done });
     return undefined;
+  }
+
+  /** A service is near and speaks no TLS, so a connection costs little (decision 0102). */
+  protected override affordsNewConnection(nowMs: number): boolean {
+    return this.#allowance.tryTake(nowMs as MonotonicMs);
   }
 
   async #dial(dial: Dial): Promise<void> {
