@@ -1,6 +1,7 @@
 // Planned restarts take turns, and a preloaded service gathers its ranges (decision 0103).
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Turns } from "../../src/directory/balancer/readiness/turns.ts";
+import { RootContact } from "../../src/directory/server/features/placement/root-contact.ts";
 import { StorageNode } from "../../src/library/node/storage-node.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { byCode } from "../kit/virtual/nodes.ts";
@@ -109,6 +110,26 @@ describe.each(["restart", "preloaded"] as const)("in the mode %s", LONG, (mode) 
     expect(fleet.mostAtOnce).toBe(1);
     expect(fleet.restarts).toEqual([...new Set(fleet.restarts)]);
   });
+});
+
+test("a leader that cannot plan holds no place in the queue", LONG, async () => {
+  const fleet = await RestartingFleet.of("preloaded", "abcz", 128, "@");
+  fleet.startMs = 8_000;
+  await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));
+  await fleet.cluster.until(() => fleet.restarts.length > 0);
+  const { check } = RootContact.prototype;
+  let lost: RootContact | undefined;
+  const spy = vi.spyOn(RootContact.prototype, "check");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: RootContact, nowMs) {
+    return check.call(this, nowMs) && (lost ??= this) !== this;
+  });
+  await fleet.settle();
+  expect([sorted(fleet.restarts), fleet.mostAtOnce]).toEqual(["abc", 1]);
+  // A later change finds the queue empty.
+  await fleet.run(fleet.client.ownership.drainNode({ nodeId: "c" }));
+  await fleet.settle();
+  expect(sorted(fleet.restarts)).toBe("aabbc");
 });
 
 describe("a scale-out", LONG, () => {

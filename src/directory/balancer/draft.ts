@@ -71,8 +71,8 @@ export class Draft {
   readonly delayed: Set<CopiedKeyspace> = new Set();
   /** Whether the steps so far concern keyspaces with local data, the others, or both. */
   readonly busy: Set<Data> = new Set();
-  /** Some steps were left out, because their nodes have yet to see many earlier grants. */
-  isPaced = false;
+  /** The keyspaces with steps left out, because their nodes have yet to see many earlier grants. */
+  readonly paced: Set<KeyspaceView> = new Set();
   /** The keyspaces whose unowned ranges were read, and wait until more nodes can take them. */
   readonly waiting: Set<string> = new Set();
   /** By node id: the hand-overs that wait for its turn to restart. `owners` counts them as made. */
@@ -101,7 +101,7 @@ export class Draft {
     }
     const verdict = this.budget.take(keyspace, step);
     if (verdict === "refused") return false;
-    if (verdict === "paced") this.isPaced = true;
+    if (verdict === "paced") this.paced.add(keyspace);
     else this.steps.push(step);
     if (step.kind === "split" || step.kind === "merge") return true;
     const data = keyspace.hasLocalData ? "local" : "other";
@@ -111,6 +111,10 @@ export class Draft {
     const shares = step.kind === "move" ? this.copyShares : this.owners;
     shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
     return true;
+  }
+
+  get isPaced(): boolean {
+    return this.paced.size > 0;
   }
 
   /** The plan has counted as many hand-overs that must wait as it has time for. */

@@ -3,6 +3,7 @@
  */
 
 import type { Draft } from "../draft.ts";
+import { serves } from "../rules.ts";
 import type { ViewSource } from "../view.ts";
 import { gathers } from "./turn-rules.ts";
 import type { Demand } from "./turns.ts";
@@ -18,8 +19,12 @@ export function queueForTurns({ nowMs, readiness, shard }: ViewSource, draft: Dr
     if (step.kind === "handOver" && gathers(readiness, step.toNodeId))
       demands.set(step.toNodeId, { isWaiting: false, isPartial: false });
   }
+  const isPaced = (nodeId: string): boolean => {
+    const node = draft.cluster.nodes.get(nodeId);
+    return node !== undefined && [...draft.paced].some((keyspace) => serves(node, keyspace));
+  };
   const isReceiving = (nodeId: string): boolean =>
-    draft.isPaced ||
+    isPaced(nodeId) ||
     shard.succeeding.has(nodeId) ||
     [...readiness.asks.standing.values()].some(({ to }) => to?.nodeId === nodeId) ||
     [...(readiness.processes.get(nodeId)?.conditions.values() ?? [])].some((it) => it.isPreparing);

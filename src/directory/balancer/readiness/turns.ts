@@ -58,6 +58,11 @@ export class Turns {
     this.#offers.delete(nodeId);
   }
 
+  /** A leader that cannot plan must not keep the nodes in the other shards' queues. */
+  withdrawOffers(): void {
+    this.#offers.clear();
+  }
+
   stateOf(nodeId: string): RestartState | undefined {
     return this.#states.get(nodeId);
   }

@@ -103,7 +103,10 @@ export class PlacementController {
     this.#schedule = schedule;
     this.noteRevision();
     this.#observe(this.source());
-    if (!this.#contact.check(this.#groups.clock.nowMs())) return this.#agenda.forget();
+    if (!this.#contact.check(this.#groups.clock.nowMs())) {
+      this.#readiness.turns.withdrawOffers();
+      return this.#agenda.forget();
+    }
     const steps = this.#nextSteps();
     if (steps.length === 0) return this.#awaitSlots();
     const { revision } = state;
