@@ -62,7 +62,8 @@ spec:
     spec:
       serviceAccountName: tenants
       # The ranges leave first, then the port drains, and then the service stops.
-      terminationGracePeriodSeconds: 90
+      # That usually takes seconds. This covers turns and requests that hang, with default flags.
+      terminationGracePeriodSeconds: 180
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
       # This makes the pod's pause process PID 1, which reaps the workers of a crashed service.

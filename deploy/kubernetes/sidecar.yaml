@@ -40,8 +40,8 @@ spec:
     metadata:
       labels: { app: tenants }
     spec:
-      # With the default --drain, a stop takes at most about 40 s, plus the queue of releasing hooks.
-      terminationGracePeriodSeconds: 60
+      # A stop usually takes seconds. This covers hooks and requests that hang, with default flags.
+      terminationGracePeriodSeconds: 180
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
       automountServiceAccountToken: false
