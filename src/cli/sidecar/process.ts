@@ -39,7 +39,7 @@ export interface Backend {
   /** Resolves if the cluster stops the node, or has been replaced. */
   readonly failed?: Promise<Error | undefined>;
   leave?(): Promise<void>;
-  /** After `leave`: logs what the stop has lost, and returns the error with which to exit. */
+  /** Logs what the stop has lost if it ends now, and returns the error with which to exit. */
   reportLosses?(): Error | undefined;
 }
 
@@ -73,8 +73,7 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });
     failure = await untilStop(signal, backend);
     logger.info("stopping");
-    await backend.leave?.();
-    const loss = backend.reportLosses?.();
+    const loss = await leave(backend);
     failure ??= loss;
     const count = await listener.drain();
     if (count > 0) logger.warn("requestsCutOff", { count, remedy: "raise --drain" });
@@ -85,6 +84,18 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     tls?.close();
     await admin?.close();
   }
+}
+
+/** A second signal exits at once, and the log is written out by a later listener. */
+async function leave(backend: Backend): Promise<Error | undefined> {
+  const report = (): Error | undefined => backend.reportLosses?.();
+  process.prependListener("exit", report);
+  try {
+    await backend.leave?.();
+  } finally {
+    process.off("exit", report);
+  }
+  return report();
 }
 
 async function openAdmin(

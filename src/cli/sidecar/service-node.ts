@@ -167,6 +167,7 @@ export class ServiceNode implements Backend {
   }
 
   reportLosses(): Error | undefined {
+    this.#hooks?.unflushed.onProcessGone();
     return reportLostFlushes(this.#options.logger, this.#hooks?.unflushed.lost ?? []);
   }
 

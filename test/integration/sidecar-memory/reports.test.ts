@@ -8,7 +8,7 @@ import { type Running, start } from "../../kit/processes/child.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
-import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { holdFor, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import { eventsOf } from "../sidecar-software/log-events.ts";
 
@@ -79,6 +79,36 @@ for (const [name, { flags = "", instanceCount = 1, run, savedCount }] of Object.
     expect(sidecar.output()).toContain("KillMode=mixed");
   });
 }
+
+test.concurrent("a second signal names the ranges that it leaves unsaved", async () => {
+  const sidecar = await startInstances(1, HOOKS);
+  const held = heldBy(sidecar);
+  await fetch(`http://${sidecar.address}/stall`);
+  terminate(sidecar.pid);
+  await until(() => hooksOf(sidecar, "stalled").length === 4, "the flushes stall");
+  // A signal within a second of the first counts as the same one.
+  await holdFor(1_100);
+  expect((await sidecar.stop("SIGTERM")).code).toBe(143);
+  const saved = hooksOf(sidecar, "releasing").map(nameOf);
+  expect(saved).toHaveLength(5);
+  expect(reportedBy(sidecar)).toEqual(held.filter((range) => !saved.includes(range)));
+});
+
+test.concurrent("the first preloaded instance starts once, and the second twice", async () => {
+  const [keyspace, counts] = [`keyspace-${nameCount++}`, [] as number[]];
+  while (counts.length < 2) {
+    const { address, id, says, stdout } = await startSidecar(keyspace, "--memory preloaded");
+    await says('"event":"listening"');
+    let key = 0;
+    await until(async () => {
+      const { headers } = await fetch(`http://${address}/keys/${key++}`, { method: "POST" });
+      return headers.get("cadastre-owner") === id;
+    }, `${id} serves a key`);
+    await until(() => eventsOf(stdout(), "serviceStarted").length > counts.length, "its starts");
+    counts.push(eventsOf(stdout(), "serviceStarted").length);
+  }
+  expect(counts).toEqual([1, 2]);
+});
 
 test.concurrent("after SIGTERM to the sidecar alone, it saves everything and exits 0", async () => {
   const sidecar = await startInstances(2, HOOKS);
