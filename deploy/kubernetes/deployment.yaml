@@ -104,7 +104,7 @@ spec:
             - --endpoints=cadastre.prod.svc.cluster.local:7400
             - --keyspace=tenants
             - --key-path=/tenants/:key
-            # This is safe for any write-through cache. With lazy (it loads a key at the key's first
+            # This suits any write-through cache. With lazy (it loads a key at the key's first
             # request) or keep (it caches nothing), the service is restarted less often.
             - --memory=preloaded
             - --health-path=/healthz

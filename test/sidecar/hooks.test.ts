@@ -38,6 +38,7 @@ async function setUp(hookTimeoutMs = 60_000) {
       hooksPath: "/hooks",
       hookTimeoutMs,
       health: { onAnswer: () => {}, onError: () => {} },
+      isPastFlush: () => false,
       warn: (error) => void warnings.push(String(error)),
     },
     table,

@@ -2,6 +2,7 @@
 // every range gets a write ten times a second.
 import { expect, onTestFinished } from "vitest";
 import { MemoryGuard } from "../../src/cli/sidecar/memory/memory-guard.ts";
+import { Untouched } from "../../src/cli/sidecar/memory/untouched.ts";
 import { StorageNode } from "../../src/library/node/storage-node.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { there } from "../there.ts";
@@ -17,6 +18,7 @@ export class RestartingFleet extends VirtualNodes {
   /** The ids of the restarted services, in order. */
   restarts: string[] = [];
   mostAtOnce = 0;
+  isIdle = false;
   readonly restarting = new Set<string>();
   /** By range id: how many writes it has had. */
   readonly #store = new Map<string, number>();
@@ -39,7 +41,8 @@ export class RestartingFleet extends VirtualNodes {
     return Object.assign(fleet, { restarts: [], mostAtOnce: 0 });
   }
 
-  async add(id: string): Promise<void> {
+  /** `whileStarting` runs after the service has loaded, and before its node joins. */
+  async add(id: string, whileStarting?: () => Promise<unknown>): Promise<void> {
     const { clock } = this.cluster;
     const load = () => new Map(this.mode === "preloaded" ? this.#store : []);
     const guard: MemoryGuard = new MemoryGuard({
@@ -58,14 +61,16 @@ export class RestartingFleet extends VirtualNodes {
       },
     });
     const records = await this.ranges();
-    if (this.mode === "preloaded") guard.noteUnowned(records);
     let cache = load();
+    await whileStarting?.();
+    if (this.mode === "preloaded")
+      guard.untouched = new Untouched(records, await this.ranges(), clock);
     const node = await this.join(id, { keyspaces: ["kv"], leaveTimeoutMs: 20_000 });
     StorageNode.add(node, guard.attach);
     this.#guards.push(guard);
     const write = (): void => {
       if (this.nodes.get(id) !== node) return;
-      for (const { fenceToken, rangeId, signal } of node.ranges()) {
+      for (const { fenceToken, rangeId, signal } of this.isIdle ? [] : node.ranges()) {
         if (signal.aborted || guard.judge(fenceToken) !== "send") continue;
         const stored = this.#store.get(rangeId) ?? 0;
         if ((cache.get(rangeId) ?? stored) !== stored) this.#staleIds.push(`${id} ${rangeId}`);

@@ -192,18 +192,71 @@ describe("a preloaded service", LONG, () => {
     expect([sorted(fleet.restarts), fleet.counts()]).toEqual(["aay", { a: 72 }]);
   });
 
-  test.each([
-    [8_000, "a"],
-    [14_000, "aa"],
-  ])("whose last range is held up for %i ms has the restarts %s", async (holdMs, restarts) => {
-    const fleet = await RestartingFleet.of("preloaded", "az");
+  test.each(["while it starts", "after its join"])(
+    "is restarted for a range that was served %s, and then re-onboarded",
+    async (when) => {
+      const fleet = await RestartingFleet.of("preloaded", "", 1);
+      const { rangeId } = there((await fleet.ranges())[0]).descriptor;
+      const serveElsewhere = async () => {
+        await fleet.add("z");
+        await fleet.cli(`grant --range ${rangeId} --to z`);
+        await fleet.pass(1_000);
+        await fleet.kill("z");
+        await fleet.pass(11_000);
+      };
+      await fleet.cli("keyspace update kv --placement manual");
+      if (when === "while it starts") await fleet.add("a", serveElsewhere);
+      else await fleet.add("a").then(serveElsewhere);
+      await fleet.cli(`node re-onboard a --range ${rangeId} --yes`);
+      await fleet.settle();
+      expect([fleet.restarts, fleet.counts()]).toEqual([["a"], { a: 1 }]);
+    },
+  );
+
+  /** Makes z's first ranges slow to leave. */
+  function holdUp(fleet: RestartingFleet, holdMs: number, count = 1): void {
     const slow = new Promise<void>((resolve) => void fleet.cluster.clock.after(holdMs, resolve));
     const z = there(fleet.nodes.get("z"));
-    const slowId = z.ranges()[0]?.rangeId;
-    StorageNode.add(z, () => ({ releasing: ({ rangeId }) => rangeId === slowId && slow }));
+    const ids = z
+      .ranges()
+      .slice(0, count)
+      .map(({ rangeId }) => rangeId);
+    StorageNode.add(z, () => ({ releasing: ({ rangeId }) => ids.includes(rangeId) && slow }));
+  }
+
+  test.each([
+    [800, false, "a"],
+    [2_000, false, "aa"],
+    [8_000, true, "a"],
+    [14_000, true, "aa"],
+  ])(
+    "whose last range is %i ms late (idle: %s) restarts as %s",
+    async (holdMs, isIdle, restarts) => {
+      const fleet = Object.assign(await RestartingFleet.of("preloaded", "az"), { isIdle });
+      holdUp(fleet, holdMs);
+      await fleet.stop("z");
+      await fleet.settle();
+      expect(sorted(fleet.restarts)).toBe(restarts);
+    },
+  );
+
+  test("keeps its turn for a late range", async () => {
+    const fleet = await RestartingFleet.of("preloaded", "abz");
+    holdUp(fleet, 6_000, 4);
     await fleet.stop("z");
     await fleet.settle();
-    expect(sorted(fleet.restarts)).toBe(restarts);
+    expect([fleet.restarts.join(""), fleet.mostAtOnce]).toEqual(["aab", 1]);
+  });
+
+  test("does not let a failover wait for a slow hand-over", async () => {
+    const fleet = await RestartingFleet.of("preloaded", "ayz");
+    holdUp(fleet, 30_000, 24);
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));
+    await fleet.pass(1_500);
+    await fleet.run(there(fleet.nodes.get("y")).seat.close({ release: true }));
+    await fleet.cluster.until(() => there(fleet.counts()["a"]) > 24);
+    await fleet.pass(1_300);
+    expect(fleet.restarts).toEqual(["a"]);
   });
 });
 

@@ -54,6 +54,8 @@ export interface HooksOptions {
   readonly drainMs: number;
   readonly hookConcurrency?: number | undefined;
   readonly health: Pick<ServiceHealth, "onAnswer" | "onError">;
+  /** Whether the node has let go of the range, so that no `releasing` hook is to come. */
+  readonly isPastFlush: (range: OwnedRange) => boolean;
   /** Gets the failures that are not thrown to the node. */
   readonly warn: (error: unknown) => void;
 }
@@ -115,7 +117,7 @@ export class Hooks implements RangeParticipant {
       const process = this.#process.signal;
       await this.#post("acquired", range);
       entry.application = { range, process } satisfies Told;
-      if (!process.aborted) this.unflushed.onLoaded(range);
+      if (!process.aborted) this.unflushed.onLoaded(range, this.#options.isPastFlush(range));
     });
   }
 
@@ -126,6 +128,7 @@ export class Hooks implements RangeParticipant {
       // Once the range is lost, a flush could overwrite the next owner's data.
       const told = toldOf(entry);
       if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
+      this.unflushed.onLoaded(range);
       this.flushCount++;
       await this.#post("releasing", range).finally(() => this.flushCount--);
       this.unflushed.onSettled(range);
@@ -177,7 +180,7 @@ export class Hooks implements RangeParticipant {
       await this.#post("acquired", told.range);
       if (!isDue()) return;
       told.process = signal;
-      this.unflushed.onLoaded(told.range);
+      this.unflushed.onLoaded(told.range, this.#options.isPastFlush(told.range));
     };
     await new Retry(DELAYS.patient, { timers: systemTimers }, signal).until(async () => {
       if (isDue()) await this.#queue.run(told.range.span, attempt).catch(this.#options.warn);

@@ -9,7 +9,7 @@ import { toError } from "../../library/errors.ts";
 import { LEAVE_MS } from "../../library/node/join-options.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../library/proxy/service/upstream.ts";
-import type { JoinOptions, ProxyListener, ShardingOptions } from "../../index.ts";
+import type { JoinOptions, OwnedRange, ProxyListener, ShardingOptions } from "../../index.ts";
 import { LogLimit } from "../../directory/net/log-limit.ts";
 import type { Logger } from "../../directory/replica/ports.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
@@ -25,6 +25,7 @@ import {
   memoryModeOf,
   type MemoryOptions,
 } from "./memory/modes.ts";
+import { Untouched } from "./memory/untouched.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
 import type { ServiceFacts } from "./surface.ts";
@@ -70,6 +71,7 @@ export class ServiceNode implements Backend {
   #node: StorageNode | undefined;
   /** Why the service that this sidecar runs is down, from its crash until it is ready again. */
   #crash: string | undefined;
+  #isCrashEnded = false;
   #firstStartMs = 0;
   #restartTimer: NodeJS.Timeout | undefined;
   #fail: (error: Error) => void = () => {};
@@ -118,7 +120,7 @@ export class ServiceNode implements Backend {
     const { check, hooksPath, id, join, logger, routing, signal, unowned } = this.#options;
     const [health, guard] = [this.#health, this.#guard];
     const isCreated = (await check()) === true;
-    if (this.#mode === "preloaded" && unowned) guard.noteUnowned(await unowned());
+    const before = this.#mode === "preloaded" ? await unowned?.() : undefined;
     if (signal.aborted) return undefined;
     logMemoryRule(logger, this.#options);
     if (isCreated) logger.info("keyspaceCreated", { keyspace: routing.keyspace });
@@ -130,6 +132,8 @@ export class ServiceNode implements Backend {
     }
     if (signal.aborted) return undefined;
     this.#firstStartMs = performance.now() - startMs;
+    if (before?.length && unowned)
+      guard.untouched = new Untouched(before, await unowned(), systemClock);
     const node = await join({
       id,
       keyspaces: [routing.keyspace],
@@ -141,7 +145,7 @@ export class ServiceNode implements Backend {
     if (node === undefined) return undefined;
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
     this.#report();
-    if (this.#crash !== undefined) this.#onCrashEnded();
+    if (this.#crash !== undefined && this.#isCrashEnded) this.#onCrashEnded();
     // Not before the join: a sidecar started twice by mistake must not reset the service.
     if (hooksPath !== undefined) this.#addHooks(node, hooksPath);
     else if (this.#mode !== "keep") StorageNode.add(node, guard.attach);
@@ -190,7 +194,11 @@ export class ServiceNode implements Backend {
       log.warn("hookFailed", "", { problem: toError(error).message });
     const own = { keyspace: routing.keyspace, upstream: this.#upstream, hooksPath, health, warn };
     const options = { ...this.#options, ...own };
-    StorageNode.add(node, (ranges) => (this.#hooks = new Hooks(options, ranges)));
+    StorageNode.add(node, (ranges) => {
+      const isPastFlush = ({ rangeId, signal }: OwnedRange): boolean =>
+        signal.aborted || (ranges.inUse(rangeId)?.state.phase ?? "released") === "released";
+      return (this.#hooks = new Hooks({ ...options, isPastFlush }, ranges));
+    });
     this.#hooks?.onService(health.state ?? "gone");
   }
 
@@ -208,7 +216,7 @@ export class ServiceNode implements Backend {
 
   #onDown(crash: string | undefined): void {
     if (crash !== undefined) {
-      this.#crash = crash;
+      [this.#crash, this.#isCrashEnded] = [crash, false];
       this.#guard.onDown();
       this.#report();
     }
@@ -218,6 +226,7 @@ export class ServiceNode implements Backend {
 
   #onCrashEnded(): void {
     const node = this.#node;
+    this.#isCrashEnded = true;
     if (node !== undefined) StorageNode.faults(node).onEnded((ids) => node.seat.release(ids));
   }
 

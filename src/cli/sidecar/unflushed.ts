@@ -28,8 +28,9 @@ export class Unflushed {
     this.#isStopping = true;
   }
 
-  onLoaded(range: OwnedRange): void {
-    this.#loaded.set(range.rangeId, range);
+  /** A stop does not wait for a range to load. Such a range is never served, and needs no flush. */
+  onLoaded(range: OwnedRange, isPastFlush = false): void {
+    if (!isPastFlush || !this.#isStopping) this.#loaded.set(range.rangeId, range);
   }
 
   /** The range has been flushed, or its keys belong to other ranges of this node now. */

@@ -95,21 +95,25 @@ describe.each([
     await until(() => processesIn(outer.cwd).length === 0);
   });
 
-  test("a port that another process answers is reported, and holds back the next run", async () => {
-    const upstream = await freeAddress();
-    const one = host("exec sleep 600", { means, upstream });
-    await one.untilLogged("serviceStarted");
-    const container = createServer((socket) => socket.destroy()).listen(splitAddress(upstream));
-    TEST_PROCESSES.add(() => void container.close());
-    await once(container, "listening");
-    await one.untilLogged("serviceOutOfReach");
-    expect(one.logged("onListening")).toHaveLength(1);
-    await expectHeldBack(one, `still answers at ${upstream}`, () => container.close());
-  });
+  test.each(["crash", "restart"])(
+    "a foreign port is reported, and holds back a %s",
+    async (how) => {
+      const upstream = await freeAddress();
+      const one = host("exec sleep 600", { means, upstream });
+      await one.untilLogged("serviceStarted");
+      const container = createServer((socket) => socket.destroy()).listen(splitAddress(upstream));
+      TEST_PROCESSES.add(() => void container.close());
+      await once(container, "listening");
+      await one.untilLogged("serviceOutOfReach");
+      expect(one.logged("onListening")).toHaveLength(1);
+      if (how === "crash") kill(one.leader());
+      else one.child.kill("SIGHUP");
+      await expectHeldBack(one, `still answers at ${upstream}`, () => container.close());
+    },
+  );
 });
 
 async function expectHeldBack(one: Host, cause: string, end: () => unknown): Promise<void> {
-  kill(one.leader());
   await one.untilLogged("serviceNotEnded");
   expect(one.logged("serviceNotEnded")[0]?.["problem"]).toContain(cause);
   expect([one.logged("onCrashEnded").length, one.logged("onStarting").length]).toEqual([0, 1]);
@@ -124,6 +128,7 @@ if (process.getuid?.() === 0) {
     const script = `setpriv --reuid 65534 sleep 600 & echo $! >> other; exec ${SERVICE}`;
     const one = host(script, { by: ["setpriv", "--bounding-set", "-kill"], stopMs: 500 });
     await one.untilLogged("onListening");
+    kill(one.leader());
     await expectHeldBack(one, "another user", () => kill(there(one.pids("other")[0])));
     await one.untilLogged("onListening", 2);
     await one.stop("SIGTERM");

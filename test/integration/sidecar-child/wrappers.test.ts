@@ -36,7 +36,7 @@ test.each([
   ["a shell that forwards and waits", `${FORWARDS}; wait`],
   ["a shell that forwards and exits", `export CLOSES_PORT=1 FLUSH_MS=1500; ${FORWARDS}`],
   ["a shell that exits in its trap", `trap exit TERM; ${SERVICE} & wait`],
-  ["a shell whose trap waits", `trap true TERM; ${SERVICE}; true`],
+  ["a shell whose trap waits", `trap true TERM; FLUSH_MS=4000 ${SERVICE}; true`],
 ])("%s: a restart flushes, and neither a crash nor a kill leaves anything", async (_, script) => {
   const cwd = freshFolder();
   for (const [name, text] of Object.entries(FILES)) writeFileSync(path.join(cwd, name), text);

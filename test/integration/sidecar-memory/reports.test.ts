@@ -80,6 +80,22 @@ for (const [name, { flags = "", instanceCount = 1, run, savedCount }] of Object.
   });
 }
 
+for (const [loadMs, otherCount] of [
+  [100, 0],
+  [1_000, 0],
+  [100, 1],
+  [1_000, 1],
+] as const) {
+  test.concurrent(`a stop amid loads of ${loadMs} ms, beside ${otherCount}, exits 0`, async () => {
+    const keyspace = `keyspace-${nameCount++}`;
+    if (otherCount > 0) await startSidecar(keyspace, HOOKS);
+    const sidecar = await startSidecar(keyspace, HOOKS, loadMs);
+    await sidecar.says('"event":"listening"');
+    await until(() => hooksOf(sidecar, "acquired").length > 0, "a range is loaded");
+    expect([(await sidecar.stop("SIGTERM")).code, reportedBy(sidecar)]).toEqual([0, []]);
+  });
+}
+
 test.concurrent("a second signal names the ranges that it leaves unsaved", async () => {
   const sidecar = await startInstances(1, HOOKS);
   const held = heldBy(sidecar);
@@ -145,11 +161,11 @@ for (const flags of [
   });
 }
 
-async function startSidecar(keyspace: string, flags: string): Promise<Sidecar> {
+async function startSidecar(keyspace: string, flags: string, loadMs = 0): Promise<Sidecar> {
   const [id, address] = [`node-${nameCount++}`, await freeAddress()];
   const line = `${id} --keyspace ${keyspace} --key-path /keys/:key --listen ${address} ${flags}`;
   const args = ["sidecar", ...line.trim().split(" "), "-o", "json", "--", ...COMMAND];
-  const env = { CADASTRE_ENDPOINTS: endpoints.join() };
+  const env = { CADASTRE_ENDPOINTS: endpoints.join(), LOAD_MS: String(loadMs) };
   return { ...start(BINARY, args, { cwd, env }), id, address };
 }
 

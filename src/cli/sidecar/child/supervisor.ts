@@ -186,7 +186,10 @@ export class Supervisor {
         const problem = `it still ran ${stopMs} ms after SIGTERM; make it exit on that signal`;
         logger.warn("serviceKilled", { problem });
       }
-      await this.#untilDead();
+      // A survivor makes this a crash, so that the ranges are not handed over while it runs.
+      let crash: string | undefined;
+      const isDead = await this.#untilDead((problem) => onDown((crash = problem)));
+      if (isDead && crash !== undefined) onCrashEnded();
       return true;
     }
     const [isDead, problem] = [this.#untilDead(), `the service ${how}`];
@@ -198,7 +201,7 @@ export class Supervisor {
   }
 
   /** Kills the last run, and waits until it is known to be dead. False: the sidecar stops first. */
-  async #untilDead(): Promise<boolean> {
+  async #untilDead(onRemains?: (problem: string) => void): Promise<boolean> {
     const startMs = performance.now();
     let logged: string | undefined;
     for (let waitMs = REMAINS_DELAYS.firstMs; ; waitMs *= 2) {
@@ -206,6 +209,7 @@ export class Supervisor {
       if (remains === undefined) return true;
       if (performance.now() - startMs >= REMAINS_MS) {
         const problem = `${remains.problem}, so the service cannot start again`;
+        if (logged === undefined) onRemains?.(problem);
         if (logged !== problem)
           this.#options.logger.error("serviceNotEnded", { ...remains, problem });
         logged = problem;

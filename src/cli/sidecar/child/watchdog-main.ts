@@ -79,10 +79,15 @@ const calls: Calls = {
       }),
     });
     for (const { isStopped, pid } of members) if (isStopped) sendSignal(pid, "SIGCONT");
+    let lateMs = 0;
     for (const startMs = performance.now(); members.length > 0; members = tree.members()) {
       const nowMs = performance.now() - startMs;
-      for (const { pid } of stop.due(members, nowMs)) sendSignal(pid, "SIGTERM");
-      if (nowMs >= limitMs) return false;
+      for (const { pid } of stop.due(members, nowMs)) {
+        sendSignal(pid, "SIGTERM");
+        // The time in which we have waited for a wrapper to forward the signal is not the service's.
+        lateMs = Math.min(nowMs, limitMs / 2);
+      }
+      if (nowMs >= limitMs + lateMs) return false;
       await delay(LOOK_MS);
     }
     return true;

@@ -18,12 +18,15 @@ import type { Call } from "../../../library/proxy/caller/call.ts";
 import type { Leg } from "../../../library/proxy/leg.ts";
 import { type MemoryMode, UNPROTECTED_REMEDY } from "./modes.ts";
 import { RequestHold, type RequestHoldParts, type Verdict } from "./request-hold.ts";
-import { lastServedEpoch, ServedKeys, type Tenure } from "./served-keys.ts";
+import { ServedKeys, type Tenure } from "./served-keys.ts";
+import type { Untouched } from "./untouched.ts";
 
 /** A restart waits so long for a slow request, which has done nothing to deserve a failure. */
 const SLOW_REQUEST_MS = 60_000;
 /** Grants that no shard has announced, as in a failover, follow each other within this time. */
 const GRANT_GAP_MS = 100;
+/** While requests wait, a range that is this late gets a restart of its own. */
+const LATE_GRANT_MS = 1_000;
 /** A hand-over can take so much longer than its owner's drain time. */
 const HAND_OVER_MS = 2_000;
 const RESTARTING = "the service is being restarted";
@@ -47,6 +50,8 @@ type Phase = "serving" | "gathering" | "quieting" | "postponed" | "replacing" | 
 export class MemoryGuard implements RangeParticipant {
   readonly requests: RequestHold;
   restartCount = 0;
+  /** Set it before `attach`, for a preloaded service. */
+  untouched: Untouched | undefined;
   readonly #parts: MemoryGuardParts;
   #phase: Phase = "serving";
   #ranges: RangeTable | undefined;
@@ -55,6 +60,10 @@ export class MemoryGuard implements RangeParticipant {
   #turns: RestartTurns | undefined;
   #processNumber = 0;
   #grantCount = 0;
+  /** A request for stale keys is waiting for the next process. */
+  #isAwaited = false;
+  /** The rest of a gathering that a restart has interrupted. The node keeps its turn so long. */
+  #gatherMs = 0;
   /** Keys that the present process has served have left, so their return would restart it. */
   #hasLostKeys = false;
 
@@ -89,14 +98,6 @@ export class MemoryGuard implements RangeParticipant {
     this.#enter("down");
   }
 
-  /** The records are from before the first process. Those with an owner are ignored. */
-  noteUnowned(records: readonly RangeRecord[]): void {
-    const unowned = records.filter(({ descriptor }) => descriptor.owner === undefined);
-    this.#served?.noteStart(
-      unowned.map((one) => ({ ...one.descriptor, epoch: lastServedEpoch(one) })),
-    );
-  }
-
   /** The last process has ended, and the next is about to start. */
   onStarting(): void {
     if (this.#parts.mode !== "preloaded") return;
@@ -105,13 +106,14 @@ export class MemoryGuard implements RangeParticipant {
 
   onReady(): void {
     if (this.#phase !== "replacing" && this.#phase !== "down") return;
-    if (this.#hasStaleRanges()) void this.#restart();
+    if (this.#gatherMs > 0 || this.#hasStaleRanges()) void this.#restart();
     else this.#enter("serving");
   }
 
   onGranted(record: RangeRecord): void {
     this.#grantCount++;
-    this.#served?.noteGrant(record.descriptor, lastServedEpoch(record));
+    if (this.untouched?.covers(record) === true) this.#served?.noteStart([record.descriptor]);
+    else this.#served?.noteGrant(record.descriptor, record.acceptedEpoch);
   }
 
   lost(range: OwnedRange): void {
@@ -132,6 +134,7 @@ export class MemoryGuard implements RangeParticipant {
     if (this.#phase === "down") return "refuse";
     if (tenure !== undefined && this.#served?.isStale(tenure) === true) {
       this.#onReturn();
+      this.#isAwaited = true;
       if (this.#parts.mode !== "unprotected") return "hold";
     }
     if (this.#phase === "quieting" || this.#phase === "replacing") return "hold";
@@ -165,11 +168,17 @@ export class MemoryGuard implements RangeParticipant {
   /** Waits for the other ranges of the hand-over, which would each take another restart. */
   async #gather(): Promise<void> {
     const { drainMs, timers } = this.#parts;
+    const number = this.#processNumber;
+    let leftMs = this.#gatherMs || drainMs + HAND_OVER_MS;
+    [this.#gatherMs, this.#isAwaited] = [0, false];
     this.#enter("gathering");
-    for (let waitedMs = 0; waitedMs < drainMs + HAND_OVER_MS; waitedMs += GRANT_GAP_MS) {
+    for (let quietMs = 0; leftMs > 0; leftMs -= GRANT_GAP_MS) {
       const count = this.#grantCount;
       await sleep(timers, GRANT_GAP_MS);
-      if (count === this.#grantCount && this.#turns?.expectsRanges !== true) return;
+      quietMs = count === this.#grantCount ? quietMs + GRANT_GAP_MS : 0;
+      if (number !== this.#processNumber) return;
+      if (quietMs > 0 && this.#turns?.expectsRanges !== true) return;
+      if (quietMs >= LATE_GRANT_MS && this.#isAwaited) return void (this.#gatherMs = leftMs);
     }
   }
 
@@ -209,6 +218,7 @@ export class MemoryGuard implements RangeParticipant {
 
   #enter(phase: Phase): true {
     this.#phase = phase;
+    if (phase === "serving" || phase === "down") this.#gatherMs = 0;
     this.#report();
     if (phase !== "quieting" && phase !== "replacing") void this.requests.review();
     return true;

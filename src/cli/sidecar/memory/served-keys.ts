@@ -7,18 +7,12 @@
 
 import { type Epoch, generationOf, type Revision } from "../../../common/base/brands.ts";
 import { spansOverlap } from "../../../common/base/span.ts";
-import type { RangeRecord } from "../../../common/wire/api.ts";
 import { EpochMap } from "../../../library/fence/epochs/epoch-map.ts";
 import type { RememberedEpoch } from "../../../library/fence/epochs/epochs.ts";
 import type { Reshaped } from "../../../library/fence/participant.ts";
 
 /** Some keys under one epoch. */
 export type Tenure = Pick<RememberedEpoch, "keyspace" | "span" | "epoch">;
-
-/** The last epoch under which a node could serve the range, or else one before its first grant. */
-export function lastServedEpoch({ acceptedEpoch, epochFloor }: RangeRecord): Epoch {
-  return acceptedEpoch || epochFloor || (1 as Epoch);
-}
 
 export class ServedKeys {
   readonly #marks = new EpochMap();

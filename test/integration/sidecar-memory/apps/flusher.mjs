@@ -1,6 +1,6 @@
 // Counts requests by span, and saves a count only in the releasing hook. Each hook that it has
 // carried out is a line in the file PID.hooks. After a request for /fail every flush fails, and
-// after one for /stall only five more finish.
+// after one for /stall only five more finish. Loading takes LOAD_MS.
 import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
@@ -17,6 +17,7 @@ function record(hook) {
 
 async function onHook(request, response) {
   const { event, range, span } = await json(request);
+  if (event === "acquired") await setTimeout(Number(process.env.LOAD_MS ?? 0));
   if (event === "releasing") {
     if (isFailing) return void response.writeHead(500).end();
     if (flushesLeft-- <= 0) return record({ event: "stalled" });
