@@ -117,12 +117,13 @@ test("a leader that cannot plan holds no place in the queue", LONG, async () => 
   fleet.startMs = 8_000;
   await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));
   await fleet.cluster.until(() => fleet.restarts.length > 0);
-  const { check } = RootContact.prototype;
-  let lost: RootContact | undefined;
+  const check = Reflect.get(RootContact.prototype, "check");
+  const leaders = new Set<RootContact>();
   const spy = vi.spyOn(RootContact.prototype, "check");
   onTestFinished(() => spy.mockRestore());
   spy.mockImplementation(function (this: RootContact, nowMs) {
-    return check.call(this, nowMs) && (lost ??= this) !== this;
+    // The first of the two shards has lost the root.
+    return check.call(this, nowMs) && [...leaders.add(this)][0] !== this;
   });
   await fleet.settle();
   expect([sorted(fleet.restarts), fleet.mostAtOnce]).toEqual(["abc", 1]);
