@@ -84,7 +84,7 @@ const calls: Calls = {
       const nowMs = performance.now() - startMs;
       for (const { pid } of stop.due(members, nowMs)) {
         sendSignal(pid, "SIGTERM");
-        // The time in which we have waited for a wrapper to forward the signal is not the service's.
+        // The wait for a wrapper to forward the signal does not count against the service.
         lateMs = Math.min(nowMs, limitMs / 2);
       }
       if (nowMs >= limitMs + lateMs) return false;
