@@ -8,7 +8,7 @@ import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 const OVERLOADED = { ok: false, error: { reason: "OVERLOADED" } };
 
 /** Handlers that take processor time, on an event loop that the test turns. */
-function busyLoop(maxInFlight?: number) {
+function busyLoop(maxInFlight?: number, isRelay = false) {
   const loop = { nowMs: 0, started: [] as number[], due: [] as (() => void)[] };
   const queue = new RequestQueue({
     maxInFlight,
@@ -19,6 +19,7 @@ function busyLoop(maxInFlight?: number) {
       afterReading: (run) => void loop.due.push(run),
     },
   });
+  Object.assign(queue, { isRelay });
   const send = (id: number, patience?: Patience, operation?: string) =>
     queue.run(
       () => {
@@ -65,6 +66,39 @@ test("a waiting request is dropped when its caller has left or its time is half 
   expect(await Promise.all(answers)).toMatchObject([OVERLOADED, OVERLOADED, ok(8)]);
   expect(loop.started.slice(6)).toEqual([8]);
 });
+
+test.each([
+  [false, 499, true],
+  [false, 500, false],
+  [true, 4_999, true],
+  [true, 5_000, false],
+])(
+  "as a relay: %s, behind a wait of %i ms, a request is taken: %s",
+  async (isRelay, ms, isTaken) => {
+    const { loop, send, turn } = busyLoop(undefined, isRelay);
+    for (let id = 0; id < 7; id++) void send(id);
+    loop.nowMs += ms;
+    const answer = send(7);
+    await turn();
+    expect((await answer).ok).toBe(isTaken);
+  },
+);
+
+test.each([false, true])(
+  "only a relay (%s) keeps its limit through long turns",
+  async (isRelay) => {
+    const { loop, queue, send, turn } = busyLoop(undefined, isRelay);
+    // These are held for a restart of the service.
+    for (let count = 0; count < 200; count++) void queue.run(() => new Promise(() => {}));
+    for (let id = 0; id < 2; id++) {
+      void send(id);
+      loop.nowMs += 1_000;
+      await new VirtualClock().settle();
+      await turn();
+    }
+    expect((await send(2)).ok).toBe(isRelay);
+  },
+);
 
 test("10,000 refused callers are told to come back spread over five seconds", async () => {
   const { loop, send, turn } = busyLoop(1);

@@ -143,6 +143,7 @@ export class ServiceNode implements Backend {
         this.#problem === undefined && this.#hooks?.isUnheard(rangeId) !== true,
     });
     if (node === undefined) return undefined;
+    StorageNode.markAsRelay(node);
     this.#node = node.on("stopped", (error) => error && this.#fail(error));
     this.#report();
     if (this.#crash !== undefined && this.#isCrashEnded) this.#onCrashEnded();

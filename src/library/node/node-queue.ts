@@ -67,6 +67,7 @@ export interface NodeQueueParts {
 }
 
 export class NodeQueue extends RequestQueue {
+  override isRelay = false;
   readonly #parts: NodeQueueParts;
   readonly #lineMax: number;
   readonly #forRanges: Line = [];

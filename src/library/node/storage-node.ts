@@ -140,6 +140,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     ranges.add(participant(ranges, turns));
   }
 
+  /** For a sidecar, which runs no handlers of its own. */
+  static markAsRelay(node: StorageNode): void {
+    node.#parts.life.queue.isRelay = true;
+  }
+
   /** For a sidecar, whose service can fail without it. */
   static faults(node: StorageNode): ServiceFaults {
     return node.#parts.life.faults;

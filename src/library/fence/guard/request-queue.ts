@@ -35,6 +35,8 @@ const STALLS_APART_MS = 5_000;
 const LIMIT_DOUBLES_MS = 1_000;
 /** Half of the time after which a client repeats a request. */
 const WAIT_MS_MAX = 500;
+/** No proxy repeats a request that waits, and by default it gives up after 20 s. */
+const RELAY_WAIT_MS_MAX = 5_000;
 /** So many attempts of one operation count as one request. A node lets 8 wait for a handler. */
 const ATTEMPTS_MAX = 9;
 const SLICE_MS = 50;
@@ -62,6 +64,11 @@ export interface Patience {
 export class RequestQueue {
   /** Requests in flight that only wait for news, and count toward no limit. */
   protected idleCount = 0;
+  /**
+   * The handlers run in another process. A refusal then costs nearly as much as passing the request
+   * on, so a slow process that refused early would spend all its time on the repeats.
+   */
+  protected isRelay = false;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #turn: TurnClock;
@@ -143,7 +150,8 @@ export class RequestQueue {
     }
     if (this.#waiting.size === 0) return undefined;
     const [oldest] = this.#waiting;
-    if (oldest === undefined || nowMs - oldest.sinceMs < WAIT_MS_MAX) return undefined;
+    const waitMs = this.isRelay ? RELAY_WAIT_MS_MAX : WAIT_MS_MAX;
+    if (oldest === undefined || nowMs - oldest.sinceMs < waitMs) return undefined;
     return `this node has ${this.#waiting.size} requests waiting to start; back off`;
   }
 
@@ -158,7 +166,7 @@ export class RequestQueue {
 
   /** Lowers the limit in proportion, if the turn in which a request ends has lasted too long. */
   #adapt(inFlight: number): void {
-    if (inFlight < IN_FLIGHT_MIN) return;
+    if (inFlight < IN_FLIGHT_MIN || this.isRelay) return;
     const turnMs = this.#busyMs();
     if (turnMs <= TURN_MS_MAX) return;
     const limit = Math.max(IN_FLIGHT_MIN, (inFlight * TURN_MS_MAX) / turnMs);
