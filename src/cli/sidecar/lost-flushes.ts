@@ -6,7 +6,8 @@ import type { Logger } from "../../directory/replica/ports.ts";
 import { CliError } from "../messages/failure.ts";
 import { type RangeFields, spanText } from "./hooks.ts";
 
-const RANGES_PER_LINE = 16;
+/** The plain log clips a value at 200 characters, and a hash range's span has 33. */
+const RANGES_PER_LINE = 5;
 const NAMED_MAX = 3;
 
 /** Logs every range, and returns the error with which to exit. undefined: there are none. */

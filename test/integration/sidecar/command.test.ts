@@ -1,6 +1,6 @@
 // `cadastre sidecar -- COMMAND` as real processes: the service's start, restarts, crash and end.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { BINARY, scriptPath } from "../../kit/processes/builds.ts";
@@ -114,16 +114,27 @@ test("a service that is frozen is reported, and none outlives a killed sidecar",
 });
 
 test("a command that cannot run, or whose port answers, is one line", async () => {
-  const used = await Service.start();
+  const [used, cwd] = [await Service.start(), freshFolder()];
+  writeFileSync(path.join(cwd, "plain.sh"), "#!/bin/sh\n");
+  writeFileSync(path.join(cwd, "crlf.sh"), "#!/bin/sh\r\n", { mode: 0o755 });
   for (const [flags, command, code, said] of [
     ["", ["python3 app.py"], 2, "separate words"],
+    ["", ["./plain.sh"], 2, "chmod +x"],
+    ["", ["./crlf.sh"], 2, "LF line endings"],
     [` --upstream ${used.address}`, COUNTER, 1, `already answers at ${used.address}`],
   ] as const) {
-    const one = await spawn(`m --keyspace mistaken${flags}`, freshFolder(), [...command]);
+    const one = await spawn(`m --keyspace mistaken${flags}`, cwd, [...command]);
     expect(await one.ended).toMatchObject({ code });
     expect(one.stderr().trimEnd().split("\n").at(-1)).toContain(said);
     expect(one.logged("serviceStarted")).toEqual([]);
   }
+});
+
+test("a command that makes itself a daemon is told to stay in the foreground", async () => {
+  const one = await spawn("d --keyspace daemon", freshFolder(), ["sh", "-c", "sleep 600 &"]);
+  await eventually(() =>
+    expect(one.logged("serviceCrashed")[0]?.["remedy"]).toContain("foreground"),
+  );
 });
 
 test("a service that keeps crashing is started ever more slowly, and its sidecar stops", async () => {

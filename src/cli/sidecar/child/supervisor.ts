@@ -12,11 +12,12 @@ import { systemTimers } from "../../../directory/server/transport/system.ts";
 import { Retry } from "../../../library/client/retry.ts";
 import { linkAborts, onAbort } from "../../../library/client/wait.ts";
 import { toError } from "../../../library/errors.ts";
-import { CliError, usageError } from "../../messages/failure.ts";
+import { CliError } from "../../messages/failure.ts";
 import { firstAnswering, freePort, isStillOpen, LOOPBACK, loopbackAddresses } from "./ports.ts";
 import type { ProcessId } from "./process-table.ts";
 import { type Command, type Means, SERVICE_MARKER, type Survivor } from "./protocol.ts";
 import { hasOneOutput } from "./service-output.ts";
+import { spawnFailure } from "./spawn-failure.ts";
 import { markOf, systemMeans, Watchdog } from "./watchdog.ts";
 
 const RESTART_DELAYS = { firstMs: 100, maxMs: 30_000 };
@@ -27,6 +28,7 @@ const SLOW_START_MS = 10_000;
 const REMAINS_DELAYS = { firstMs: 10, maxMs: 1_000 };
 /** What remains of a run is logged after this time, and a stopping sidecar waits no longer. */
 const REMAINS_MS = 1_000;
+const STAY_IN_FOREGROUND = "if the command makes itself a daemon, keep it in the foreground";
 const RUN_DIRECTLY =
   "give the service's own program after --, without docker run, systemctl or sudo";
 
@@ -155,11 +157,7 @@ export class Supervisor {
     const run = { command: { ...command, env }, hasOneOutput: hasOneOutput() };
     onStarting?.();
     const leader = await watchdog.call("start", run);
-    if (typeof leader === "string") {
-      const cause = leader === "ENOENT" ? "it was not found" : leader;
-      const what = `cannot run ${printableLine(JSON.stringify(command.program))}: ${cause}`;
-      throw usageError(what, "give a program after --, and then its arguments as separate words");
-    }
+    if (typeof leader === "string") throw spawnFailure(command, leader);
     // If the watchdog was lost just now, the command may run all the same. That is a crash.
     if (leader === undefined) watchdog.onExit("has lost its watchdog process");
     else logger.info("serviceStarted", { servicePid: leader.pid, upstream: addresses[0] });
@@ -194,7 +192,8 @@ export class Supervisor {
     }
     const [isDead, problem] = [this.#untilDead(), `the service ${how}`];
     this.crashCount++;
-    logger.warn("serviceCrashed", { servicePid: this.#leader?.pid, problem });
+    const advice = how.endsWith(" code 0") ? { remedy: STAY_IN_FOREGROUND } : {};
+    logger.warn("serviceCrashed", { servicePid: this.#leader?.pid, problem, ...advice });
     onDown(problem);
     if (await isDead) onCrashEnded();
     return false;
