@@ -110,7 +110,8 @@ test.concurrent("a second signal names the ranges that it leaves unsaved", async
   expect(reportedBy(sidecar)).toEqual(held.filter((range) => !saved.includes(range)));
 });
 
-test.concurrent("the first preloaded instance starts once, and the second twice", async () => {
+// It runs alone, because the first grants must follow the join within seconds.
+test("the first preloaded instance starts once, and the second twice", async () => {
   const [keyspace, counts] = [`keyspace-${nameCount++}`, [] as number[]];
   while (counts.length < 2) {
     const { address, id, says, stdout } = await startSidecar(keyspace, "--memory preloaded");
