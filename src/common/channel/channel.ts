@@ -15,6 +15,7 @@ import {
   credentials,
   type experimental,
 } from "@grpc/grpc-js";
+import { deferCancel } from "./cancel.ts";
 
 /**
  * The options of every gRPC channel that Cadastre makes. Give them to your own stubs for storage
@@ -66,7 +67,8 @@ export function openChannel<Stub extends Client>(
 ): OpenChannel<Stub> {
   const sockets = new Sockets();
   const secured = sockets.wrap(target.credentials ?? credentials.createInsecure());
-  const client = new Service(target.address, secured, { ...CHANNEL_OPTIONS, ...target.options });
+  const options = { ...CHANNEL_OPTIONS, ...target.options, interceptors: [deferCancel] };
+  const client = new Service(target.address, secured, options);
   const end = (isDoomed: (socket: Socket) => boolean): void => {
     client.close();
     sockets.destroy(isDoomed);

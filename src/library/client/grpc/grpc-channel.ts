@@ -39,7 +39,6 @@ import { fromGrpcError } from "../../../common/wire/status-details.ts";
 import { WATCH_MANY } from "../../../common/wire/streams/watch-many.ts";
 import { afterListening } from "../calls/own-time.ts";
 import type { ServerChannel } from "../channel.ts";
-import { cancelStream } from "./cancel.ts";
 import { connectionTo } from "./connection.ts";
 import { LookupBatches } from "./lookup-batches.ts";
 import { BURSTS, MutationPipeline, RENEWALS, type StreamTiming } from "./mutation-pipeline.ts";
@@ -133,7 +132,7 @@ export class GrpcChannel implements ServerChannel {
 
   close(): void {
     this.#connection.close();
-    for (const call of this.#openCalls) cancelStream(call);
+    for (const call of this.#openCalls) call.cancel();
   }
 
   #gathered(alone: DirectoryService["lookup"]): DirectoryService["lookup"] {

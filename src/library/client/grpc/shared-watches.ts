@@ -11,7 +11,6 @@ import type { DirectoryService } from "../../../common/wire/api-services.ts";
 import { STREAM_WATCHES_MAX } from "../../../common/wire/limits.ts";
 import { WATCH_MANY, type WatchStep } from "../../../common/wire/streams/watch-many.ts";
 import { onAbort, returnable } from "../wait.ts";
-import { cancelStream } from "./cancel.ts";
 import type { ResetBudget } from "./reset-budget.ts";
 
 type Call = ClientDuplexStream<Buffer, Buffer>;
@@ -116,7 +115,7 @@ class SharedStream {
     if (this.#listeners.size > 0) return this.#send({ id, kind: "cancel" });
     const { onClosed, resets } = this.#options;
     if (this.isOver || resets.spend()) {
-      cancelStream(this.#call);
+      this.#call.cancel();
       onClosed(this.#call);
     } else {
       // The server ends a half-closed stream once its last watch has ended.

@@ -7,7 +7,6 @@
 import type { ClientReadableStream } from "@grpc/grpc-js";
 import { failed, type Result } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
-import { cancelStream } from "./cancel.ts";
 
 type Frames<Frame> = IteratorResult<Result<Frame, Refusal>, undefined>;
 
@@ -113,7 +112,7 @@ export class WatchIterator<Frame> implements AsyncIterator<Result<Frame, Refusal
     this.#isOver = true;
     this.#source.signal?.removeEventListener("abort", this.#onAbort);
     if (this.#call === undefined) return;
-    cancelStream(this.#call);
+    this.#call.cancel();
     this.#source.onClosed(this.#call);
   }
 }
