@@ -1,5 +1,7 @@
 /** A storage node's own gRPC service and its client: the contract's signals over any proto. */
 
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import {
   Client,
   credentials,
@@ -7,7 +9,7 @@ import {
   ServerCredentials,
   type ServiceDefinition,
 } from "@grpc/grpc-js";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { failed, ok, type Result } from "../../../src/common/base/result.ts";
 import { callNode } from "../../../src/library/client/grpc/node-call.ts";
 import type { Signal } from "../../../src/library/client/signals.ts";
@@ -79,4 +81,32 @@ test("without an answer it counts whether the request had left", async () => {
   const [unused] = await freePorts(1);
   const unsent = await put(`127.0.0.1:${unused}`, "a cup");
   expect(unsent).toMatchObject({ error: { refusal: { reason: "TRANSIENT" }, isAnswered: false } });
+});
+
+test.each([
+  { how: "is cancelled at once", timeoutMs: 5_000, isCancelled: true },
+  { how: "has no time left", timeoutMs: 0, isCancelled: false },
+])("a write that $how may have been applied", async ({ timeoutMs, isCancelled }) => {
+  serve = (request) => Promise.resolve(ok(request));
+  const client = new Client(address, credentials.createInsecure(), { "grpc.enable_retries": 0 });
+  opened.push(client);
+  await new Promise((resolve) => client.waitForReady(Infinity, resolve));
+  const send = () =>
+    callNode({ address, mutates: true }, (done) => {
+      const options = { deadline: Date.now() + timeoutMs };
+      const call = client.makeUnaryRequest(PATH, asText.serialize, String, "a cup", options, done);
+      if (isCancelled) call.cancel();
+      return call;
+    });
+  // Outside a promise reaction, the deadline strikes before grpc-js has started the call.
+  const result = await new Promise((resolve) => setImmediate(() => resolve(send())));
+  expect(result).toMatchObject({ error: { refusal: { reason: "UNCERTAIN" } } });
+});
+
+test.each([0, 200])("a write that gets no connection in %i ms was not applied", async (ms) => {
+  const mute = createServer((socket) => socket.unref()).listen(0, "127.0.0.1");
+  onTestFinished(() => void mute.close());
+  await once(mute, "listening");
+  const result = await put(`127.0.0.1:${(mute.address() as AddressInfo).port}`, "a cup", ms);
+  expect(result).toMatchObject({ error: { refusal: { reason: "TRANSIENT" } } });
 });

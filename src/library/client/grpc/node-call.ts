@@ -4,7 +4,12 @@
  * operation id.
  */
 
-import type { ClientUnaryCall, requestCallback } from "@grpc/grpc-js";
+import {
+  type ClientUnaryCall,
+  type requestCallback,
+  type ServiceError,
+  status,
+} from "@grpc/grpc-js";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { type OptionCheck, optionCheck } from "../../../common/base/text/unknown-options.ts";
 import { fromGrpcError, refusalInError } from "../../../common/wire/status-details.ts";
@@ -43,11 +48,20 @@ export function callNode<Answer>(
       if (error === null && answer !== undefined) return resolve(ok(answer));
       const refusal = refusalInError(error);
       if (refusal !== undefined) return resolve(failed({ refusal, isAnswered: true }));
-      // grpc-js knows the security of a call's connection if, and only if, it was put on one.
-      const wasSent = started.getAuthContext() !== null;
+      const wasSent = mayBeSent(started, error);
       const meaning = fromGrpcError(error, { ...call, wasSent });
       const metadata = { ...meaning.metadata, ...(!wasSent && { connected: "false" }) };
       resolve(failed({ refusal: { ...meaning, metadata }, isAnswered: false }));
     });
   });
+}
+
+/**
+ * grpc-js knows the security of a call's connection once it was put on one. But it still sends a
+ * call that was cancelled, or whose deadline had passed, as soon as it was made.
+ */
+function mayBeSent(call: ClientUnaryCall, error: ServiceError | null): boolean {
+  if (call.getAuthContext() !== null || error?.code === status.CANCELLED) return true;
+  if (error?.code !== status.DEADLINE_EXCEEDED) return false;
+  return !/waiting for (name resolution|LB pick)/i.test(error.details);
 }
