@@ -365,7 +365,8 @@ export function callTarget<Answer>(
   };
   return callNode({ address, mutates: true }, (done) => {
     const call = start(to, done);
-    control?.onAbandoned(() => call.cancel());
+    // The application's stub lacks `deferCancel`, which explains why this must wait.
+    control?.onAbandoned(() => void setImmediate(() => call.cancel()));
     return call;
   });
 }

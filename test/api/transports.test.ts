@@ -40,9 +40,12 @@ test.each([
   expect(answer.ok ? "answered" : attempt.showsUnreachable(answer.error)).toBe(shows);
 });
 
-test("a gRPC attempt is cancelled when it is abandoned", () => {
+test("a gRPC attempt is cancelled when it is abandoned, outside the current callback", async () => {
   const [attempt, cancel] = [new Attempt(TO, new VirtualClock()), vi.fn<() => void>()];
   void callTarget(TO, () => ({ cancel }) as never, attempt);
   attempt.abandon();
+  await new Promise((resolve) => process.nextTick(resolve));
+  expect(cancel).not.toHaveBeenCalled();
+  await new Promise((resolve) => setImmediate(resolve));
   expect(cancel).toHaveBeenCalledOnce();
 });

@@ -241,7 +241,7 @@ export class GrpcChannel implements ServerChannel {
       let whyGivenUp: Error | undefined;
       const giveUp = (why: Error): void => {
         whyGivenUp ??= why;
-        // Without a connection the call has no stream to reset, and it must not be sent later.
+        // Without a connection the call has no stream to reset, and it must not wait for one.
         if (!this.#connection.isReady || this.#resets.spend()) return call.cancel();
         const abandoned = { address: this.address, mutates: row.mutates, wasSent: true };
         end(failed(fromGrpcError(why, abandoned)));
@@ -304,7 +304,10 @@ export class GrpcChannel implements ServerChannel {
     return ok(call);
   }
 
-  /** grpc-js knows the security of a call's connection if, and only if, it was put on one. */
+  /**
+   * grpc-js knows the security of a call's connection if, and only if, it was put on one. It sends
+   * no failed call later, because cancellations are deferred and it is given no deadline.
+   */
   #toRefusal(error: unknown, row: Pick<Row, "mutates">, call: OpenCall): Refusal {
     const wasSent = call.getAuthContext() !== null;
     const found = fromGrpcError(error, { address: this.address, mutates: row.mutates, wasSent });
