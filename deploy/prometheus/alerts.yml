@@ -62,7 +62,7 @@ groups:
           summary: "{{ $labels.instance }} runs, but holds no replica."
           runbook: docs/operate/runbook.md#cadastreserverinactive
       - alert: CadastreFrequentElections
-        expr: max by (job, group) (increase(cadastre_leader_changes_total[15m])) > 5
+        expr: sum by (job, group) (increase(cadastre_elections_won_total[15m])) > 5
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -43,6 +43,7 @@ export class FakePort implements AdminPort {
         snapshotFetches: { installed: 1, failed: 2 },
         snapshotReceivedBytes: 8_192,
         leaderChanges: 2,
+        electionsWon: 1,
         proposals: { applied: 7, failed: 1 },
         proposalsPending: 4,
         reads: { linearizable: 9 },

@@ -51,6 +51,7 @@ export async function loadServeConfig(
   context: CliContext,
 ): Promise<LoadedConfig> {
   const { loadConfig } = await import("../../directory/server/config/load.ts");
+  const { markerOf } = await import("../../directory/storage/data-dir.ts");
   const fileName = options["config"] ?? variableOf(context.env, "CADASTRE_CONFIG");
   const file = fileName === undefined ? undefined : await readConfig(fileName, context);
   const flags: Record<string, string | undefined> = {};
@@ -62,6 +63,7 @@ export async function loadServeConfig(
     env: context.env,
     flags,
     exists: existsSync,
+    holdsStore: (dataDir) => existsSync(markerOf(dataDir)),
   });
   if (loaded.ok) return loaded.value;
   const where = file === undefined ? "configuration" : file.name;

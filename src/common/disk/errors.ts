@@ -20,6 +20,8 @@ export const STORAGE_ERROR_CODES = [
   "dataDirInUse",
   "clusterMismatch",
   "serverMismatch",
+  /** The server runs elsewhere on the same store. */
+  "copied",
   /** Stored data contradict themselves. The server takes no part (law 30), as with the next 5. */
   "damaged",
   /** The log store is sound and behind what was acknowledged from it. */
@@ -53,7 +55,11 @@ const REMEDIES: Record<StorageErrorCode, string> = {
   notInitialised: "give the directory that the server was created with, or create the server first",
   alreadyInitialised: "start the server that it belongs to, or give an empty directory",
   dataDirInUse: "stop the process that uses it, or give this server a directory of its own",
-  clusterMismatch: "give the data directory that belongs to this cluster",
+  clusterMismatch:
+    "give the data directory that belongs to this cluster, or, if this is the right one, set " +
+    "cluster.id to its id",
+  copied:
+    "to move a server, stop it before you copy its directory; to clone a cluster, restore a backup",
   serverMismatch: "give each server its own data directory, and never copy one",
   damaged: `nothing was repaired; ${KEEP}`,
   regressed: `it is an older copy, or the disk lost writes that it confirmed; ${KEEP}`,

@@ -61,6 +61,12 @@ const SERIES: readonly Series[] = [
     samples: ({ groups }) => groups.map((g) => ({ labels: groupLabel(g), value: g.leaderChanges })),
   },
   {
+    name: "cadastre_elections_won_total",
+    type: "counter",
+    help: "Elections that this server has won. Planned transfers of leadership do not count.",
+    samples: ({ groups }) => groups.map((g) => ({ labels: groupLabel(g), value: g.electionsWon })),
+  },
+  {
     name: "cadastre_proposals_total",
     type: "counter",
     help: "Proposals made by this server, by outcome.",

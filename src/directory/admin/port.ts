@@ -171,6 +171,7 @@ export interface GroupMetrics {
   readonly snapshotFetches: Readonly<Record<string, number>>;
   readonly snapshotReceivedBytes: number;
   readonly leaderChanges: number;
+  readonly electionsWon: number;
   /** Proposals of this server, by how they ended: applied, failed, ... */
   readonly proposals: Readonly<Record<string, number>>;
   readonly proposalsPending: number;

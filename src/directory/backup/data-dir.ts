@@ -17,6 +17,7 @@ import { replicaOf } from "../replica/host.ts";
 import type { DurableStep, SnapshotStore, Timers } from "../replica/ports.ts";
 import { fromLevelError, StorageError } from "../../common/disk/errors.ts";
 import { publishWhole } from "../../common/disk/files.ts";
+import { readMarker } from "../storage/data-dir.ts";
 import { createLogStore, openLogStore } from "../storage/log/log-store.ts";
 import { NodeFileStore } from "../../common/disk/node-files.ts";
 import { isUsableDirectory, readIfPresent, syncPath } from "../../common/disk/paths.ts";
@@ -69,12 +70,20 @@ export async function holdsStore(dataDir: string): Promise<boolean> {
 }
 
 /** Builds and commits the store beside the present one, which may be in use. */
-export async function stageStore(dataDir: string, store: NewStore, timers: Timers): Promise<void> {
+export function stageStore(dataDir: string, store: NewStore, timers: Timers): Promise<void> {
+  return stageWith(dataDir, (dir) => writeStore(dir, store, timers));
+}
+
+/** The same for any store that `write` creates in the folder that it is given. */
+export async function stageWith(
+  dataDir: string,
+  write: (dir: string) => Promise<void>,
+): Promise<void> {
   const dir = join(dataDir, BUILDING);
   try {
     await isUsableDirectory(dataDir);
     await rm(dir, { recursive: true, force: true });
-    await writeStore(dir, store, timers);
+    await write(dir);
     await rename(dir, join(dataDir, COMMITTED));
     await syncPath(dataDir).catch(async (error: unknown) => {
       // The operator may now recover on another server, so a restart must not install this store.
@@ -94,7 +103,9 @@ export async function installStagedStore(dataDir: string): Promise<void> {
     const installing = join(dataDir, INSTALLING);
     if (names.includes(COMMITTED)) {
       const old = names.filter((name) => STORE_NAMES.has(name));
-      const aside = join(dataDir, `before-${await readLineage(join(dataDir, COMMITTED))}`);
+      const next = join(dataDir, COMMITTED);
+      const name = (await readLineage(next)) || (await readMarker(new NodeFileStore(next), next));
+      const aside = join(dataDir, `before-${name}`);
       if (old.length > 0) await move(old, dataDir, aside);
       await rename(join(dataDir, COMMITTED), installing);
       await syncPath(dataDir);

@@ -24,6 +24,7 @@ import { Dialer } from "./connect/dialer.ts";
 import { GrpcForwarder } from "./forward/forwarder.ts";
 import { type Lineage, dials } from "./connect/handshake.ts";
 import { Knocker } from "./connect/knocker.ts";
+import { PeerLocation } from "./connect/peer-location.ts";
 import { LogLimit } from "./log-limit.ts";
 import { type NetworkContext, type Offer, PeerLink, type PeerStats } from "./stream/peer-link.ts";
 import type { OnForward } from "./forward/forward-receiver.ts";
@@ -52,6 +53,8 @@ export interface PeerNetworkOptions {
   readonly trust?: Trust | undefined;
   /** May contain this server, which is left out. */
   readonly peers: readonly PeerAddress[];
+  /** The configured addresses, which are tried too if a peer is not found. */
+  readonly listed?: readonly PeerAddress[];
   readonly events: TransportEvents;
   /** Answers a command that another server forwarded here. Must not reject. */
   readonly onForward: OnForward;
@@ -96,7 +99,7 @@ interface Peer {
   readonly link: PeerLink;
   /** A dialer where this server has the smaller id; undefined: it takes no part. */
   readonly caller: Dialer | Knocker | undefined;
-  address: string;
+  readonly location: PeerLocation;
 }
 
 class GrpcPeerNetwork implements PeerNetwork {
@@ -128,7 +131,10 @@ class GrpcPeerNetwork implements PeerNetwork {
         onEnvelope: (from, envelope) => events.onEnvelope(from, envelope),
         onPeerUnreachable: (peer) => events.onPeerUnreachable(peer),
         onPeerReachable: (peer) => {
-          if (this.#peers.get(peer)?.link.stats.streams !== 1) this.#forwarder.redial(peer);
+          const { link, location } = this.#peers.get(peer) ?? {};
+          location?.found(link?.connectedAt);
+          this.#forwarder.dropStaleChannels();
+          if (link?.stats.streams !== 1) this.#forwarder.redial(peer);
           events.onPeerReachable(peer);
         },
       },
@@ -139,7 +145,7 @@ class GrpcPeerNetwork implements PeerNetwork {
       tuning: { ...DEFAULT_TUNING, ...options.tuning },
       randomFraction: options.randomFraction ?? Math.random,
     };
-    const addressOf = (id: ServerId): string | undefined => this.#peers.get(id)?.address;
+    const addressOf = (id: ServerId): string | undefined => this.#peers.get(id)?.location.address;
     const offers = (id: ServerId, what: Offer): boolean =>
       this.#peers.get(id)?.link.offers(what) === true;
     this.#forwarder = new GrpcForwarder(this.#context, addressOf, offers);
@@ -164,6 +170,7 @@ class GrpcPeerNetwork implements PeerNetwork {
       context: this.#context,
       lineage: this.#options.lineage,
       linkTo,
+      onKnock: (id, address) => this.#onKnock(id, address),
       onForward,
       sender: this.#sender,
     });
@@ -183,10 +190,7 @@ class GrpcPeerNetwork implements PeerNetwork {
       kept.add(id);
       const peer = this.#peers.get(id);
       if (peer === undefined) this.#add(id, address);
-      else {
-        peer.address = address;
-        peer.caller?.setAddress(address);
-      }
+      else if (peer.location.record(address) && peer.caller instanceof Dialer) peer.caller.follow();
     }
     for (const [id, peer] of this.#peers) {
       if (kept.has(id)) continue;
@@ -218,13 +222,22 @@ class GrpcPeerNetwork implements PeerNetwork {
     return this.#closing;
   }
 
+  #onKnock(id: ServerId, address: string): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined || peer.link.isReachable) return;
+    peer.location.found(address);
+    if (peer.caller instanceof Dialer) peer.caller.follow();
+  }
+
   #add(id: ServerId, address: string): void {
     const link = new PeerLink(id, this.#context);
     const { self, standing } = this.#context;
     const isAbstaining = this.#isAbstaining || standing.distrust() !== undefined;
     const Caller = dials(self, id) ? Dialer : Knocker;
-    const caller = isAbstaining ? undefined : new Caller(link, address, this.#context);
-    this.#peers.set(id, { link, caller, address });
+    const listed = this.#options.listed?.find((one) => one.id === id);
+    const location = new PeerLocation(address, listed?.address);
+    const caller = isAbstaining ? undefined : new Caller(link, location, this.#context);
+    this.#peers.set(id, { link, caller, location });
   }
 
   async #close(): Promise<void> {

@@ -41,6 +41,7 @@ import {
   distrusted,
   KNOCKED,
   type Lineage,
+  notAdded,
   refusalOf,
   removed,
 } from "./connect/handshake.ts";
@@ -51,7 +52,8 @@ import { decodeFrame, encodeFrame, type ReceivedFrame, type SentFrame } from "./
 import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
 import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
-import { refusalByStores } from "./connect/standing.ts";
+import { knownStore, refusalByStores } from "./connect/standing.ts";
+import { refusalOfCaller, refusalOfStranger } from "./connect/strangers.ts";
 import { serverOptions } from "./tuning.ts";
 import { StrayConnections } from "./connect/stray-connections.ts";
 
@@ -61,6 +63,8 @@ export interface PeerServerOptions {
   readonly lineage?: Lineage | undefined;
   /** The link to a peer; undefined: no such peer. */
   readonly linkTo: (server: ServerId) => PeerLink | undefined;
+  /** A peer with a higher id asks to be dialled at this address. */
+  readonly onKnock: (server: ServerId, address: string) => void;
   readonly onForward: OnForward;
   readonly sender: SnapshotSender;
 }
@@ -203,7 +207,18 @@ export class PeerServer {
     const { standing, clusterId, self } = this.#options.context;
     const isForUs = hello.clusterId === clusterId && hello.to === self;
     if (!isForUs && hello.to === self) this.#options.lineage?.onCalledBy(hello.clusterId);
-    if (isForUs && hello.servers !== undefined) standing.onServers(hello.servers);
+    if (!isForUs || this.#strangerRefusal(hello) !== undefined) return;
+    const { from, peerAddress, servers, storeUuid } = hello;
+    if (servers !== undefined) standing.onServers(servers);
+    const isKnock = !dials(from, self) && knownStore(from, standing) === storeUuid;
+    if (isKnock && peerAddress !== undefined) this.#options.onKnock(from, peerAddress);
+  }
+
+  #strangerRefusal(hello: Hello): Refusal | undefined {
+    const { context, linkTo } = this.#options;
+    if (hello.clusterId !== context.clusterId || hello.to !== context.self) return undefined;
+    if (context.standing.distrust() !== undefined) return undefined;
+    return refusalOfStranger(hello, context.standing, linkTo(hello.from)?.connectedAt);
   }
 
   /** Runs at once, or when the store of an acceptable peer is remembered for good. */
@@ -221,13 +236,16 @@ export class PeerServer {
     const { context, lineage, linkTo } = this.#options;
     const distrust = context.standing.distrust();
     if (distrust !== undefined) return distrusted(distrust);
-    const refusal = refusalOf(hello, context, (server) => linkTo(server) !== undefined);
+    const refusal =
+      this.#strangerRefusal(hello) ??
+      refusalOf(hello, context, (server) => linkTo(server) !== undefined);
     // A server that was given up for lost must not form a majority with another such server.
     const isPast =
       refusal?.reason === "unknownPeer" || lineage?.isEarlier(hello.clusterId) === true;
     if (isPast && context.standing.isRemoved(hello.from)) return removed(hello.from);
     if (refusal !== undefined) return refusal;
     if (!dials(hello.from, context.self)) {
+      if (!context.standing.isKnown(hello.from)) return notAdded(hello.from);
       const details = `wrong direction: server ${context.self} dials server ${hello.from}`;
       return { code: status.FAILED_PRECONDITION, reason: KNOCKED, details };
     }
@@ -307,16 +325,23 @@ export class PeerServer {
     event: string,
     remote: string,
   ): Pick<Refusal, "code" | "details"> | undefined {
-    const { context, linkTo } = this.#options;
+    const { context } = this.#options;
     const refusal =
       this.#identities.refusalOf(remote, request.ok ? request.value.ids.from : undefined) ??
-      (request.ok
-        ? refusalOf(request.value.ids, context, (server) => linkTo(server) !== undefined)
-        : malformed(request.error));
+      (request.ok ? this.#senderRefusal(request.value.ids) : malformed(request.error));
     if (refusal === undefined) return undefined;
     const { code, reason, details } = refusal;
     context.logLimit.warn(event, `${reason} ${hostOf(remote)}`, { remote, reason, details });
     return { code, details };
+  }
+
+  #senderRefusal(ids: PeerIds): Refusal | undefined {
+    const { context, linkTo } = this.#options;
+    const link = linkTo(ids.from);
+    return (
+      refusalOf(ids, context, () => link !== undefined) ??
+      refusalOfCaller(ids, context.standing, link?.connectedAt)
+    );
   }
 }
 
@@ -327,8 +352,15 @@ function senderOf(batch: ForwardedCommands | Flaw): ReadRequest {
   if (batch instanceof Flaw) {
     return failed({ kind: "invalidArgument", field: batch.field, problem: batch.problem });
   }
-  const { protocolVersion, clusterId, fromServer: from, toServer: to } = batch;
-  return ok({ ids: { protocolVersion, clusterId, from, to } });
+  const {
+    protocolVersion,
+    clusterId,
+    fromServer: from,
+    toServer: to,
+    storeUuid,
+    peerAddress,
+  } = batch;
+  return ok({ ids: { protocolVersion, clusterId, from, to, storeUuid, peerAddress } });
 }
 
 const NO_HELLO: Refusal = {

@@ -36,6 +36,10 @@ const MARKER_CHECKSUM_START = STORE_FORMAT - 2;
  */
 export type DataDirState = "absent" | "neverInitialised" | "initialised";
 
+export function markerOf(dataDir: string): string {
+  return join(dataDir, MARKER);
+}
+
 export function raftDirOf(dataDir: string): string {
   return join(dataDir, "raft");
 }

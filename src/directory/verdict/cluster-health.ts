@@ -7,6 +7,7 @@ import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
 import { type Finding, problemsOf } from "./problems.ts";
+import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
 
 /** What one address answered. */
@@ -106,6 +107,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const answering = counted.filter(({ isRunning }) => isRunning).length;
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
   const problems = problemsOf([
+    ...listFindings(parts),
     ...findings,
     ...groupFindings(groups),
     ...counted.flatMap(serverFindings),

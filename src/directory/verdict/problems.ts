@@ -45,6 +45,7 @@ export type ProblemKind =
   | "moveStuck"
   | "serverDown"
   | "serverBehind"
+  | "serverListDiffers"
   | "nodeDown"
   | "shardUnchecked"
   | "diskHung"
@@ -207,6 +208,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "notice",
     `keyspace ${subject} is not served`,
     "start a storage node when you need it again",
+  ],
+  serverListDiffers: () => [
+    "notice",
+    "cluster.servers differs from the membership",
+    "see `cadastre cluster members`",
   ],
   shardUnchecked: ({ subject }) => [
     "notice",

@@ -4,6 +4,7 @@
 import { FIRST_SHARD, type GroupId, type ServerId } from "../../../common/base/brands.ts";
 import type { Abstention, ClusterStatus, Membership } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
+import { isSameCluster } from "../../../common/wire/rpcs/common.ts";
 import type { JsonValue } from "../../context.ts";
 import { CliError } from "../../messages/failure.ts";
 import { groupText } from "../../../directory/verdict/cluster-health.ts";
@@ -148,14 +149,16 @@ async function introduce(
 ): Promise<ServerId> {
   const status = await cluster.statusOf(address);
   const { serverId } = status.header;
-  const { clusterId } = await cluster.look();
-  // Its id may be that of one of ours, which would then be looked for over there.
-  if (status.header.clusterId !== clusterId) throw ofAnotherCluster(address, status);
-  if (serverId === oldServerId) throw replacesItself(serverId);
-  const own = ownAddresses(status);
+  const ours = await cluster.look();
   const { reason } = status.abstention ?? {};
   // Another one was told of a first configuration: it would count a quorum by that.
-  if (reason === "notAdmitted") throw notJoining(serverId);
+  const isFounding = reason === "notAdmitted";
+  // Its id may be that of one of ours, which would then be looked for over there.
+  if (!isFounding && !isSameCluster(status.header, ours))
+    throw ofAnotherCluster(address, status, ours.clusterId);
+  if (serverId === oldServerId) throw replacesItself(serverId);
+  const own = ownAddresses(status);
+  if (isFounding) throw notJoining(serverId, ours.clusterId);
   const isNew = reason === "notAdded";
   if (status.abstention !== undefined && !isNew) throw takesNoPart(serverId, status.abstention);
   if (dryRun) return serverId;
@@ -177,12 +180,19 @@ function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {
   });
 }
 
-function ofAnotherCluster(address: string, { header, clusterName }: ClusterStatus): CliError {
+function ofAnotherCluster(
+  address: string,
+  { abstention, header, clusterName }: ClusterStatus,
+  clusterId: string,
+): CliError {
   return new CliError({
     message:
       `the server at ${address} belongs to another cluster, ` +
       `${clusterName} (${header.clusterId})`,
-    remedy: "start a new one with the cluster.id that `cadastre cluster members` shows",
+    remedy:
+      abstention?.reason === "notAdded"
+        ? `restart it with cluster.id: "${clusterId}"`
+        : `check the address, or start a server on a new directory with ${joinSettings(clusterId)}`,
     exit: EXIT.conflict,
   });
 }
@@ -203,10 +213,14 @@ function takesNoPart(serverId: ServerId, { reason, details }: Abstention): CliEr
   });
 }
 
-function notJoining(serverId: ServerId): CliError {
+function joinSettings(clusterId: string): string {
+  return `cluster.join: true and cluster.id: "${clusterId}"`;
+}
+
+function notJoining(serverId: ServerId, clusterId: string): CliError {
   return new CliError({
     message: `server ${serverId} was not started with cluster.join`,
-    remedy: "empty its data directory, set cluster.join: true, restart it, and then add it",
+    remedy: `restart it with ${joinSettings(clusterId)}, and then add it`,
     exit: EXIT.conflict,
   });
 }

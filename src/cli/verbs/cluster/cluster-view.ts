@@ -3,6 +3,7 @@
 import { type GroupId, ROOT_GROUP, type ServerId } from "../../../common/base/brands.ts";
 import type { ClusterStatus, GroupStatus, Membership } from "../../../common/wire/api.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
+import { isSameCluster } from "../../../common/wire/rpcs/common.ts";
 import { CliError } from "../../messages/failure.ts";
 import {
   clusterHealth,
@@ -23,6 +24,7 @@ export interface GroupView {
 
 export interface ClusterView {
   readonly clusterId: string;
+  readonly founderMark?: number | undefined;
   /** Whom the root's leader names: all that are part of the cluster. */
   readonly serverIds: readonly ServerId[];
   /** Every group, ascending. */
@@ -39,8 +41,8 @@ export function clusterView(answers: readonly ServerAnswer[]): ClusterView | str
   const [first] = taking;
   if (first === undefined)
     return "none of the servers that answer is an active member of the cluster";
-  const { clusterId } = first.status.header;
-  const other = taking.find(({ status }) => status.header.clusterId !== clusterId);
+  const { clusterId, founderMark } = first.status.header;
+  const other = taking.find(({ status }) => !isSameCluster(status.header, first.status.header));
   if (other !== undefined) throw twoClusters(first.address, other.address);
   const ids = [...new Set(taking.flatMap(({ status }) => status.groups.map((one) => one.group)))];
   const groups: GroupView[] = [];
@@ -61,7 +63,7 @@ export function clusterView(answers: readonly ServerAnswer[]): ClusterView | str
     if (group === ROOT_GROUP) serverIds = status.servers.map(({ serverId }) => serverId);
   }
   const addresses = new Map(taking.map((one) => [one.status.header.serverId, one.address]));
-  return { clusterId, serverIds, groups, addresses };
+  return { clusterId, founderMark, serverIds, groups, addresses };
 }
 
 interface Answer {

@@ -91,6 +91,8 @@ export interface FetchSnapshotRequest {
   'lastTerm'?: (number | string | Long);
   'lastTimeMs'?: (number | string | Long);
   'offset'?: (number | string | Long);
+  'storeUuid'?: (string);
+  'peerAddress'?: (string);
 }
 
 export interface FetchSnapshotRequest__Output {
@@ -103,6 +105,8 @@ export interface FetchSnapshotRequest__Output {
   'lastTerm': (string);
   'lastTimeMs': (string);
   'offset': (string);
+  'storeUuid': (string);
+  'peerAddress': (string);
 }
 
 export interface _cadastre_peer_v1_ForwardReply_Applied {
@@ -191,6 +195,8 @@ export interface ForwardRequest {
   'timeoutMs'?: (number);
   'mayRelay'?: (boolean);
   'method'?: (string);
+  'storeUuid'?: (string);
+  'peerAddress'?: (string);
 }
 
 export interface ForwardRequest__Output {
@@ -203,6 +209,8 @@ export interface ForwardRequest__Output {
   'timeoutMs': (number);
   'mayRelay': (boolean);
   'method': (string);
+  'storeUuid': (string);
+  'peerAddress': (string);
 }
 
 export interface _cadastre_peer_v1_ForwardedAnswers_Answer {
@@ -261,6 +269,8 @@ export interface ForwardedCommands {
   'commands'?: (_cadastre_peer_v1_ForwardedCommands_Command)[];
   'cancelledIds'?: (number | string | Long)[];
   'probes'?: (_cadastre_peer_v1_ForwardedCommands_Probe)[];
+  'storeUuid'?: (string);
+  'peerAddress'?: (string);
 }
 
 export interface ForwardedCommands__Output {
@@ -271,6 +281,8 @@ export interface ForwardedCommands__Output {
   'commands': (_cadastre_peer_v1_ForwardedCommands_Command__Output)[];
   'cancelledIds': (string)[];
   'probes': (_cadastre_peer_v1_ForwardedCommands_Probe__Output)[];
+  'storeUuid': (string);
+  'peerAddress': (string);
 }
 
 export interface Heartbeat {
@@ -310,6 +322,7 @@ export interface Hello {
   'servers'?: (Buffer | Uint8Array | string);
   'takesForwardMany'?: (boolean);
   'takesProbes'?: (boolean);
+  'peerAddress'?: (string);
 }
 
 export interface Hello__Output {
@@ -325,6 +338,7 @@ export interface Hello__Output {
   'servers': (Buffer);
   'takesForwardMany': (boolean);
   'takesProbes': (boolean);
+  'peerAddress': (string);
 }
 
 export interface MemberQuery {

@@ -40,6 +40,15 @@ export interface Header {
   readonly term: Term;
   /** Set by a crowded server: how long to wait before adding a call because an answer is late. */
   readonly patienceMs?: number | undefined;
+  /** Differs between two clusters that have the same id. */
+  readonly founderMark?: number | undefined;
+}
+
+type ClusterIdentity = Pick<Header, "clusterId" | "founderMark">;
+
+export function isSameCluster(one: ClusterIdentity, other: ClusterIdentity): boolean {
+  const [mark, otherMark] = [one.founderMark, other.founderMark];
+  return one.clusterId === other.clusterId && (mark ?? otherMark) === (otherMark ?? mark);
 }
 
 /** The answer of a call that returns nothing else. */
@@ -95,6 +104,7 @@ export const header: Codec<Header> = message({
   leaderServerId: optional(uint32()),
   term: uint64(),
   patienceMs: optional(uint32()),
+  founderMark: optional(uint32()),
 });
 
 export const headerAnswer: Codec<HeaderAnswer> = message({ header });

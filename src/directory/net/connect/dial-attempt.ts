@@ -19,6 +19,8 @@ import {
 } from "../stream/frames.ts";
 import { peerCredentials } from "./peer-identity.ts";
 import { heedRefusal, refusalByStores } from "./standing.ts";
+import type { PeerLocation } from "./peer-location.ts";
+import { refusalOfStranger } from "./strangers.ts";
 import { channelOptions } from "../tuning.ts";
 
 /** A handshake that is slow but goes on gets so many timeouts in all. */
@@ -27,6 +29,7 @@ const ROUNDS_MAX = 4;
 export interface DialAttemptOptions {
   readonly link: PeerLink;
   readonly address: string;
+  readonly location: PeerLocation;
   readonly hello: Hello;
   readonly context: NetworkContext;
   readonly onAccepted: () => void;
@@ -103,16 +106,20 @@ export class DialAttempt {
 
   /** The answer to our Hello from the peer that was meant, or what it is instead. */
   #readHello(frame: ReceivedFrame): Hello | string {
-    const { link, context, hello } = this.#options;
+    const { address, link, location, context, hello } = this.#options;
     const { peer } = link;
     if (frame.refusal) {
+      // Copies of a running cluster must not go on to find each other at their listed addresses.
+      if (frame.refusal.reason === "runsElsewhere") location.found(address);
       heedRefusal(peer, frame.refusal, context.standing);
       return frame.refusal.details;
     }
     if (!frame.hello) return "its first frame is no Hello";
     const answer = protoToHello(frame.hello);
     if (!answer.ok) return `bad Hello: ${invalidArgumentText(answer.error)}`;
-    const refusal = refusalOf(answer.value, context, (server) => server === peer);
+    const refusal =
+      refusalOf(answer.value, context, (server) => server === peer) ??
+      refusalOfStranger(answer.value, context.standing, undefined);
     if (refusal !== undefined) return refusal.details;
     return answer.value.attempt === hello.attempt ? answer.value : "its Hello answers another one";
   }

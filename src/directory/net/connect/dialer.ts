@@ -8,29 +8,30 @@
  */
 
 import { DialAttempt } from "./dial-attempt.ts";
+import type { PeerLocation } from "./peer-location.ts";
 import type { NetworkContext, PeerLink } from "../stream/peer-link.ts";
 
 export class Dialer {
   readonly #link: PeerLink;
   readonly #context: NetworkContext;
-  #address: string;
+  readonly #location: PeerLocation;
+  #address = "";
   #attempts = 0;
   #failuresInRow = 0;
   #isClosed = false;
   /** Ends what is under way: an attempt, or the wait before the next one. */
   #cancel: () => void = () => {};
 
-  constructor(link: PeerLink, address: string, context: NetworkContext) {
+  constructor(link: PeerLink, location: PeerLocation, context: NetworkContext) {
     this.#link = link;
-    this.#address = address;
+    this.#location = location;
     this.#context = context;
     this.#dial();
   }
 
-  /** Dials the new address at once, unless it is the present one. */
-  setAddress(address: string): void {
-    if (this.#isClosed || address === this.#address) return;
-    this.#address = address;
+  /** Dials the peer's best address at once, unless that was the last one to be dialled. */
+  follow(): void {
+    if (this.#isClosed || this.#location.address === this.#address) return;
     this.#cancel();
     this.#link.close();
     this.#link.markUnreachable("its address changed");
@@ -44,9 +45,11 @@ export class Dialer {
   }
 
   #dial(): void {
+    this.#address = this.#location.next();
     const attempt = new DialAttempt({
       link: this.#link,
       address: this.#address,
+      location: this.#location,
       hello: this.#link.hello(++this.#attempts),
       context: this.#context,
       onAccepted: () => {

@@ -25,6 +25,7 @@ export type RefusalReason =
   | "wrongDirection"
   | "lateStream"
   | "otherStore"
+  | "runsElsewhere"
   | "distrusted"
   | "notAdded"
   | "notRecorded"
@@ -38,6 +39,7 @@ export const KNOCKED: RefusalReason = "wrongDirection";
 export interface LocalIds {
   readonly self: ServerId;
   readonly clusterId: string;
+  readonly standing?: Pick<PeerIds, "storeUuid" | "peerAddress">;
 }
 
 /** Keeps apart servers of different restores that share a cluster id (backup/lineage.ts). */
@@ -56,6 +58,8 @@ export function localIds(local: LocalIds, to: ServerId): PeerIds {
     clusterId: local.clusterId,
     from: local.self,
     to,
+    storeUuid: local.standing?.storeUuid,
+    peerAddress: local.standing?.peerAddress,
   };
 }
 
@@ -65,7 +69,7 @@ export function refusalOf(
   local: LocalIds,
   isPeer: (server: ServerId) => boolean,
 ): Refusal | undefined {
-  const { FAILED_PRECONDITION, PERMISSION_DENIED } = status;
+  const { FAILED_PRECONDITION } = status;
   if (ids.protocolVersion !== PEER_PROTOCOL_VERSION) {
     const own = PEER_PROTOCOL_VERSION;
     const details = `peer protocol ${ids.protocolVersion}, this server speaks ${own}`;
@@ -81,11 +85,12 @@ export function refusalOf(
     const details = `wrong server: this is server ${local.self}, not ${ids.to}`;
     return { code: FAILED_PRECONDITION, reason: "wrongServer", details };
   }
-  if (!isPeer(ids.from)) {
-    const details = `unknown peer: server ${ids.from} is not a peer of server ${local.self}`;
-    return { code: PERMISSION_DENIED, reason: "unknownPeer", details };
-  }
-  return undefined;
+  return isPeer(ids.from) ? undefined : unknownPeer(ids.from, local.self);
+}
+
+export function unknownPeer(peer: ServerId, self: ServerId): Refusal {
+  const details = `unknown peer: server ${peer} is not a peer of server ${self}`;
+  return { code: status.PERMISSION_DENIED, reason: "unknownPeer", details };
 }
 
 /** From a server that takes no part, for good: nobody is to rely on it. */
@@ -118,7 +123,7 @@ export function notRecorded(peer: ServerId): Refusal {
  * For a peer that says Hello from another store than it had before: a second process under its id,
  * or one that lost its data, and with them what it voted for and acknowledged (law 30).
  */
-export function otherStore(peer: ServerId): Refusal {
+export function otherStore(peer: number): Refusal {
   const details =
     `another store: server ${peer} is known here with another data directory; restore that ` +
     "directory, and never reuse a server id";

@@ -5,26 +5,22 @@
  */
 
 import { DialAttempt } from "./dial-attempt.ts";
+import type { PeerLocation } from "./peer-location.ts";
 import type { NetworkContext, PeerLink } from "../stream/peer-link.ts";
 
 export class Knocker {
   readonly #link: PeerLink;
   readonly #context: NetworkContext;
-  #address: string;
+  readonly #location: PeerLocation;
   #isClosed = false;
   /** Ends what is under way: a knock, or the wait before the next one. */
   #cancel: () => void = () => {};
 
-  constructor(link: PeerLink, address: string, context: NetworkContext) {
+  constructor(link: PeerLink, location: PeerLocation, context: NetworkContext) {
     this.#link = link;
-    this.#address = address;
+    this.#location = location;
     this.#context = context;
     this.#wait();
-  }
-
-  /** For the next knock. */
-  setAddress(address: string): void {
-    this.#address = address;
   }
 
   close(): void {
@@ -45,10 +41,13 @@ export class Knocker {
     const { standing } = context;
     // Nobody needs a removed one to dial, and its address may be another's by now.
     const isMissed = !link.isReachable && !standing.isRemoved(link.peer);
-    if (!isMissed || standing.servers() === undefined) return again();
+    // A founder has its address to tell, and learns from a refusal why it is not dialled.
+    const isFounder = !standing.isJoined && standing.peerAddress !== undefined;
+    if (!isMissed || (standing.servers() === undefined && !isFounder)) return again();
     const attempt = new DialAttempt({
       link,
-      address: this.#address,
+      address: this.#location.next(),
+      location: this.#location,
       hello: link.hello(1),
       context,
       onAccepted: () => {},

@@ -24,6 +24,16 @@ type ServerRecordOfRoot = Pick<ServerList["servers"][number], "storeUuid" | "isB
 export interface Standing {
   /** Of this server's store. */
   readonly storeUuid: string;
+  /** Where this server is reached, by its configuration. */
+  readonly peerAddress: string | undefined;
+  /** Whether its cluster has recorded this store. */
+  readonly isAdmitted: () => boolean;
+  /** Whether a peer is or was a member. A place in the configured list does not make it one. */
+  readonly isKnown: (peer: ServerId) => boolean;
+  /** A peer has rejected this server's Hello. */
+  readonly onRefusal: (peer: ServerId, refusal: ToldRefusal) => void;
+  /** A peer's cluster expects another store under this server's id and address. */
+  readonly onDisplaced: (peer: ServerId) => void;
   /** Why this server takes no part, for good; undefined: it does, or may yet. */
   readonly distrust: () => string | undefined;
   /** This server joined a cluster that existed. */
@@ -55,6 +65,11 @@ export interface Standing {
   readonly onDisowned: (what: string) => void;
 }
 
+export interface ToldRefusal {
+  readonly reason: string;
+  readonly details: string;
+}
+
 export interface OpenedLog {
   readonly term: Term;
   readonly votedFor: ServerId | undefined;
@@ -66,6 +81,11 @@ export function volatileStanding(storeUuid: string): Standing {
   const stores = new Map<ServerId, string>();
   return {
     storeUuid,
+    peerAddress: undefined,
+    isAdmitted: () => false,
+    isKnown: () => true,
+    onRefusal: () => {},
+    onDisplaced: () => {},
     distrust: () => undefined,
     isJoined: false,
     recordOf: () => undefined,
@@ -124,32 +144,41 @@ export function refusalByStores(
   hello: Pick<Hello, "from" | "storeUuid" | "acknowledged" | "isJoined">,
   { standing, bootNonce }: { readonly standing: Standing; readonly bootNonce: string },
 ): Refusal | undefined {
-  const own = { opened: standing.opened, bootNonce, by: hello.from };
-  const lost = lostSince(hello.acknowledged, own);
+  const { from, storeUuid, isJoined } = hello;
+  const known = knownStore(from, standing);
+  const own = { opened: standing.opened, bootNonce, by: from };
+  // What another store has seen was acknowledged in another cluster.
+  const lost = (known ?? storeUuid) === storeUuid ? lostSince(hello.acknowledged, own) : undefined;
   if (lost !== undefined) {
     standing.onDisowned(lost);
     return distrusted(lost);
   }
   const distrust = standing.distrust();
   if (distrust !== undefined) return distrusted(distrust);
-  const { from, storeUuid, isJoined } = hello;
+  if (!standing.isKnown(from)) return notAdded(from);
   const record = standing.recordOf(from);
   // Who joined is who the root names with this store; who is named as that did not come otherwise.
   if (isJoined !== (record?.isBorn === false)) return notAdded(from);
   // One that joined has met none of the others before: only the root tells it whose store is whose.
   if (standing.isJoined && (record?.storeUuid ?? "") === "") return notRecorded(from);
-  const known = record?.storeUuid || standing.storeOf(from);
   return known === undefined || known === storeUuid ? undefined : otherStore(from);
+}
+
+export function knownStore(peer: ServerId, standing: Standing): string | undefined {
+  return standing.recordOf(peer)?.storeUuid || standing.storeOf(peer);
 }
 
 /** What the peer has said in place of a Hello, or after it. */
 export function heedRefusal(
   peer: ServerId,
-  { reason, details }: { readonly reason: string; readonly details: string },
-  standing: Pick<Standing, "onDisowned" | "onRemoved">,
+  { reason, details }: ToldRefusal,
+  standing: Pick<Standing, "isAdmitted" | "onDisowned" | "onRefusal" | "onRemoved">,
 ): void {
+  standing.onRefusal(peer, { reason, details });
   if (reason === REMOVED) standing.onRemoved();
-  if (reason === OTHER_STORE) standing.onDisowned(`server ${peer} says: ${details}`);
+  // Every member knows an admitted store. A peer that expects another is the one that is new.
+  if (reason !== OTHER_STORE || standing.isAdmitted()) return;
+  standing.onDisowned(`server ${peer} says: ${details}`);
 }
 
 /** The reasons that oblige whoever is told them to take no part any more. */

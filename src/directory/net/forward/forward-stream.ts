@@ -112,14 +112,9 @@ export class ForwardStream {
       }
     }
     if (commands.length + probes.length + this.#cancelledIds.length === 0) return undefined;
-    const {
-      protocolVersion,
-      clusterId,
-      from: fromServer,
-      to: toServer,
-    } = localIds(this.#context, this.#peer);
+    const { from: fromServer, to: toServer, ...ids } = localIds(this.#context, this.#peer);
     const cancelledIds = this.#cancelledIds.splice(0);
-    return { protocolVersion, clusterId, fromServer, toServer, commands, cancelledIds, probes };
+    return { ...ids, fromServer, toServer, commands, cancelledIds, probes };
   }
 
   #receive(batch: ForwardedAnswers | Flaw): void {

@@ -81,6 +81,11 @@ export class PeerLink {
     return this.#state === "reachable";
   }
 
+  /** The address that the peer's connected process has announced. */
+  get connectedAt(): string | undefined {
+    return this.isReachable ? this.#accepted?.peerAddress : undefined;
+  }
+
   /** Whether the peer's present process has said so. False while there is no stream. */
   offers(what: Offer): boolean {
     return this.isReachable && this.#accepted?.[what] === true;

@@ -5,7 +5,7 @@
 import type { GroupId, LogIndex, ServerId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import type { ForwardAnswer } from "../../replica/ports.ts";
-import { Flaw, mapped, present } from "../../../common/wire/protobuf/codec.ts";
+import { Flaw, mapped, optional, present } from "../../../common/wire/protobuf/codec.ts";
 import {
   inferred,
   list,
@@ -74,6 +74,8 @@ export const FORWARDED_COMMANDS: Serializer<ForwardedCommands> = peerSerializer(
     commands: list(command),
     cancelledIds: list(uint64()),
     probes: list(inferred({ call: command, method: string })),
+    storeUuid: optional(string),
+    peerAddress: optional(string),
   }),
 );
 

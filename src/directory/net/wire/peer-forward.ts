@@ -26,6 +26,7 @@ export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1;
 const ACKNOWLEDGED_MAX = 10_000;
 /** Hundreds of servers with the longest addresses. */
 const SERVERS_BYTES_MAX: number = 256 * 1024;
+const PEER_ADDRESS = /^[^\s/]{1,255}:\d{1,5}$/;
 /** A machine's encoded result, or an answer to a read. */
 export const RESULT_BYTES_MAX: number = 2 * 1024 * 1024;
 
@@ -35,6 +36,9 @@ export interface PeerIds {
   readonly clusterId: string;
   readonly from: ServerId;
   readonly to: ServerId;
+  /** The sender's store, and where it is reached. Releases before 0.5.0 leave them out. */
+  readonly storeUuid?: string | undefined;
+  readonly peerAddress?: string | undefined;
 }
 
 /** The first frame of each direction of a stream. */
@@ -73,6 +77,7 @@ export function helloToProto(hello: Hello): ProtoHello {
   const { from, to, acknowledged, servers, ...rest } = hello;
   return {
     ...rest,
+    peerAddress: hello.peerAddress ?? "",
     fromServer: from,
     toServer: to,
     acknowledged: [...acknowledged],
@@ -135,6 +140,8 @@ export function forwardToProto({ ids, call }: ForwardedCall): ForwardRequest {
     clusterId: ids.clusterId,
     fromServer: ids.from,
     toServer: ids.to,
+    storeUuid: ids.storeUuid ?? "",
+    peerAddress: ids.peerAddress ?? "",
     group: call.group,
     command: call.command,
     timeoutMs: Math.min(Math.ceil(call.timeoutMs), TIMEOUT_MS_MAX),
@@ -161,12 +168,19 @@ export function protoToForward(
 }
 
 export function protoToIds(
-  proto: Pick<Hello__Output, "protocolVersion" | "clusterId" | "fromServer" | "toServer">,
+  proto: Pick<
+    Hello__Output,
+    "protocolVersion" | "clusterId" | "fromServer" | "toServer" | "storeUuid" | "peerAddress"
+  >,
   fields: Fields,
 ): PeerIds {
   const from = fields.integer(proto.fromServer, "fromServer", 1) as ServerId;
   const to = fields.integer(proto.toServer, "toServer", 1) as ServerId;
-  return { protocolVersion: proto.protocolVersion, clusterId: proto.clusterId, from, to };
+  const { clusterId, peerAddress, protocolVersion, storeUuid } = proto;
+  if (peerAddress && !PEER_ADDRESS.test(peerAddress))
+    fields.refuse("peerAddress", "is not host:port");
+  const sender = { ...(storeUuid && { storeUuid }), ...(peerAddress && { peerAddress }) };
+  return { protocolVersion, clusterId, from, to, ...sender };
 }
 
 type Failed = NonNullable<ForwardReply__Output["failed"]>;

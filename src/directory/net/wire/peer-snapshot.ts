@@ -31,6 +31,8 @@ export function fetchSnapshotToProto({ ids, request }: RequestedSnapshot): Fetch
     clusterId: ids.clusterId,
     fromServer: ids.from,
     toServer: ids.to,
+    storeUuid: ids.storeUuid ?? "",
+    peerAddress: ids.peerAddress ?? "",
     group,
     lastIndex: position.index,
     lastTerm: position.term,

@@ -26,16 +26,21 @@ export interface CompletedConfig {
 }
 
 /** The complete configuration, or every broken relation, one line each. */
-export function completeConfig(merged: MergedConfig): Result<CompletedConfig, readonly string[]> {
+export function completeConfig(
+  merged: MergedConfig,
+  hasStore = false,
+): Result<CompletedConfig, readonly string[]> {
   const own = merged.cluster.servers?.find(({ id }) => id === merged.server.id);
   const listen = listenOf(merged, own);
   const missing = KINDS.filter((kind) => listen[kind] === undefined);
   const security = securityOf(merged.tls, merged.auth);
   const problems = [
+    ...(hasStore
+      ? []
+      : firstStartProblems({ ...merged.cluster, isIdGiven: merged.cluster.id !== undefined })),
     ...(merged.cluster.servers === undefined
       ? missing.map((kind) => `listen.${kind}: is missing, and so is cluster.servers`)
-      : serverProblems(merged.cluster.servers, merged.server.id, merged.cluster.join)),
-    ...joinProblems(merged.cluster),
+      : serverProblems(merged.cluster.servers, merged.server.id)),
     ...listenProblems(listen),
     ...raftProblems(merged.raft),
     ...(security.ok ? [] : security.error),
@@ -97,12 +102,22 @@ function httpOf({ http }: MergedConfig, addresses: readonly string[]): Pick<Serv
   return { http: { allowedHosts: [...new Set([...http.allowedHosts, ...own])] } };
 }
 
-/** Nothing else says which cluster it is, and where. */
-function joinProblems({ join, id, servers }: MergedConfig["cluster"]): readonly string[] {
-  if (!join) return [];
+/** These rules hold only for an empty data directory. A store knows its cluster and the members. */
+export function firstStartProblems({
+  isIdGiven,
+  join,
+  servers,
+}: Pick<MergedConfig["cluster"], "join" | "servers"> & {
+  readonly isIdGiven: boolean;
+}): readonly string[] {
+  const count = servers?.length ?? 1;
+  if (!join) {
+    if (CLUSTER_SIZES.includes(count)) return [];
+    return [`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${count}`];
+  }
   const problems: string[] = [];
-  if (id === undefined) problems.push("cluster.id: must be given with cluster.join");
-  if ((servers?.length ?? 0) < 2) {
+  if (!isIdGiven) problems.push("cluster.id: must be given with cluster.join");
+  if (count < 2) {
     problems.push(
       "cluster.servers: with cluster.join, must also list an existing server of the cluster",
     );
@@ -110,15 +125,8 @@ function joinProblems({ join, id, servers }: MergedConfig["cluster"]): readonly 
   return problems;
 }
 
-function serverProblems(
-  servers: readonly ClusterServer[],
-  self: number,
-  join: boolean,
-): readonly string[] {
+function serverProblems(servers: readonly ClusterServer[], self: number): readonly string[] {
   const problems: string[] = [];
-  if (!join && !CLUSTER_SIZES.includes(servers.length)) {
-    problems.push(`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${servers.length}`);
-  }
   if (!servers.some(({ id }) => id === self)) {
     const ids = servers.map(({ id }) => id).join(", ");
     problems.push(`cluster.servers: must list this server, ${self}; it lists ${ids}`);
@@ -183,7 +191,10 @@ function raftProblems(raft: ServerConfig["raft"]): readonly string[] {
  * The same on every server that has the same list, so that a first start needs no coordination.
  * Two clusters with equal lists would share it: that is why giving one is better.
  */
-function derivedClusterId(name: string, servers: readonly ClusterServer[]): string {
+export function derivedClusterId(
+  name: string,
+  servers: readonly Pick<ClusterServer, "id" | "peer">[],
+): string {
   const hash = createHash("sha256").update(`cadastre cluster\0${name}\0`);
   for (const { id, peer } of servers) hash.update(`${id}\0${peer}\0`);
   return hash.digest("hex").slice(0, 32);

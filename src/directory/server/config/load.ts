@@ -30,6 +30,8 @@ export interface ConfigSources {
   readonly flags: Readonly<Record<string, string | undefined>>;
   /** Whether something exists at a path. Nothing does when left out. */
   readonly exists?: (path: string) => boolean;
+  /** Whether a server has been created in a data directory. None has when left out. */
+  readonly holdsStore?: (dataDir: string) => boolean;
 }
 
 export interface LoadedConfig {
@@ -53,7 +55,8 @@ export function loadConfig(sources: ConfigSources): Result<LoadedConfig, readonl
   if (!parsed.success) {
     return failed(parsed.error.issues.flatMap((issue) => problemsOf(issue, resolved, origins)));
   }
-  const completed = completeConfig(parsed.data satisfies MergedConfig);
+  const hasStore = sources.holdsStore?.(parsed.data.server.dataDir) === true;
+  const completed = completeConfig(parsed.data satisfies MergedConfig, hasStore);
   if (!completed.ok) return failed(completed.error);
   const warnings = [
     ...notes.warnings,

@@ -11,6 +11,7 @@ import {
   addressReporter,
   clusterFounder,
   holderPoll,
+  listChecker,
   readProbe,
   versionRaiser,
 } from "./cluster/duties.ts";
@@ -48,6 +49,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     holderPoll(groups),
     groups.backups.marker,
     addressReporter(groups, options.servers),
+    listChecker(groups),
     readProbe(groups),
     ...groups.vitals.duties(),
   ];

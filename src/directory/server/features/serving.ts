@@ -7,6 +7,7 @@ import type { GroupId } from "../../../common/base/brands.ts";
 import type { Revocations } from "../../../common/tls/revocations.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { Served } from "../../../common/wire/api-services.ts";
+import type { ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
 import type * as api from "../../../common/wire/api.ts";
 import type { Rpcs } from "../../../common/wire/methods.ts";
 import type { CallHost } from "../calls/call-host.ts";
@@ -37,6 +38,7 @@ export interface ClusterFacts {
   readonly productVersion: string;
   readonly uptimeMs: () => number;
   readonly servers: () => readonly api.ServerStatus[];
+  readonly listDifferences: () => readonly ListDifference[];
   readonly abstention: () => api.Abstention | undefined;
   readonly storeUuid: string;
 }

@@ -61,6 +61,8 @@ export interface ShardGroup {
 
 export interface ClusterGroups {
   readonly clusterId: string;
+  /** Tells this cluster from another with the same id (decision 0104). */
+  readonly founderMark: () => number | undefined;
   readonly self: ServerId;
   readonly root: RootAccess;
   /** The present one, another after a snapshot was installed: not to be kept over an await. */
@@ -178,6 +180,7 @@ export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revis
     leaderServerId: access?.leaderServerId,
     term: access?.replica.core.term ?? (0 as Header["term"]),
     patienceMs: groups.patienceMs(),
+    founderMark: groups.founderMark(),
   };
 }
 

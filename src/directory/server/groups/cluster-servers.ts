@@ -1,11 +1,16 @@
 /**
- * The servers of the cluster as this one knows them: by its configuration, and, where it says more,
- * by the root, whose word comes through its log, through peers, and from the last process.
+ * The servers of the cluster as this one knows them: by the root, whose word comes through its log,
+ * through peers, and from the last process. The configuration only says where to look for them.
  * Addresses are attributes: a server that has moved tells the root itself (cluster/duties.ts).
  */
 
-import type { ServerId } from "../../../common/base/brands.ts";
+import { generationOf, type ServerId } from "../../../common/base/brands.ts";
+import { utf8ToBytes } from "../../../common/base/bytes.ts";
+import { crc32c } from "../../../common/base/crc32c.ts";
+import type { RootState } from "../../machine/root/state.ts";
 import type { ServerEntry, ServerList, ServerRecord } from "../../machine/root/types.ts";
+import type { ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
+import { compareLists } from "../../verdict/server-list.ts";
 import type { ServerConfig } from "../config/schema.ts";
 
 /**
@@ -18,6 +23,9 @@ const REMOVED_NAMED_MAX = 64;
 export class ClusterServers {
   readonly self: ServerId;
   readonly #configured: readonly ServerRecord[];
+  readonly #cluster: ServerConfig["cluster"];
+  /** The members, until the root's list is known. */
+  #presumed: readonly ServerId[];
   #list: ServerList | undefined;
   /** Every tick asks for them. */
   #others: readonly ServerId[] | undefined;
@@ -31,6 +39,14 @@ export class ClusterServers {
       peerAddress: peer,
       httpAddress: http,
     }));
+    this.#cluster = cluster;
+    this.#presumed = this.#configured.map(({ serverId }) => serverId);
+  }
+
+  /** Takes the members from the store, since the configured list may have grown since. */
+  presume(members: readonly ServerId[]): void {
+    this.#presumed = members;
+    this.#others = undefined;
   }
 
   onChange(run: () => void): void {
@@ -83,12 +99,36 @@ export class ClusterServers {
 
   /** All that are part of the cluster, ascending by id. */
   get all(): readonly ServerRecord[] {
-    const known = new Set(this.#entries.map(({ serverId }) => serverId));
     const present = this.#entries.filter(({ isRemoved }) => !isRemoved);
-    const others = this.#configured.filter(
-      ({ serverId }) => !known.has(serverId) && !this.isRemoved(serverId),
-    );
+    const others = this.#unrecorded.filter(({ serverId }) => this.isKnown(serverId));
     return [...present, ...others].toSorted((a, b) => a.serverId - b.serverId);
+  }
+
+  /** Whom to dial: a listed server may have joined while this one was away. */
+  get sought(): readonly ServerRecord[] {
+    return [...this.all, ...this.#unrecorded.filter(({ serverId }) => !this.isKnown(serverId))];
+  }
+
+  /** Whether a server is this one, or is or was a member. */
+  isKnown(server: ServerId): boolean {
+    if (server === this.self) return true;
+    return this.#list ? this.entryOf(server) !== undefined : this.#presumed.includes(server);
+  }
+
+  /**
+   * A server that joined need not list every member. Generated configurations, such as the Helm
+   * chart's, state the cluster's id and go on listing exactly its founders.
+   */
+  get differences(): readonly ListDifference[] {
+    if (this.#list === undefined) return [];
+    const listed = this.#configured;
+    const isRemoved = (server: ServerId): boolean => this.isRemoved(server);
+    const found = compareLists({ self: this.self, listed, members: this.all, isRemoved });
+    if (this.#cluster.join) return found.filter(({ kind }) => kind !== "unlisted");
+    const founders = this.#entries.filter(({ isBorn }) => isBorn);
+    const isFixed =
+      this.#cluster.isIdGiven && listed.length > 1 && idsOf(founders) === idsOf(listed);
+    return isFixed ? found.filter(({ kind }) => kind === "elsewhere") : found;
   }
 
   /** Those that were part of the cluster and are none any more. */
@@ -121,9 +161,26 @@ export class ClusterServers {
     return this.entryOf(this.self);
   }
 
+  get #unrecorded(): readonly ServerRecord[] {
+    return this.#configured.filter(
+      ({ serverId }) => this.entryOf(serverId) === undefined && !this.isRemoved(serverId),
+    );
+  }
+
   get #entries(): readonly ServerEntry[] {
     return this.#list?.servers ?? [];
   }
+}
+
+/** A restored cluster has no mark, because its clients may go on, and its generation is higher. */
+export function founderMarkOf({ cluster, revision, servers }: RootState): number | undefined {
+  const founder = generationOf(revision) === 0 ? cluster?.servers[0] : undefined;
+  const storeUuid = founder && servers.get(founder.serverId)?.storeUuid;
+  return storeUuid ? crc32c(utf8ToBytes(storeUuid)) : undefined;
+}
+
+function idsOf(servers: readonly ServerRecord[]): string {
+  return servers.map(({ serverId }) => serverId).join();
 }
 
 /** Ascending by id, as the root lists them. */

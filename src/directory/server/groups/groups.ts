@@ -28,9 +28,10 @@ import type { ReplicaOptions } from "../../replica/replica-options.ts";
 import { ApplySlices } from "../../replica/apply/apply-slices.ts";
 import { Turns } from "../../replica/snapshots/turns.ts";
 import type { Abstention } from "../../../common/wire/api.ts";
-import type { ClusterServers } from "./cluster-servers.ts";
+import { type ClusterServers, founderMarkOf } from "./cluster-servers.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
+import { isLeaderChange, LeaderCounts } from "./leader-counts.ts";
 import { OwnershipCounts } from "./ownership-counts.ts";
 import { AddressLog } from "./address-log.ts";
 import { Beats } from "./beats.ts";
@@ -118,7 +119,7 @@ export interface ServerGroups {
   readonly groups: ClusterGroups;
   readonly lifecycle: ReplicaLifecycle;
   /** Leader changes seen since the start, by group. */
-  readonly leaderChanges: ReadonlyMap<GroupId, number>;
+  readonly leaderChanges: ReadonlyMap<GroupId, LeaderCounts>;
 }
 
 /** What the groups of a server have in common. */
@@ -126,13 +127,13 @@ interface Shared extends GroupsOptions {
   readonly rootMachine: RootMachine;
   readonly snapshots: SnapshotPorts;
   readonly slices: ApplySlices;
-  readonly leaderChanges: Map<GroupId, number>;
+  readonly leaderChanges: Map<GroupId, LeaderCounts>;
 }
 
 export function startGroups(options: GroupsOptions): ServerGroups {
   const { config, loaded, logger, clock, timers } = options;
   const host = new ReplicaHost(logger, () => options.abstention?.() === undefined);
-  const leaderChanges = new Map<GroupId, number>();
+  const leaderChanges = new Map<GroupId, LeaderCounts>();
   const snapshots: SnapshotPorts = {
     store: options.snapshotStore,
     source: options.snapshotSource,
@@ -160,8 +161,10 @@ export function startGroups(options: GroupsOptions): ServerGroups {
   });
   host.add(root.replica);
   const shards = new ShardSet();
+  let mark: number | undefined;
   const groups: ClusterGroups = {
     clusterId: config.cluster.id,
+    founderMark: () => (mark ??= founderMarkOf(rootMachine.state)),
     self: config.server.id as ServerId,
     root,
     get rootState() {
@@ -292,6 +295,8 @@ function startReplica<Request, Answer, Event>(
   const { config, transport, forwarder, clock, timers, logger } = shared;
   const { group } = machine;
   const self = config.server.id as ServerId;
+  const counts = shared.leaderChanges.get(group) ?? new LeaderCounts();
+  shared.leaderChanges.set(group, counts);
   let isHandingOver = false;
   const replica: Replica<Request, Answer, Event> = new Replica({
     loaded,
@@ -308,10 +313,9 @@ function startReplica<Request, Answer, Event>(
     },
     ...changes,
     onTransition: (transition) => {
-      if (isLeaderChange(transition)) {
-        shared.leaderChanges.set(group, (shared.leaderChanges.get(group) ?? 0) + 1);
-        access.onLeaderChanged();
-      } else if (replica.core.leaderId === undefined) access.onLeaderLost();
+      counts.note(transition);
+      if (isLeaderChange(transition)) access.onLeaderChanged();
+      else if (replica.core.leaderId === undefined) access.onLeaderLost();
       if (transition.kind === "steppedDown" && !isHandingOver) shared.pace.onDeposed();
       if (transition.kind === "transferStarted") isHandingOver = true;
       if (transition.kind === "becameLeader") isHandingOver = false;
@@ -344,11 +348,6 @@ function raftConfig(
     logTrailingBytes: config.storage.logTrailingBytes,
     seed: seed + group * 1_000_003,
   };
-}
-
-function isLeaderChange(transition: Transition): boolean {
-  if (transition.kind === "becameLeader") return true;
-  return transition.kind === "becameFollower" && transition.leaderId !== undefined;
 }
 
 /** What operators want to see of elections; the rest is for debugging. */

@@ -13,7 +13,6 @@ import type {
   MetricsSnapshot,
   VerdictMetrics,
 } from "../../admin/port.ts";
-import type { GroupId } from "../../../common/base/brands.ts";
 import type { GroupSnapshots } from "../../replica/snapshots/group-snapshots.ts";
 import type { Clock } from "../../replica/ports.ts";
 import { commonDelayMs, hungDiskText } from "../../verdict/slowness.ts";
@@ -112,7 +111,7 @@ function groupHealth(
 
 function groupMetrics(
   access: RootAccess | ShardAccess,
-  leaderChanges: ReadonlyMap<GroupId, number>,
+  leaderChanges: ServerCore["leaderChanges"],
 ): GroupMetrics {
   const { core, appliedIndex, pendingProposals, snapshots } = access.replica;
   const { baseIndex, snapshotIndex } = core.status();
@@ -130,7 +129,8 @@ function groupMetrics(
     baseIndex,
     snapshotIndex,
     ...snapshotMetrics(snapshots),
-    leaderChanges: leaderChanges.get(access.group) ?? 0,
+    leaderChanges: leaderChanges.get(access.group)?.changes ?? 0,
+    electionsWon: leaderChanges.get(access.group)?.electionsWon ?? 0,
     proposals: { ...counts.proposals },
     proposalsPending: pendingProposals,
     reads: { ...counts.reads },

@@ -4,25 +4,35 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { type FenceRecord, installStagedStore, readFence } from "../../backup/data-dir.ts";
+import {
+  type FenceRecord,
+  installStagedStore,
+  readFence,
+  stageWith,
+} from "../../backup/data-dir.ts";
 import type { GroupId, ServerId } from "../../../common/base/brands.ts";
 import { ROOT_GROUP } from "../../../common/base/brands.ts";
 import { replicaOf } from "../../replica/host.ts";
 import { configurationOf, NO_CONFIGURATION } from "../../raft/configuration.ts";
+import type { ServerList } from "../../machine/root/types.ts";
 import { promiseMsOf } from "../../raft/reads/read-lease.ts";
 import type { Logger, SnapshotStore } from "../../replica/ports.ts";
 import { inspectDataDir } from "../../storage/data-dir.ts";
-import type { StorageError } from "../../../common/disk/errors.ts";
+import { StorageError } from "../../../common/disk/errors.ts";
 import { createLogStore, type OpenedLogStore, openLogStore } from "../../storage/log/log-store.ts";
 import { NodeFileStore } from "../../../common/disk/node-files.ts";
 import { checkSnapshots, SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import { takeOverPromises } from "./promise-file.ts";
+import { ServerListFile } from "./server-list-file.ts";
+import { confirmCluster, isFalseStart, readClusterName } from "./stored-identity.ts";
 import { systemTimers } from "../transport/system.ts";
 
 export interface OpenedDataStore extends OpenedLogStore {
   readonly snapshots: SnapshotStore;
   readonly fence: FenceRecord | undefined;
+  /** The servers that the last process knew. */
+  readonly serverList: ServerList | undefined;
 }
 
 /**
@@ -38,39 +48,62 @@ export async function openDataStore(
   onFatal: (error: StorageError) => void,
 ): Promise<OpenedDataStore> {
   const { dataDir } = config.server;
-  const serverId = config.server.id as ServerId;
-  const expect = { clusterId: config.cluster.id, serverId };
+  const files = new NodeFileStore(dataDir);
   await installStagedStore(dataDir);
-  const found = await inspectDataDir(dataDir);
+  if ((await inspectDataDir(dataDir)) !== "initialised") await createStore(dataDir, config, logger);
   const fence = await readFence(dataDir);
-  if (found !== "initialised") {
-    const voters = config.cluster.servers.map(({ id }) => replicaOf(id as ServerId));
-    const groups = [ROOT_GROUP, ...shardGroups(config)];
-    const identity = { ...expect, storeUuid: randomUUID() };
-    const replicaId = replicaOf(serverId);
-    const configuration = config.cluster.join ? NO_CONFIGURATION : configurationOf(voters);
-    const replicas = groups.map((group) => ({ group, replicaId, configuration }));
-    await createLogStore({ dir: dataDir, identity, replicas });
-    logger.info("storeCreated", { dir: dataDir, clusterId: config.cluster.id });
-  }
-  const onTorn = (what: string): void => logger.warn("tornLogCut", { what });
   const opened = await openLogStore({
     dir: dataDir,
-    expect,
+    expect: { serverId: config.server.id as ServerId },
     timers: systemTimers,
     onFatal,
-    onTorn,
+    onTorn: (what) => logger.warn("tornLogCut", { what }),
   });
-  const files = new NodeFileStore(dataDir);
-  const snapshots = new SnapshotFiles({ files, dir: dataDir, clusterId: config.cluster.id });
+  const { clusterId } = opened.identity;
   try {
-    await checkSnapshots(snapshots, opened.replicas);
-    await takeOverPromises(files, systemTimers, promiseMsOf(config.raft));
+    const serverList = await new ServerListFile(files, logger).read();
+    if (!isFalseStart(opened, config.cluster, serverList)) {
+      await confirmCluster(files, opened, config.cluster, serverList);
+      const snapshots = new SnapshotFiles({ files, dir: dataDir, clusterId });
+      await checkSnapshots(snapshots, opened.replicas);
+      await takeOverPromises(files, systemTimers, promiseMsOf(config.raft));
+      return { ...opened, snapshots, fence, serverList };
+    }
+    logger.info("unusedStoreSetAside", { dir: dataDir, clusterId });
+    await stageWith(dataDir, (dir) => createStore(dir, config, logger));
   } catch (error) {
     await opened.store.close();
     throw error;
   }
-  return { ...opened, snapshots, fence };
+  await opened.store.close();
+  return await openDataStore(config, logger, onFatal);
+}
+
+/** The configuration with the cluster's stored id. A quarantined server answers under it too. */
+export async function withStoredId(
+  config: ServerConfig,
+  store: OpenedLogStore | StorageError,
+): Promise<ServerConfig> {
+  const { cluster, server } = config;
+  if (cluster.isIdGiven) return config;
+  const id =
+    store instanceof StorageError
+      ? (await readClusterName(new NodeFileStore(server.dataDir)))?.id
+      : store.identity.clusterId;
+  return { ...config, cluster: { ...cluster, id: id ?? cluster.id } };
+}
+
+async function createStore(dir: string, config: ServerConfig, logger: Logger): Promise<void> {
+  const { id: clusterId, join, servers } = config.cluster;
+  const serverId = config.server.id as ServerId;
+  const voters = servers.map(({ id }) => replicaOf(id as ServerId));
+  const groups = [ROOT_GROUP, ...shardGroups(config)];
+  const identity = { clusterId, serverId, storeUuid: randomUUID() };
+  const replicaId = replicaOf(serverId);
+  const configuration = join ? NO_CONFIGURATION : configurationOf(voters);
+  const replicas = groups.map((group) => ({ group, replicaId, configuration }));
+  await createLogStore({ dir, identity, replicas });
+  logger.info("storeCreated", { dir: config.server.dataDir, clusterId });
 }
 
 /** Shards are groups 1, 2, ... */

@@ -12,6 +12,7 @@
 
 import { defined } from "../../../common/base/assert.ts";
 import type { ServerId } from "../../../common/base/brands.ts";
+import type { ToldRefusal } from "../../net/connect/standing.ts";
 import { serverOf } from "../../replica/host.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { StorageError } from "../../../common/disk/errors.ts";
@@ -57,9 +58,21 @@ const WAITS_TO_BE_ADDED: Abstention = {
     "this server is new and has not been added yet; run `cadastre cluster add` with its address",
 };
 
+/** The refusals of a running peer that is not founding a cluster with this server. */
+const OF_ANOTHER_CLUSTER: ReadonlySet<string> = new Set([
+  "clusterMismatch",
+  "notAdded",
+  "unknownPeer",
+]);
+
+const JOIN_INSTEAD =
+  "to add this server to a running cluster, set cluster.join and cluster.id; for a new " +
+  "cluster, give every server the same cluster.name, cluster.id and cluster.servers";
+
 export class Participation {
   readonly #options: ParticipationOptions;
   readonly #missing: Set<ServerId>;
+  readonly #rejecting = new Set<ServerId>();
   #isAdmitted: boolean;
   #isRemoved = false;
   #distrust: StorageError | undefined;
@@ -91,6 +104,10 @@ export class Participation {
     return this.#distrust?.message;
   }
 
+  get isAdmitted(): boolean {
+    return this.#isAdmitted;
+  }
+
   /** It will never take part again, as long as this process lives. */
   get hasEnded(): boolean {
     return this.#distrust !== undefined || this.#isRemoved;
@@ -104,6 +121,11 @@ export class Participation {
     if (this.#isRemoved) return REMOVED;
     if (this.#isAdmitted) return undefined;
     if (this.#options.isJoining) return WAITS_TO_BE_ADDED;
+    if (this.#rejecting.size > 0) {
+      const by = `server ${[...this.#rejecting].join(", ")}`;
+      const details = `this server is new, and ${by} has another cluster; ${JOIN_INSTEAD}`;
+      return { reason: "notAdmitted", details };
+    }
     const names = [...this.#missing].map((id) => `server ${id}`).join(" and ");
     const details =
       "this server is new and joins once every other server has connected to it; " +
@@ -119,8 +141,16 @@ export class Participation {
     this.#options.onRemoved();
   }
 
+  onRefusal(peer: ServerId, { reason }: ToldRefusal): void {
+    if (this.#options.isJoining || !this.#missing.has(peer) || this.#rejecting.has(peer)) return;
+    if (!OF_ANOTHER_CLUSTER.has(reason)) return;
+    this.#rejecting.add(peer);
+    this.#options.logger.warn("peerHasAnotherCluster", { peer, remedy: JOIN_INSTEAD });
+  }
+
   /** A peer has durably remembered this server's store. */
   onRemembered(peer: ServerId): void {
+    this.#rejecting.delete(peer);
     if (this.#options.isJoining && !this.#isAdmitted && this.#missing.size > 0) {
       this.#missing.clear();
       this.#admit();

@@ -31,8 +31,8 @@ import type { BackupSchedule } from "../features/backups/schedule.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "../config/schema.ts";
 import { limitHttpConnections } from "../transport/connection-limit.ts";
-import { openDataStore, type OpenedDataStore } from "./data-store.ts";
-import { followServers } from "./followed-servers.ts";
+import { openDataStore, type OpenedDataStore, withStoredId } from "./data-store.ts";
+import { followServers, recallServers } from "./followed-servers.ts";
 import { type GrpcServer, startGrpcServer } from "../transport/grpc/grpc-server.ts";
 import { jsonApi } from "../transport/http/json-api.ts";
 import { meteredStore } from "./metered-store.ts";
@@ -43,6 +43,7 @@ import { HealthService } from "../features/cluster/health.ts";
 import { Drain } from "../features/watch/news.ts";
 import { type Serving, servingGroups, servingNothing, standingOf } from "./serving.ts";
 import { ServerListFile } from "./server-list-file.ts";
+import { watchWrongStarts } from "./wrong-starts.ts";
 import { systemClock, systemTimers, within } from "../transport/system.ts";
 import { productVersion } from "../config/version.ts";
 
@@ -72,7 +73,7 @@ export function startServer(config: ServerConfig, logger: Logger): Promise<Runni
 
 class ServerProcess implements RunningServer {
   readonly failed: Promise<Error>;
-  readonly #config: ServerConfig;
+  #config: ServerConfig;
   readonly #logger: Logger;
   readonly #restart: () => void;
   readonly #drain = new AbortController();
@@ -114,7 +115,9 @@ class ServerProcess implements RunningServer {
   async start(): Promise<void> {
     await this.#openSecurity();
     const store = await this.#openStore();
-    await this.#rememberServers(store);
+    this.#config = await withStoredId(this.#config, store);
+    await recallServers(this.#servers, store, this.#serverList);
+    this.#closers.push(() => this.#serverList.settled());
     const participation = this.#participationOf(store);
     const peers = await this.#startPeers(
       standingOf(store, participation, this.#servers),
@@ -181,16 +184,6 @@ class ServerProcess implements RunningServer {
     }
   }
 
-  /** Those that an earlier process knew. */
-  async #rememberServers(store: OpenedDataStore | StorageError): Promise<void> {
-    const list = await this.#serverList.read();
-    if (list !== undefined) {
-      if (store instanceof StorageError) this.#servers.learn(list);
-      else this.#servers.hear(list, store.identity.storeUuid);
-    }
-    this.#closers.push(() => this.#serverList.settled());
-  }
-
   #participationOf(store: OpenedDataStore | StorageError): Participation {
     const logger = this.#logger;
     if (store instanceof StorageError) return Participation.none(store, logger);
@@ -217,10 +210,11 @@ class ServerProcess implements RunningServer {
       self: server.id as ServerId,
       clusterId: cluster.id,
       lineage,
-      standing,
+      standing: watchWrongStarts(standing, this.#config, systemClock, this.#fail),
       listen: listen.peer,
       trust: this.#security?.trust,
-      peers: addressesOf(this.#servers.all),
+      peers: addressesOf(this.#servers.sought),
+      listed: addressesOf(this.#servers.configured),
       events: {
         onEnvelope: (from, envelope) => this.#serving?.onEnvelope(from, envelope),
         onPeerReachable: (peer) => this.#reachable.add(peer),

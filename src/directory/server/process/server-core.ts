@@ -253,6 +253,7 @@ export function clusterFactsOf(
     productVersion: options.productVersion,
     uptimeMs: () => Math.round(clock.nowMs() - startedAtMs),
     servers,
+    listDifferences: () => options.servers.differences,
     abstention: () => options.abstention?.(),
     storeUuid,
   };
@@ -264,7 +265,7 @@ function clusterRecord(config: ServerConfig, servers: ClusterServers): ClusterRe
   return {
     clusterId: cluster.id,
     name: cluster.name,
-    servers: servers.configured,
+    servers: servers.configured.filter(({ serverId }) => servers.isKnown(serverId)),
     shardGroups: shardGroups(config),
   };
 }

@@ -7,7 +7,7 @@ import { handOverAll } from "../features/cluster/slow-leader.ts";
 import type { AdminPort } from "../../admin/port.ts";
 import type { GroupId, ServerId } from "../../../common/base/brands.ts";
 import type { ServerList } from "../../machine/root/types.ts";
-import type { OpenedLog, Standing } from "../../net/connect/standing.ts";
+import type { OpenedLog, Standing, ToldRefusal } from "../../net/connect/standing.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import { serverOf } from "../../replica/host.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
@@ -93,9 +93,14 @@ export function servingNothing(
 export function standingOf(
   store: OpenedLogStore | StorageError,
   participation: Participation,
-  servers: Pick<ClusterServers, "self" | "entryOf" | "isRemoved" | "list" | "learn" | "hear">,
+  servers: ClusterServers,
 ): Standing {
   const common = {
+    peerAddress: servers.ownConfigured?.peerAddress,
+    isAdmitted: () => participation.isAdmitted,
+    isKnown: (peer: ServerId) => servers.isKnown(peer),
+    onRefusal: (peer: ServerId, refusal: ToldRefusal) => participation.onRefusal(peer, refusal),
+    onDisplaced: () => {},
     distrust: () => participation.distrust,
     recordOf: (peer: ServerId) => servers.entryOf(peer),
     servers: () => servers.list,

@@ -67,7 +67,8 @@ export interface RecoveredStore {
 }
 
 export interface ExpectedIdentity {
-  readonly clusterId: string;
+  /** Without it, the caller judges the stored id. */
+  readonly clusterId?: string;
   readonly serverId: ServerId;
 }
 
@@ -187,7 +188,7 @@ export class Recovery {
     const identity = this.#unwrap(decodeIdentity(value), NOWHERE);
     this.#identity = identity;
     if (this.#expect === undefined) return;
-    const { clusterId, serverId } = this.#expect;
+    const { clusterId = identity.clusterId, serverId } = this.#expect;
     if (identity.clusterId !== clusterId) {
       const what = `${this.#dir} belongs to cluster ${identity.clusterId}, not to ${clusterId}`;
       throw new StorageError("clusterMismatch", { dir: this.#dir, what });

@@ -78,9 +78,13 @@ function unacceptable(
 ): Refusal {
   if (verdict === "otherCluster") {
     const expected = seen.clusterId ?? "";
+    const which =
+      header.clusterId === expected
+        ? `another cluster with the id ${expected}`
+        : `cluster ${header.clusterId}, not ${expected}`;
     return localRefusal(
       "CLUSTER_MISMATCH",
-      `${address} answers for cluster ${header.clusterId}, not ${expected}; check the endpoints`,
+      `${address} answers for ${which}; check the endpoints`,
       { metadata: { address, clusterId: header.clusterId, expectedClusterId: expected } },
     );
   }

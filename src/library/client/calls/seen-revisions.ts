@@ -33,6 +33,7 @@ export class SeenRevisions {
   /** Shared by the calls that are sent until a revision rises. */
   #floors: Floors | undefined;
   #clusterId: string | undefined;
+  #founderMark: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -69,6 +70,8 @@ export class SeenRevisions {
   judge(header: Header, floors: Floors, claim: AnswerClaim): HeaderVerdict {
     this.#clusterId ??= header.clusterId;
     if (header.clusterId !== this.#clusterId) return "otherCluster";
+    this.#founderMark ??= header.founderMark;
+    if ((header.founderMark ?? this.#founderMark) !== this.#founderMark) return "otherCluster";
     const floor = floors.get(header.group);
     if (floor !== undefined) {
       if (header.generation < generationOf(floor)) return "stale";

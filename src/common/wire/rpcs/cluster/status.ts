@@ -43,6 +43,15 @@ export interface ClusterStatus {
   readonly versionHolds?: readonly VersionHold[] | undefined;
   /** Of the answering server, and then of the active servers that have answered it lately. */
   readonly vitals?: readonly ServerVitals[] | undefined;
+  /** Where the answering server's `cluster.servers` differs from the membership. */
+  readonly listDifferences?: readonly ListDifference[] | undefined;
+}
+
+/** The proto file lists the kinds. */
+export interface ListDifference {
+  readonly serverId: ServerId;
+  readonly kind: string;
+  readonly address: string;
 }
 
 /** What a server measures. The proto file explains each figure. */
@@ -149,6 +158,12 @@ const serverVitals: Codec<ServerVitals> = message({
   ),
 });
 
+const listDifference: Codec<ListDifference> = message({
+  serverId: uint32(),
+  kind: text({ max: NAME_CHARS_MAX }),
+  address: text({ max: ADDRESS_CHARS_MAX }),
+});
+
 export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = unary(
   "cluster",
   "GetStatus",
@@ -172,6 +187,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       supportedVersion: optional(uint32()),
       versionHolds: optional(list(message({ serverId: uint32(), maxClusterVersion: uint32() }))),
       vitals: optional(list(serverVitals)),
+      listDifferences: optional(list(listDifference)),
     }),
   },
 );

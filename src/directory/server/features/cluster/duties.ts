@@ -5,6 +5,7 @@
 import type { ServerId } from "../../../../common/base/brands.ts";
 import { FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { ClusterRecord } from "../../../machine/root/types.ts";
+import { differenceWords } from "../../../verdict/server-list.ts";
 import { askVersion } from "../../calls/versions.ts";
 import type { ClusterServers } from "../../groups/cluster-servers.ts";
 import {
@@ -90,6 +91,22 @@ export function addressReporter({ facts, logger, root }: Serving, servers: Clust
     logger.info("ownAddressTold", addresses);
   };
   return { where: everyServer, everyMs: 1_000, wakesOn: () => servers.own === undefined, next };
+}
+
+/** Logs each difference between `cluster.servers` and the membership when it appears. */
+export function listChecker({ facts, logger, root }: Serving): Duty {
+  let logged: readonly string[] = [];
+  const next = (): Work => {
+    if (root.replica.currentAtMs === undefined) return undefined;
+    const found = facts.listDifferences().map(differenceWords);
+    for (const { cause, remedy } of found) {
+      if (logged.includes(cause)) continue;
+      logger.warn("serverListDiffers", { problem: `cluster.servers ${cause}`, remedy });
+    }
+    logged = found.map(({ cause }) => cause);
+    return undefined;
+  };
+  return { where: everyServer, everyMs: 1_000, next };
 }
 
 /** Confirms a read of every group, also when nobody reads. Readiness and staleness rely on it. */

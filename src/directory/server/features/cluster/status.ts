@@ -92,6 +92,7 @@ export const listWatches: Handler<"listWatches"> = (groups) => {
 };
 
 export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {
+  const listDifferences = facts.listDifferences();
   return {
     header: headerOf(groups, groups.root.group),
     clusterName: facts.clusterName,
@@ -107,6 +108,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),
+    ...(listDifferences.length > 0 && { listDifferences }),
   };
 }
 
