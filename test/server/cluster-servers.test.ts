@@ -72,3 +72,29 @@ test("a list that says the same again is no newer one: peers are not told of it"
   servers.learn({ ...list, revision: (list.revision + 4) as Revision });
   expect(servers.list?.revision).toBe(list.revision);
 });
+
+test.each([
+  [[2, 3, 4], {}, []],
+  [[2, 3, 4, 5], {}, ["5 notMember"]],
+  [[2, 3], {}, ["4 unlisted"]],
+  [[2, 3], { join: true }, []],
+  [[1, 2, 3], { isIdGiven: false }, ["1 removed", "4 unlisted"]],
+  [[1, 2, 3], { isIdGiven: true }, []],
+])("the list %j with %o adds no member, and differs by %j", (ids, more, expected) => {
+  const listed = listAfter(2)
+    .servers.filter(({ serverId }) => ids.includes(serverId))
+    .map((one) => ({
+      id: one.serverId,
+      grpc: one.grpcAddress,
+      peer: one.peerAddress,
+      http: one.httpAddress,
+    }));
+  const config = configOf(2 as ServerId, BORN);
+  const servers = new ClusterServers({
+    ...config,
+    cluster: { ...config.cluster, servers: listed, ...more },
+  });
+  servers.learn(listAfter(1));
+  expect(servers.others).toEqual([3, 4]);
+  expect(servers.differences.map(({ kind, serverId }) => `${serverId} ${kind}`)).toEqual(expected);
+});

@@ -1,45 +1,11 @@
 /**
- * Compares a server's `cluster.servers` with the membership, and words the differences for the log
+ * Words the differences between a server's `cluster.servers` and the membership, for the log
  * and for the list of problems. The list changes no membership, so each difference is only a note.
  */
 
-import type { ClusterStatus, ServerStatus } from "../../common/wire/api.ts";
+import type { ClusterStatus } from "../../common/wire/api.ts";
 import type { ListDifference } from "../../common/wire/rpcs/cluster/status.ts";
 import type { Finding } from "./problems.ts";
-
-type Server = Omit<ServerStatus, "reachable">;
-
-const ADDRESSES = ["grpcAddress", "peerAddress", "httpAddress"] as const;
-
-export interface ComparedLists {
-  readonly self: Server["serverId"];
-  readonly listed: readonly Server[];
-  readonly members: readonly Server[];
-  readonly isRemoved: (serverId: Server["serverId"]) => boolean;
-}
-
-/** A server's own entry is left out, because the server reports that to the root itself. */
-export function compareLists({
-  isRemoved,
-  listed,
-  members,
-  self,
-}: ComparedLists): ListDifference[] {
-  const found: ListDifference[] = [];
-  for (const entry of listed) {
-    const { grpcAddress: address, serverId } = entry;
-    const member = members.find((one) => one.serverId === serverId);
-    const field = ADDRESSES.find((one) => entry[one] !== member?.[one]);
-    if (serverId === self || field === undefined) continue;
-    if (member !== undefined) found.push({ serverId, kind: "elsewhere", address: member[field] });
-    else found.push({ serverId, kind: isRemoved(serverId) ? "removed" : "notMember", address });
-  }
-  for (const { grpcAddress: address, serverId } of members) {
-    if (listed.some((one) => one.serverId === serverId)) continue;
-    found.push({ serverId, kind: "unlisted", address });
-  }
-  return found;
-}
 
 /** The cause continues a sentence about the list. */
 export function differenceWords({ address, kind, serverId }: ListDifference): {

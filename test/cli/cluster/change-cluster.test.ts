@@ -32,6 +32,9 @@ class FakeCluster {
   isFiveForeign = false;
   /** Why a server takes no part that is not in the cluster yet. */
   newcomer = "notAdded";
+  /** Server 2 lets this many calls time out. */
+  timeoutsLeft = 0;
+  spentMs = 0;
   readonly #ids = new Set([1, 2, 3]);
   readonly #members = new Map<number, api.Membership>();
 
@@ -48,6 +51,7 @@ class FakeCluster {
     return runVerb(new FakeDirectory(), ["cluster", ...argv], {
       servers: this.services(),
       endpoints: this.endpoints,
+      spentMs: () => this.spentMs,
     });
   }
 
@@ -55,7 +59,12 @@ class FakeCluster {
     const fake = new FakeDirectory();
     const cluster: ApiServices["cluster"] = {
       ...fake.services.cluster,
-      getStatus: () => Promise.resolve(ok(this.#status(fake, id))),
+      getStatus: (_request, { timeoutMs }) => {
+        if (id !== 2 || this.timeoutsLeft-- <= 0)
+          return Promise.resolve(ok(this.#status(fake, id)));
+        this.spentMs += timeoutMs;
+        return Promise.resolve(failed(refusal("UNCERTAIN", "no answer")));
+      },
       transferLeader: ({ group, toServerId }) => {
         const to = toServerId === undefined ? "" : ` to ${toServerId}`;
         this.calls.push(`s${id} transfers group ${group}${to}`);
@@ -413,4 +422,21 @@ test("what is no address is a mistake in the command line", async () => {
 test("a server cannot replace itself", async () => {
   const run = await new FakeCluster().run("replace", "4", "s4:1");
   expect(run.err).toContain("server 4 cannot replace itself");
+});
+
+test.each(["replace 2 s4:1", "add s4:1 --voter", "remove 2"])(
+  "%s waits only once for a server that hangs",
+  async (line) => {
+    const cluster = new FakeCluster();
+    cluster.timeoutsLeft = Infinity;
+    expect((await cluster.run(...line.split(" "))).exit).toBe(0);
+    expect(cluster.spentMs).toBe(2_000);
+  },
+);
+
+test("a server that hung once is asked again when it has become the leader", async () => {
+  const cluster = new FakeCluster();
+  cluster.timeoutsLeft = 1;
+  expect((await cluster.run("replace", "1", "s4:1")).exit).toBe(0);
+  expect(cluster.leader).toBe(2);
 });

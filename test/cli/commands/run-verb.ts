@@ -48,6 +48,8 @@ export interface RunOptions {
   readonly cwd?: string;
   /** Of the client, and so of its id: real servers remember what an id has asked. */
   readonly seed?: number;
+  /** The time that fake servers have taken so far. */
+  readonly spentMs?: () => number;
 }
 
 export async function runVerb(
@@ -133,7 +135,7 @@ function worldOf(
       return [typeof content === "string" ? new TextEncoder().encode(content) : content];
     },
     ask: () => Promise.resolve(undefined),
-    wallNow: () => new Date(2026, 0, 2, 14, 3, 7, 215 + sleptMs),
+    wallNow: () => new Date(2026, 0, 2, 14, 3, 7, 215 + sleptMs + (options.spentMs?.() ?? 0)),
     sleep: (ms) => {
       sleptMs += ms;
       return Promise.resolve();

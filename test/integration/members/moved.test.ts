@@ -51,13 +51,15 @@ test("the stores of the last release move all at once, but not under another nam
 test("a new cluster at the vacated addresses and the moved one leave each other alone", async () => {
   const { site, old, next } = await founded();
   const client = realClient([old[0].grpc], "stale");
-  await client.directory.listKeyspaces({});
+  await client.directory.listRanges({ keyspace: "kept" });
   await site.stop(1, 2, 3);
   const twin = new Site();
   await twin.startAll(old);
   for (const name of ["a", "b", "c", "d", "kept"])
     await verbsAt(...old).must(`keyspace create ${name} --placement manual`);
-  await expect(client.directory.listKeyspaces({})).rejects.toThrow("another cluster");
+  await expect(client.directory.listRanges({ keyspace: "kept" })).rejects.toThrow(
+    "another cluster",
+  );
   client.close();
 
   // Each looks for its peers where the twin's servers are now.

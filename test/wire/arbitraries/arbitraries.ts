@@ -1,6 +1,5 @@
-// Random values of every request and answer of the public API, in the form that they have inside:
-// defaults filled in, open ends undefined. One pair per method, so that the compiler asks for a new
-// one when a method is added.
+// Random values of every request and answer of the public API, one pair per method, in the form
+// that they have inside: defaults filled in, open ends undefined.
 import * as fc from "fast-check";
 import {
   type Epoch,
@@ -84,6 +83,7 @@ const header: fc.Arbitrary<api.Header> = fc.record({
   serverId: uint32<ServerId>(),
   leaderServerId: orNone(uint32<ServerId>(1)),
   patienceMs: orNone(uint32(1)),
+  founderMark: orNone(uint32(1)),
   term: whole<Term>(),
 });
 

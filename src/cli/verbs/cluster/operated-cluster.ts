@@ -14,7 +14,7 @@ import { EXIT } from "../../../common/wire/errors.ts";
 import { CliError } from "../../messages/failure.ts";
 import { failedAfter, ofOneCall } from "../../messages/follow-up.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
-import { groupText } from "../../../directory/verdict/cluster-health.ts";
+import { groupText, type ServerAnswer } from "../../../directory/verdict/cluster-health.ts";
 import type { Connection } from "../../verb-world.ts";
 import {
   type ClusterView,
@@ -34,6 +34,8 @@ const ROOT_CALL_MS = 2_000;
 const LEADERLESS_MS_MAX = 10_000;
 /** A new leader hears of every voter that lives well before. */
 const NEW_LEADER_MS = 2_000;
+/** A failure that took this long was a timeout. Asking again after any other costs little. */
+const SILENT_MS = 1_000;
 /** People are told what is waited for. */
 const TELL_EVERY_MS = 5_000;
 
@@ -60,6 +62,8 @@ export class OperatedCluster {
   readonly #endMs: number;
   /** Until something was changed, or found to be otherwise: a server that hangs costs seconds. */
   #seen: ClusterView | undefined;
+  /** Servers that hang are not waited for at each step, but only when the others do not suffice. */
+  #silent: readonly ServerAnswer[] = [];
   /** Of leaders that see too little. One that answers may be unfit to lead all the same. */
   #moves = 0;
   #hasChanged = false;
@@ -86,13 +90,20 @@ export class OperatedCluster {
     const { nowMs } = this.#options;
     const endMs = nowMs() + LEADERLESS_MS_MAX;
     return await this.#retry(async () => {
-      const answers = await askServers(this.#connection, this.#options);
+      const answers = await askServers(this.#connection, {
+        ...this.#options,
+        silent: this.#silent,
+      });
+      this.#silent = [];
       if (answers.every(({ status }) => status === undefined)) {
         if (this.#hasChanged) return new Later("no server answers");
         throw nobodyAnswers(answers);
       }
       const view = clusterView(answers);
-      if (typeof view !== "string") return view;
+      if (typeof view !== "string") {
+        this.#silent = answers.filter((one) => !one.status && one.elapsedMs >= SILENT_MS);
+        return view;
+      }
       if (nowMs() < endMs) return new Later(view);
       const remedy = "start the servers that are down; membership changes need a leader";
       throw new CliError({ message: view, remedy, exit: EXIT.unavailable });
@@ -216,6 +227,7 @@ export class OperatedCluster {
       if (nowMs() + RETRY_MS >= this.#endMs) throw tooLate(timeoutMs, given);
       if (nowMs() - toldAtMs >= TELL_EVERY_MS) {
         toldAtMs = nowMs();
+        this.#silent = [];
         onWait?.(given.reason);
       }
       await sleep(RETRY_MS);

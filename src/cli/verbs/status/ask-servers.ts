@@ -13,10 +13,17 @@ import {
 
 const SERVER_TIMEOUT_MS = 2_000;
 
+interface AskOptions {
+  readonly timeoutMs: number;
+  readonly nowMs: () => number;
+  /** These earlier failures stand, and their addresses are not asked again. */
+  readonly silent?: readonly ServerAnswer[];
+}
+
 /** Throws a CliError if no server answers and one has denied the caller's credential. */
 export async function askServers(
   connection: Connection,
-  options: { readonly timeoutMs: number; readonly nowMs: () => number },
+  options: AskOptions,
 ): Promise<readonly ServerAnswer[]> {
   const addresses = [...new Set(connection.endpoints)];
   const { answers, denials } = await askAll(connection, addresses, options);
@@ -67,11 +74,15 @@ export function nobodyAnswers(answers: readonly ServerAnswer[]): CliError {
 async function askAll(
   connection: Connection,
   addresses: readonly string[],
-  options: { readonly timeoutMs: number; readonly nowMs: () => number },
+  options: AskOptions,
 ): Promise<{ answers: ServerAnswer[]; denials: string[] }> {
   const denials: string[] = [];
   const answers = await Promise.all(
-    addresses.map((address) => ask(connection.channels(address), options, denials)),
+    addresses.map(
+      async (address) =>
+        options.silent?.find((one) => one.address === address) ??
+        (await ask(connection.channels(address), options, denials)),
+    ),
   );
   return { answers, denials };
 }

@@ -10,7 +10,7 @@ import { crc32c } from "../../../common/base/crc32c.ts";
 import type { RootState } from "../../machine/root/state.ts";
 import type { ServerEntry, ServerList, ServerRecord } from "../../machine/root/types.ts";
 import type { ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
-import { compareLists } from "../../verdict/server-list.ts";
+import { compareLists } from "./list-differences.ts";
 import type { ServerConfig } from "../config/schema.ts";
 
 /**

@@ -47,8 +47,8 @@ export async function confirmCluster(
 }
 
 /**
- * Whether the store is what a first start with a wrong list, id or `cluster.join` has left. It never
- * voted or held an entry, so replacing it is as safe as starting on an empty directory.
+ * Whether the store is what a first start with a wrong list, id or `cluster.join` has left. It
+ * never voted or held an entry, so replacing it is as safe as starting on an empty directory.
  */
 export function isFalseStart(
   { identity, isAdmitted, isJoined, replicas }: OpenedLogStore,
@@ -59,7 +59,7 @@ export function isFalseStart(
   if (list?.servers.some(({ storeUuid }) => storeUuid === identity.storeUuid)) return false;
   // A server that was to join must not found a cluster because its settings were dropped.
   if ((isJoined && !cluster.join) || firstStartProblems(cluster).length > 0) return false;
-  return identity.clusterId !== cluster.id || isJoined !== cluster.join;
+  return identity.clusterId !== cluster.id || (cluster.join && !isJoined);
 }
 
 /** Earlier releases kept no name, but their founders could not move without `cluster.id`. */

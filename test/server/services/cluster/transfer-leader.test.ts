@@ -143,3 +143,22 @@ test("a learner cannot lead, and the refusal says so", async () => {
     error: { reason: "LEADER_STAYS", metadata: { cause: "onlyLearns", to_server_id: "3" } },
   });
 });
+
+test("transfers do not count as elections, and the election after a crash does", async () => {
+  const cluster = await electedCluster();
+  const won = (ids: readonly ServerId[]) =>
+    ids.reduce(
+      (sum, id) => sum + (cluster.core(id).leaderChanges.get(SHARD)?.electionsWon ?? 0),
+      0,
+    );
+  expect(won(cluster.runningIds)).toBe(1);
+  for (let round = 0; round < 6; round++) {
+    const from = await cluster.leader(SHARD);
+    await cluster.answer(transfer(cluster, from, (from % 3) + 1));
+  }
+  expect(won(cluster.runningIds)).toBe(1);
+  cluster.crash(await cluster.leader(SHARD));
+  const before = won(cluster.runningIds);
+  await cluster.leader(SHARD);
+  expect(won(cluster.runningIds)).toBe(before + 1);
+});
