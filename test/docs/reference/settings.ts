@@ -29,7 +29,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "listen.grpc": "from `cluster.servers`",
   "listen.peer": "from `cluster.servers`",
   "listen.http": "from `cluster.servers`",
-  "cluster.id": "derived from name and servers",
+  "cluster.id": "stored, else derived from name and servers",
   "cluster.servers": "this server alone",
   maxClusterVersion: "[no hold](../operate/back-up-and-upgrade.md#upgrade)",
   "nodes.expireAfterMs": "an hour after a clean stop, or when the registry is full",

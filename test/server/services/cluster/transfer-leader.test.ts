@@ -145,7 +145,7 @@ test("a learner cannot lead, and the refusal says so", async () => {
 });
 
 test("transfers do not count as elections, and the election after a crash does", async () => {
-  const cluster = await electedCluster();
+  const cluster = await clusterWith();
   const won = (ids: readonly ServerId[]) =>
     ids.reduce(
       (sum, id) => sum + (cluster.core(id).leaderChanges.get(SHARD)?.electionsWon ?? 0),
