@@ -9,6 +9,7 @@ import { optionCheck } from "../common/base/text/unknown-options.ts";
 import { connect as connectClient, processTimers } from "./client/grpc/process-client.ts";
 import { openRevocationFeed } from "./client/grpc/process-revocations.ts";
 import type { RevocationFeed } from "./client/grpc/revocation-feed.ts";
+import { currentEndpoints } from "./client/client.ts";
 import { startRenewalThread } from "./fence/grpc/renewal-thread.ts";
 import { OwnerClock } from "./fence/process/owner-clock.ts";
 import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls-files.ts";
@@ -99,7 +100,7 @@ export function connect(
       const { openTransfer } = await import("./replication/grpc/transfer.ts");
       return openTransfer(address, serve, files, bound, checkPass, revocations);
     },
-    startRenewalThread: () => startRenewalThread(servers, { tls }),
+    startRenewalThread: () => startRenewalThread(currentEndpoints(client), { tls }),
     onSignals,
     onHttpListener: () => {},
   };

@@ -62,6 +62,15 @@ export class FakeNetwork {
     return clientOf(own ?? this.clock, endpoints, (at) => this.#channel(at), { seed, clientId });
   }
 
+  /** A client that polls the membership, as those of real processes do. */
+  follower(endpoints: readonly string[]): Client {
+    const { clock } = this;
+    const after = clock.after.bind(clock);
+    const [afterReading, soon] = [clock.afterReading.bind(clock), clock.soon.bind(clock)];
+    const timers = { after, afterReading, soon, inBackground: after };
+    return clientOf(clock, endpoints, (at) => this.#channel(at), { timers });
+  }
+
   /** The calls of one method, in order. */
   callsOf(method: string): RecordedCall[] {
     return this.calls.filter((call) => call.method === method);

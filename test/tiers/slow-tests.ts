@@ -34,7 +34,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: `integration/history integration/soak integration/chaos/harness integration/chaos/short
       integration/chaos/turnover integration/chaos/partial-partition
       integration/members/operators-path integration/members/placed-shards
-      integration/members/moved integration/members/longer-list integration/demo/routing`,
+      integration/members/moved integration/members/longer-list
+      integration/members/idle-clients integration/demo/routing`,
   },
   {
     sources: "src/directory/storage src/common/disk test/disk",

@@ -9,6 +9,7 @@ import type { CliContext } from "../context.ts";
 import { tuneEngine } from "./engine.ts";
 import { CliError, EXIT_BUG, failureLine, failureOf } from "../messages/failure.ts";
 import { signalExitCode, StopSignals } from "./stop-signals.ts";
+import { Successors } from "./successors.ts";
 
 /** Whoever stops servers allows three seconds; the rest is for the exit itself. */
 const STOP_TIMEOUT_MS = 2_800;
@@ -16,6 +17,7 @@ const STOP_TIMEOUT_MS = 2_800;
 const LAST_LINES_MS = 1_000;
 /** What still holds the process open after a stop is forgotten, not waited for. */
 const LINGER_MS = 200;
+const OBSERVE_MEMBERS_MS = 1_000;
 
 /** Resolves when the server has stopped in order. Throws what the CLI prints. */
 export async function runServeProcess(args: {
@@ -43,10 +45,23 @@ export async function runServeProcess(args: {
     throw startFailure(error, log);
   });
   tuneEngine();
+  const successors = new Successors();
+  const observe = (): number => successors.observe(server.status(), performance.now());
+  observe();
+  const observing = setInterval(observe, OBSERVE_MEMBERS_MS).unref();
 
   const end = await Promise.race([signals.first, parentGone, server.failed]);
   if (typeof end === "string") log.info("stopping", { why: end });
   else log.fatal("serverFailed", { error: end });
+  clearInterval(observing);
+  const waitMs = typeof end === "string" ? observe() : 0;
+  if (waitMs > 0) {
+    log.info("stopDelayed", { waitMs, why: "idle clients may not know the new servers yet" });
+    await within(
+      waitMs,
+      server.failed.then(() => {}),
+    );
+  }
   const stopped = await within(STOP_TIMEOUT_MS, server.stop());
   log.info(stopped ? "stopped" : "stopTimedOut");
   await within(LAST_LINES_MS, log.drained());

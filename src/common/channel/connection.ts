@@ -4,6 +4,7 @@
  * channel that calls wait for and that is not ready in time is thrown away and made anew.
  */
 
+import { connect } from "node:net";
 import { Client, connectivityState } from "@grpc/grpc-js";
 import { TIMER_MS_MAX } from "../base/time/long-timer.ts";
 import { type ChannelTarget, type OpenChannel, openChannel } from "./channel.ts";
@@ -16,6 +17,7 @@ export class Connection {
   readonly #connectTimeoutMs: number;
   #channel: OpenChannel<Client> | undefined;
   #watchdog: NodeJS.Timeout | undefined;
+  #endTrial: (() => void) | undefined;
   #isClosed = false;
 
   constructor(target: ChannelTarget, connectTimeoutMs: number) {
@@ -57,7 +59,30 @@ export class Connection {
     return true;
   }
 
+  /**
+   * Tries the address with a socket of its own, unless it is connected. grpc-js cannot give up a
+   * dial, so one to a machine that is gone would keep the process alive for minutes.
+   */
+  isListening(): Promise<boolean> {
+    const [, host, port] = /^\[?([^/]+?)\]?:(\d+)$/.exec(this.target.address) ?? [];
+    if (this.#isClosed || Number(port) > 65_535) return Promise.resolve(false);
+    if (this.isReady || host === undefined) return Promise.resolve(true);
+    return new Promise((resolve) => {
+      const socket = connect({ host, port: Number(port), timeout: this.#connectTimeoutMs });
+      const end = (isOpen: boolean): void => {
+        socket.destroy();
+        resolve(isOpen);
+      };
+      const fail = (this.#endTrial = (): void => end(false));
+      socket
+        .on("connect", () => end(true))
+        .on("error", fail)
+        .on("timeout", fail);
+    });
+  }
+
   close(): void {
+    this.#endTrial?.();
     this.#isClosed = true;
     this.#discard();
   }

@@ -28,7 +28,13 @@ export interface Upstream {
 }
 
 export function relayedHeader(header: Header): Header {
-  return { ...header, serverId: 0 as ServerId, leaderServerId: undefined, patienceMs: undefined };
+  return {
+    ...header,
+    serverId: 0 as ServerId,
+    leaderServerId: undefined,
+    patienceMs: undefined,
+    serversDigest: undefined,
+  };
 }
 
 export async function relayedAnswer<

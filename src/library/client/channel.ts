@@ -18,6 +18,8 @@ export interface ServerChannel {
   readonly services: ApiServices;
   /** Changes whenever bytes arrive. With it, a large answer on a slow link is no silence. */
   readonly bytesRead?: number;
+  /** Whether the address takes connections. It is asked before a call in the background. */
+  isListening?(): Promise<boolean>;
   /** Fails the calls in flight, as if the connection were lost. May be called more than once. */
   close(): void;
 }

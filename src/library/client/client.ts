@@ -48,6 +48,12 @@ import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 import { type Destination, Redirects } from "./shards/redirects.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
+const SERVERS = new WeakMap<Client, Servers>();
+
+/** The endpoints for a client that starts later than this one, when the servers may be others. */
+export function currentEndpoints(client: Client): readonly string[] {
+  return SERVERS.get(client)?.seeds ?? [];
+}
 
 /**
  * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
@@ -79,7 +85,12 @@ export class Client {
     this.warningLog = options.warningLog;
     warnOfClientOptions(options, this.warningLog);
     this.#options = options;
-    this.#servers = new Servers({ ...options, onLost: () => this.#search.askAll() });
+    this.#servers = new Servers({
+      ...options,
+      onLost: () => this.#search.askAll(),
+      onAnswer: (address, header) => this.#search.noteAnswer(address, header),
+    });
+    SERVERS.set(this, this.#servers);
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
     this.#redirects = new Redirects(this.clientId);
@@ -229,6 +240,7 @@ export class Client {
   /** Ends all watches and calls in flight, and closes all channels. */
   close(): void {
     this.#closing.abort();
+    this.#search.close();
     this.#window.close();
     this.#servers.close();
   }
@@ -355,7 +367,7 @@ export class Client {
   #noteStatus(status: api.ClusterStatus, caughtUpGroup?: GroupId): void {
     // One that takes no part may have known the others long ago.
     const isCurrent = status.abstention === undefined;
-    this.#servers.noteServers(status.servers, { isCurrent });
+    this.#servers.noteServers(status, { isCurrent });
     for (const { group, revision } of status.groups) {
       this.#seen.observe(group, revision, group === caughtUpGroup);
     }

@@ -14,6 +14,11 @@ export interface Clock {
 export interface Timers {
   /** Runs once after about delayMs, possibly much later. Returns a function that cancels it. */
   after(delayMs: number, run: () => void): () => void;
+  /**
+   * As `after`, but the timer keeps no process alive. Without it, a client learns of changed
+   * servers only through its calls.
+   */
+  inBackground?(delayMs: number, run: () => void): () => void;
   /** Runs after all data that is already readable from sockets has been read. */
   afterReading(run: () => void): void;
   /** Runs after the current callback, before any timer. */

@@ -14,7 +14,7 @@
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
 import { failed, type Result } from "../../common/base/result.ts";
 import { type ApiServices, type CallContext, methodOf } from "../../common/wire/api-services.ts";
-import type { Refusal } from "../../common/wire/api.ts";
+import type { ClusterStatus, Refusal } from "../../common/wire/api.ts";
 import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
@@ -93,6 +93,13 @@ export class RedialingChannel implements ServerChannel {
   /** Another connection was forgotten, so this one may be too: skips the waits before the dial. */
   suspect(): void {
     if (this.#wasHeard && this.#nowMs - this.#replacedAtMs >= SETTLING_MS) this.#startCheck(0);
+  }
+
+  /** A status read that leaves nothing behind to keep the process alive, so it dials no spare. */
+  async pollStatus(timeoutMs: number): Promise<Result<ClusterStatus, Refusal>> {
+    if ((await this.#current.isListening?.()) === false || this.#isClosed)
+      return failed(localRefusal("TRANSIENT", `${this.address} takes no connection`));
+    return await this.#current.services.cluster.getStatus({}, { timeoutMs });
   }
 
   close(): void {

@@ -1,10 +1,16 @@
 /**
- * The status reads in the background by which a client learns the addresses of servers. No call
- * waits for them.
+ * The status reads in the background by which a client follows the cluster's membership (decision
+ * 0106). No call waits for them.
+ *
+ * Every answer carries a digest of the servers' addresses, so a client that gets answers reads the
+ * status only when the digest changes. An idle client, or one of an older server, polls one server.
  */
 
+import { MEMBERSHIP_POLL_MS } from "../../common/base/time/request-timing.ts";
+import type { Header } from "../../common/wire/api.ts";
 import type { CallDependencies, CallOptions } from "./calls/call.ts";
 import { CoordinationError } from "./errors.ts";
+import type { Timers } from "./ports.ts";
 
 const BACKGROUND_STATUS_MS = 2_000;
 /** How often an unknown leader's address is asked for. */
@@ -13,15 +19,27 @@ const STATUS_INTERVAL_MS = 10_000;
 const SEARCH_INTERVAL_MS = 1_000;
 /** Servers that were crowded a moment ago are more likely slow than gone. */
 const PATIENCES_PER_SEARCH = 5;
+/** Polls are up to this much early, so that the clients of a fleet do not keep step. */
+const JITTER_MS = 750;
+/** A router denies the status to all. A server may grant it later, when the caller gets a role. */
+const DENIED_INTERVAL_MS = 300_000;
 
-type Context = Pick<CallDependencies, "clock" | "closed" | "seen" | "servers">;
+type Context = Omit<CallDependencies, "defaultDeadlineMs">;
 /** It notes the servers that the status lists. */
 type GetStatus = (limits: CallOptions) => Promise<unknown>;
+/** "lost": no member of this cluster has answered. */
+type Reply = "current" | "leaderless" | "denied" | "lost";
 
 export class ServerSearch {
   readonly #with: Context;
   readonly #readStatus: GetStatus;
   #lastStatusMs = Number.NEGATIVE_INFINITY;
+  /** The address to poll. undefined: the last poll found no current list, so all are asked. */
+  #source: string | undefined;
+  /** When an answer last showed that the known list is the cluster's. */
+  #confirmedAtMs = -Infinity;
+  #state: "unused" | "waiting" | "hurrying" | "polling" | "resting" = "unused";
+  #cancelPoll: (() => void) | undefined;
 
   constructor(context: Context, readStatus: GetStatus) {
     this.#with = context;
@@ -43,20 +61,90 @@ export class ServerSearch {
   askAll(): void {
     const { servers } = this.#with;
     if (!this.#takeTurn(SEARCH_INTERVAL_MS + PATIENCES_PER_SEARCH * servers.patience.ms)) return;
-    for (const address of servers.addresses) void this.#ask(address);
+    for (const address of servers.members.searched) void this.#ask(address, { isPoll: false });
   }
 
-  async #ask(address: string): Promise<void> {
+  /** The first answer of a server starts the polls. A router's, with server id 0, never does. */
+  noteAnswer(address: string, { leaderServerId, serverId, serversDigest }: Header): void {
+    const { clock, servers, timers } = this.#with;
+    if (timers.inBackground === undefined || serverId === 0) return;
+    if (this.#state === "unused") {
+      this.#source = address;
+      this.#plan("hurrying", SEARCH_INTERVAL_MS);
+    }
+    if (leaderServerId === undefined) return;
+    this.#source = address;
+    if (serversDigest === undefined) return;
+    const isSame = serversDigest === servers.members.digest;
+    this.#confirmedAtMs = isSame ? clock.nowMs() : -Infinity;
+    if (!isSame && this.#state === "waiting") this.#plan("hurrying", SEARCH_INTERVAL_MS);
+  }
+
+  close(): void {
+    this.#cancelPoll?.();
+  }
+
+  #plan(state: "waiting" | "hurrying" | "resting", delayMs: number): void {
+    const { closed, prng, servers, timers } = this.#with;
+    if (closed.aborted) return;
+    this.#state = state;
+    this.#cancelPoll?.();
+    const spreadMs = Math.ceil(JITTER_MS + PATIENCES_PER_SEARCH * servers.patience.ms);
+    const inMs = Math.max(1, delayMs - JITTER_MS + prng.nextInteger(0, spreadMs));
+    this.#cancelPoll = ServerSearch.#pollLater(new WeakRef(this), timers, inMs);
+  }
+
+  /** The timer must not keep a client in memory that was dropped without `close`. */
+  static #pollLater(
+    weak: WeakRef<ServerSearch>,
+    timers: Timers,
+    inMs: number,
+  ): (() => void) | undefined {
+    return timers.inBackground?.(inMs, () => {
+      const search = weak.deref();
+      if (search !== undefined) void search.#poll();
+    });
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, servers } = this.#with;
+    const leftMs = this.#confirmedAtMs + MEMBERSHIP_POLL_MS - clock.nowMs();
+    if (leftMs > JITTER_MS) return this.#plan("waiting", leftMs);
+    this.#state = "polling";
+    const source = servers.addresses.find((address) => address === this.#source);
+    const asked = source === undefined ? servers.members.searched : [source];
+    const replies = await Promise.all(asked.map((one) => this.#ask(one, { isPoll: true })));
+    this.#source = asked[replies.indexOf("current")];
+    if (replies.every((reply) => reply === "denied")) this.#plan("resting", DENIED_INTERVAL_MS);
+    else if (source !== undefined && replies[0] === "lost")
+      this.#plan("hurrying", SEARCH_INTERVAL_MS);
+    else this.#plan("waiting", MEMBERSHIP_POLL_MS);
+  }
+
+  async #ask(address: string, { isPoll }: { readonly isPoll: boolean }): Promise<Reply> {
     const { closed, seen, servers } = this.#with;
-    const { cluster } = servers.channel(address).services;
-    const answer = await cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS });
-    if (!answer.ok || closed.aborted) return;
+    const channel = servers.channel(address);
+    const answer = await (isPoll
+      ? channel.pollStatus(BACKGROUND_STATUS_MS + servers.patience.ms)
+      : channel.services.cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS }));
+    if (closed.aborted) return "lost";
+    if (!answer.ok) {
+      const { reason } = answer.error;
+      if (reason === "DENIED") return "denied";
+      if (reason === "OVERLOADED") return "current";
+      if (isPoll && servers.addresses.includes(address)) servers.noteFailure(address, answer.error);
+      return "lost";
+    }
     const { abstention, header } = answer.value;
+    if (!servers.members.recognizes(address, answer.value)) return "lost";
     const claim = { presentState: false, isCurrent: false };
-    if (seen.judge(header, seen.floors(), claim) !== "accepted") return;
+    if (seen.judge(header, seen.floors(), claim) !== "accepted") return "lost";
+    servers.patience.note(header.patienceMs);
     // One that hears no leader may have been removed without knowing it.
     const isCurrent = abstention === undefined && header.leaderServerId !== undefined;
-    servers.noteServers(answer.value.servers, { isCurrent });
+    servers.noteServers(answer.value, { address, isCurrent, isPoll });
+    if (isCurrent) return "current";
+    return abstention === undefined ? "leaderless" : "lost";
   }
 
   #takeTurn(intervalMs: number): boolean {

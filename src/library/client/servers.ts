@@ -1,6 +1,6 @@
 /**
- * The servers that a client knows: their channels, and which one to ask next. Endpoints given by
- * the user always stay; addresses learnt from the cluster's status come after them.
+ * The servers that a client knows: their channels, and which one to ask next. members.ts keeps
+ * their addresses.
  *
  * All of it is hints: any server answers any call. The group's leader comes first when its address
  * is known. Then come the servers that hold the group, then the others, and those that failed
@@ -10,9 +10,10 @@
 import { assert } from "../../common/base/assert.ts";
 import type { GroupId, MonotonicMs, ServerId } from "../../common/base/brands.ts";
 import type { Prng } from "../../common/base/prng.ts";
-import type { Header, Refusal, ServerStatus, ShardServers } from "../../common/wire/api.ts";
-import type { ChannelFactory, ServerChannel } from "./channel.ts";
+import type { ClusterStatus, Header, Refusal, ShardServers } from "../../common/wire/api.ts";
+import type { ChannelFactory } from "./channel.ts";
 import { AskedPatience } from "../../common/wire/asked-patience.ts";
+import { Members } from "./members.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
 
@@ -28,11 +29,12 @@ export function isRemoved(refusal: Refusal): boolean {
 
 export class Servers {
   readonly patience: AskedPatience;
-  readonly #endpoints: readonly string[];
+  readonly members: Members;
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #onLost: () => void;
+  readonly #onAnswer: ((address: string, header: Header) => void) | undefined;
   readonly #channels = new Map<string, RedialingChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
   /** The group that a server's last failure was about, if it answered and named one. */
@@ -41,11 +43,12 @@ export class Servers {
   /** When a watch was left that it had told nothing. It may still be good for calls. */
   readonly #silentAt = new Map<string, MonotonicMs>();
   readonly #leaders = new Map<GroupId, ServerId>();
-  /** Where a server answered from; better than what it says of itself, which we may not reach. */
-  readonly #answeredFrom = new Map<ServerId, string>();
-  #stated: ReadonlyMap<ServerId, string> = new Map();
   #holders: ReadonlyMap<GroupId | undefined, readonly ServerId[]> = new Map();
-  #addresses: readonly string[];
+  /**
+   * Only polls have told of other servers. Calls then stay with the endpoints while one of them
+   * works, so that a poll never leads a client around its load balancer.
+   */
+  #keepsToEndpoints = true;
   #lastGood: string | undefined;
   /** Reads stay at one replica, because another may lag behind what the first has shown. */
   readonly #lastGoodFor = new Map<GroupId | undefined, string>();
@@ -60,29 +63,37 @@ export class Servers {
     readonly prng: Prng;
     /** The cluster may have other servers by now: one was removed, or none had an answer. */
     readonly onLost: () => void;
+    readonly onAnswer?: (address: string, header: Header) => void;
   }) {
     assert(options.endpoints.length > 0, "a client needs at least one endpoint");
-    this.#endpoints = [...new Set(options.endpoints)];
-    this.#addresses = this.#endpoints;
+    this.members = new Members(options.endpoints);
+    this.#onAnswer = options.onAnswer;
     this.#makeChannel = options.channels;
     this.#clock = options.clock;
     this.#timers = options.timers;
     this.patience = new AskedPatience(options.clock);
     this.#onLost = options.onLost;
-    this.#turn = options.prng.nextInteger(0, this.#endpoints.length - 1);
+    this.#turn = options.prng.nextInteger(0, this.addresses.length - 1);
   }
 
   /** Endpoints first, then what the cluster's status named of servers that no endpoint leads to. */
   get addresses(): readonly string[] {
-    return this.#addresses;
+    return this.members.addresses;
+  }
+
+  /** The endpoints for another client of this process: the given ones, unless one has failed. */
+  get seeds(): readonly string[] {
+    const { addresses, endpoints } = this.members;
+    const areSound = endpoints.every((one) => addresses.includes(one) && !this.#failedAt.has(one));
+    return areSound ? endpoints : addresses;
   }
 
   /** How many servers are known. One may have two addresses: an endpoint, and the one it states. */
   get count(): number {
-    return this.#stated.size || this.#endpoints.length;
+    return this.members.stated.size || this.members.endpoints.length;
   }
 
-  channel(address: string): ServerChannel {
+  channel(address: string): RedialingChannel {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
       channel = new RedialingChannel(address, {
@@ -120,6 +131,10 @@ export class Servers {
     if (healthy.length === 0 && options.group !== undefined && options.watch === undefined) {
       const group = String(options.group);
       healthy = addresses.filter((one) => (this.#failedFor.get(one) ?? group) !== group);
+    }
+    if (this.#keepsToEndpoints) {
+      const given = healthy.filter((one) => this.members.endpoints.includes(one));
+      if (given.some((one) => !this.#failedAt.has(one))) healthy = given;
     }
     if (leader !== undefined && healthy.includes(leader)) return leader;
     const best = this.#holdersAmong(healthy, options.group);
@@ -161,10 +176,8 @@ export class Servers {
     this.#failedAt.delete(address);
     this.#lastGood = address;
     this.#lastGoodFor.set(header.group, address);
-    if (this.#answeredFrom.get(header.serverId) !== address) {
-      this.#answeredFrom.set(header.serverId, address);
-      this.#listAddresses();
-    }
+    this.members.noteAnswer(header.serverId, address);
+    this.#onAnswer?.(address, header);
     if (header.leaderServerId === undefined) this.#leaders.delete(header.group);
     else this.#leaders.set(header.group, header.leaderServerId);
   }
@@ -191,20 +204,22 @@ export class Servers {
     this.#onLost();
   }
 
-  /**
-   * The cluster's own list; servers that left it and are no endpoint are dropped. One that may be
-   * old only adds.
-   */
+  /** Takes the list of servers from a status, and closes the channels to those that have left. */
   noteServers(
-    servers: readonly ServerStatus[],
-    { isCurrent }: { readonly isCurrent: boolean },
+    status: ClusterStatus,
+    read: { readonly isCurrent: boolean; readonly address?: string; readonly isPoll?: boolean },
   ): void {
-    const stated = servers
-      .filter((server) => server.grpcAddress !== "")
-      .map((server) => [server.serverId, server.grpcAddress] as const);
-    this.#stated = new Map(isCurrent ? stated : [...stated, ...this.#stated]);
-    this.#listAddresses();
-    const known = new Set(this.#addresses);
+    const { members } = this;
+    const { serverId } = status.header;
+    const before = members.answeredFrom.get(serverId);
+    if (read.isPoll !== true) this.#keepsToEndpoints = false;
+    if (read.isCurrent && read.address !== undefined) {
+      // The server may have moved away from an endpoint that was another name for it.
+      if (this.#failedAt.has(before ?? "")) members.noteAnswer(serverId, read.address);
+      if (read.isPoll === true) this.#lastGood ??= read.address;
+    }
+    if (!members.noteList(status, read.address ?? before, read.isCurrent)) return;
+    const known = new Set([...members.addresses, ...members.stated.values()]);
     for (const [address, channel] of this.#channels) {
       if (known.has(address)) continue;
       channel.close();
@@ -229,14 +244,6 @@ export class Servers {
     for (const channel of this.#channels.values()) channel.suspect();
   }
 
-  #listAddresses(): void {
-    const others = [...this.#stated].filter(([server]) => {
-      const answered = this.#answeredFrom.get(server);
-      return answered === undefined || !this.#endpoints.includes(answered);
-    });
-    this.#addresses = [...new Set([...this.#endpoints, ...others.map(([, address]) => address)])];
-  }
-
   /** All of them, if none is known to hold the group. */
   #holdersAmong(addresses: readonly string[], group: GroupId | undefined): readonly string[] {
     const holders = this.#holders.get(group)?.map((server) => this.#addressOf(server));
@@ -250,10 +257,9 @@ export class Servers {
   }
 
   #addressOf(server: ServerId): string | undefined {
-    const answered = this.#answeredFrom.get(server);
-    return answered !== undefined && this.addresses.includes(answered)
-      ? answered
-      : this.#stated.get(server);
+    const answered = this.members.answeredFrom.get(server);
+    if (answered !== undefined && this.addresses.includes(answered)) return answered;
+    return this.#keepsToEndpoints ? undefined : this.members.stated.get(server);
   }
 
   #isRecent(failedAt: MonotonicMs | undefined): boolean {

@@ -38,7 +38,7 @@ async function startServer(_config, logger) {
   logger.info("serving", { pid: process.pid });
   return {
     addresses: { grpc: address, peer: address, http: address },
-    status: () => ({}),
+    status: () => ({ servers: [] }),
     failed,
     stop: async () => {
       logger.info("draining");

@@ -51,6 +51,12 @@ test("a new connection replaces the oldest silent one, and never one in use", as
   expect(server.load().watches).toBe(2);
 });
 
+test("a connection that only polls the status counts as unused", async () => {
+  const { channel } = await startHarness({}, { limits: { connectionsMax: 1 } });
+  await channel().services.cluster.getStatus({}, PATIENT);
+  await expectServed(channel());
+});
+
 test("stalled uploads beyond a connection's bytes are refused, and ended ones free theirs", async () => {
   const { server, channel } = await startHarness({}, { limits: FOUR_MIB });
   const session = rawSession(server.address);

@@ -84,6 +84,7 @@ const header: fc.Arbitrary<api.Header> = fc.record({
   leaderServerId: orNone(uint32<ServerId>(1)),
   patienceMs: orNone(uint32(1)),
   founderMark: orNone(uint32(1)),
+  serversDigest: orNone(uint32(1)),
   term: whole<Term>(),
 });
 

@@ -11,3 +11,6 @@ export const REQUEST_MEMORY_MS = 600_000;
 
 /** An id is made from a revision that was heard of no longer ago. */
 export const RECENT_REVISION_MS = 30_000;
+
+/** An idle client reads the list of servers at least this often, unless the servers are crowded. */
+export const MEMBERSHIP_POLL_MS = 5_000;

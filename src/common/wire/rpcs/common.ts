@@ -40,6 +40,8 @@ export interface Header {
   readonly term: Term;
   /** Set by a crowded server: how long to wait before adding a call because an answer is late. */
   readonly patienceMs?: number | undefined;
+  /** Changes when a server is added, removed or moved. Routers and older servers have none. */
+  readonly serversDigest?: number | undefined;
   /** Differs between two clusters that have the same id. */
   readonly founderMark?: number | undefined;
 }
@@ -104,6 +106,7 @@ export const header: Codec<Header> = message({
   leaderServerId: optional(uint32()),
   term: uint64(),
   patienceMs: optional(uint32()),
+  serversDigest: optional(uint32()),
   founderMark: optional(uint32()),
 });
 

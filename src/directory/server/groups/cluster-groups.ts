@@ -85,6 +85,7 @@ export interface ClusterGroups {
   readonly isReachable: (server: ServerId) => boolean;
   /** What this server asks of its clients now. undefined: it is not crowded. */
   readonly patienceMs: () => number | undefined;
+  readonly serversDigest: () => number;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -181,6 +182,7 @@ export function headerOf(groups: ClusterGroups, group: GroupId, revision?: Revis
     term: access?.replica.core.term ?? (0 as Header["term"]),
     patienceMs: groups.patienceMs(),
     founderMark: groups.founderMark(),
+    serversDigest: groups.serversDigest(),
   };
 }
 

@@ -29,6 +29,7 @@ import { ApplySlices } from "../../replica/apply/apply-slices.ts";
 import { Turns } from "../../replica/snapshots/turns.ts";
 import type { Abstention } from "../../../common/wire/api.ts";
 import { type ClusterServers, founderMarkOf } from "./cluster-servers.ts";
+import { serversDigest } from "./servers-digest.ts";
 import type { ServerConfig } from "../config/schema.ts";
 import type { PaceGauge } from "../peers/pace/pace-gauge.ts";
 import { isLeaderChange, LeaderCounts } from "./leader-counts.ts";
@@ -178,6 +179,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     supportedVersion: options.supportedVersion ?? SUPPORTED_VERSION,
     versionHolds: ownHold(config),
     isReachable: options.isReachable,
+    serversDigest: serversDigest(options.servers),
     patienceMs: options.patienceMs ?? (() => undefined),
     forwarder: options.forwarder,
     clock,

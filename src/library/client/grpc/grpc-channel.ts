@@ -130,6 +130,10 @@ export class GrpcChannel implements ServerChannel {
     return this.#connection.bytesRead;
   }
 
+  isListening(): Promise<boolean> {
+    return this.#connection.isListening();
+  }
+
   close(): void {
     this.#connection.close();
     for (const call of this.#openCalls) call.cancel();

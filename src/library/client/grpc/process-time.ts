@@ -4,7 +4,7 @@
 
 import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../../../common/base/brands.ts";
-import { startTimer } from "../../../common/base/time/long-timer.ts";
+import { startTimer, TIMER_MS_MAX } from "../../../common/base/time/long-timer.ts";
 import type { Clock, Timers } from "../ports.ts";
 
 /** The process's monotonic clock. It stops during a suspend, so a seat needs an `OwnerClock`. */
@@ -13,6 +13,10 @@ export const processClock: Clock = { nowMs: () => performance.now() as Monotonic
 /** The process's timers, for clients and seats. */
 export const processTimers: Timers = {
   after: startTimer,
+  inBackground: (delayMs, run) => {
+    const timer = setTimeout(run, Math.min(delayMs, TIMER_MS_MAX)).unref();
+    return () => clearTimeout(timer);
+  },
   afterReading: (run) => {
     setImmediate(() => setImmediate(run));
   },

@@ -16,6 +16,7 @@ import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { Presented } from "../../../../common/tls/presented.ts";
 import type { Gate } from "../auth/gate.ts";
+import { METHODS } from "../../../../common/wire/methods.ts";
 import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
@@ -123,6 +124,7 @@ export class ClientConnections {
   }
 
   #open(socket: Socket, session: ServerHttp2Session): void {
+    let isInUse = false;
     const connection: Connection = {
       socket,
       flow: new Flow(() => this.#announce(connection, session)),
@@ -135,7 +137,9 @@ export class ClientConnections {
       hasAnswerRoom: () => this.#answers.hasRoom(connection),
       onStreamClosed: () => {
         this.#streams.add(connection, -1);
-        if (connection.streams.isEmpty) this.#limit.onIdle(socket);
+        if (!isInUse || !connection.streams.isEmpty) return;
+        isInUse = false;
+        this.#limit.onIdle(socket);
       },
     };
     this.#all.add(connection);
@@ -144,7 +148,11 @@ export class ClientConnections {
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
       if (this.#refuseEarly(stream, headers, connection.flow)) return this.#onRefused();
-      if (connection.streams.isEmpty) this.#limit.onBusy(socket);
+      // Idle clients poll the status, and leaked ones must not lock others out by that.
+      if (!isInUse && headers[":path"] !== METHODS.cluster.getStatus.path) {
+        isInUse = true;
+        this.#limit.onBusy(socket);
+      }
       StreamMeter.attach(stream, connection);
       this.#streams.add(connection, 1);
       this.#shed(this.#streams, this.#streams.totalMax, "streams");
