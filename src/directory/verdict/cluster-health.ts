@@ -6,6 +6,7 @@ import { FIRST_VERSION, type VersionHold } from "../../common/base/cluster-versi
 import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
+import { inactive, unanswered, withoutMembers } from "./no-members.ts";
 import { type Finding, problemsOf } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
@@ -109,8 +110,8 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const problems = problemsOf([
     ...listFindings(parts),
     ...findings,
-    ...groupFindings(groups),
-    ...counted.flatMap(serverFindings),
+    ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups)),
+    ...counted.flatMap((server) => serverFindings(server, counted)),
   ]);
   return {
     verdict: verdictOf(problems),
@@ -157,7 +158,6 @@ export function groupText(group: number): string {
 }
 
 function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
-  if (groups.length === 0) yield { kind: "noQuorum", subject: "0", cause: "no member answers" };
   for (const { aliveReplicas, group, leaderServerId, quorum, replicas } of groups) {
     const subject = String(group);
     if (aliveReplicas < quorum) {
@@ -169,16 +169,22 @@ function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
   }
 }
 
-function serverFindings(server: ServerHealth): Finding[] {
+function serverFindings(server: ServerHealth, all: readonly ServerHealth[]): Finding[] {
   const { abstention, address, appliedLag = 0, isRunning, relay, serverId } = server;
   const subject = String(serverId ?? address);
   const findings: Finding[] = [];
   const error = relay?.dialError ?? server.error;
   if (error !== undefined) {
     const kind = isRunning ? "serverNotDialled" : "serverDown";
-    findings.push({ kind, subject, ...dialFailure(address, error) });
+    findings.push({
+      kind,
+      subject,
+      ...(serverId === undefined && unanswered([address])),
+      ...dialFailure(address, error),
+    });
   }
-  if (abstention !== undefined) findings.push({ kind: "serverDown", subject, cause: abstention });
+  if (abstention !== undefined)
+    findings.push({ kind: "serverDown", subject, ...inactive(server, all) });
   if (appliedLag > LAG_MAX) {
     const cause = `it has yet to apply ${appliedLag} entries`;
     findings.push({ kind: "serverBehind", subject, cause });

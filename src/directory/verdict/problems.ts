@@ -13,6 +13,8 @@ export interface Finding {
   readonly kind: ProblemKind;
   readonly subject: string;
   readonly cause: string;
+  /** Replaces the usual summary of its kind, where that would say more than is known. */
+  readonly summary?: string | undefined;
   /** Replaces the usual remedy of its kind. */
   readonly remedy?: string | undefined;
   /** The keyspace that it is about, if it is about only one. */
@@ -249,7 +251,16 @@ export function problemsOf(findings: readonly Finding[]): Problem[] {
     const [severity, summary, usual] = (isSlowNode ? slowNode : WORDS[kind])(finding);
     const keyspaces = keyspace === undefined ? [] : [keyspace];
     const remedy = finding.remedy ?? usual;
-    return { kind, severity, subject, keyspaces, count, summary, cause, remedy };
+    return {
+      kind,
+      severity,
+      subject,
+      keyspaces,
+      count,
+      summary: finding.summary ?? summary,
+      cause,
+      remedy,
+    };
   });
   return inOrder(problems);
 }

@@ -84,8 +84,41 @@ test("a server that takes no part says why on its row (law 30)", async () => {
 test("when nobody answers, the screen says why, with exit 7", async () => {
   const run = await runVerb(demo(), ["status"], { servers: {}, endpoints: ["s8:1", "s9:1"] });
   expect(run.exit).toBe(7);
-  expect(run.out).toContain("no quorum: 0 of 2 servers answer");
+  expect(run.out).toMatch(/^unknown: nothing answered at s8:1, s9:1 .*peer or HTTP port/);
   expect(run.out).toContain("s9:1 refuses connections");
+  const json = await runVerb(demo(), ["status", "-o", "json"], {
+    servers: {},
+    endpoints: ["s8:1"],
+  });
+  expect(json.json()).toMatchObject({ verdict: "noQuorum", verdictKnown: false });
+  expect(run.out + json.out).not.toMatch(/ quorum|local reads|unavailable|out of service/);
+});
+
+test.each([
+  ["notAdmitted", [1, 2], /^starting: .*; 2 of 3 servers answer; start server 3\n/],
+  ["notAdmitted", [1, 2, 3], /^starting: .*; 3 of 3 servers answer; .*peer ports\n/],
+  ["removed", [1], /^unknown: only inactive servers answer/],
+])("servers that are %s (%j) give no verdict, and need no start", async (reason, ids, head) => {
+  const listed = [1, 2, 3].map((id) => listedServer(id, false));
+  const running = listed.slice(0, ids.length).map(({ grpcAddress, serverId }) => {
+    const fake = demo();
+    const own = fake.status();
+    const abstention = { reason, details: reason === "removed" ? "stop it" : "start server 2" };
+    fake.status = () => ({
+      ...own,
+      header: { ...own.header, serverId },
+      servers: listed,
+      abstention,
+    });
+    return [grpcAddress, fake.services] as const;
+  });
+  const servers = Object.fromEntries(running);
+  const run = await runVerb(demo(), ["status"], { servers, endpoints: Object.keys(servers) });
+  expect(run.exit).toBe(7);
+  expect(run.out).toMatch(head);
+  expect(run.out).not.toMatch(/quorum|no member answers|local reads/);
+  for (const id of ids)
+    expect(run.out).not.toMatch(new RegExp(`start server ${id}|^server ${id} .*start it`, "m"));
 });
 
 test("JSON has every part, and null for what is not known", async () => {

@@ -26,6 +26,7 @@ import {
   groupText,
   type ServerHealth,
 } from "../../../directory/verdict/cluster-health.ts";
+import { isFounding } from "../../../directory/verdict/no-members.ts";
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
@@ -107,7 +108,8 @@ export function statusJson(
   const waits = isKnown && contents.restore ? waitLines(contents.restore) : [];
   return {
     verdict: health.verdict,
-    cause: leadingCause(health.problems) ?? null,
+    verdictKnown: health.groups.length > 0,
+    cause: unknownCause(health)?.summary ?? leadingCause(health.problems) ?? null,
     problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,
@@ -172,26 +174,34 @@ function untrustedCount(nodes: readonly NodeRecord[]): number {
   return nodes.reduce((sum, node) => sum + node.rangesUntrusted, 0);
 }
 
+/** Why there is no verdict; undefined: an active member has answered. */
+function unknownCause({ groups, problems }: ClusterHealth): Problem | undefined {
+  return groups.length === 0 ? problems.find(({ kind }) => kind === "noQuorum") : undefined;
+}
+
 function headLines(
   health: ClusterHealth,
   cluster: ClusterStatus | undefined,
   color: boolean,
 ): string[] {
   const { verdict, answering, serverCount } = health;
-  const word = VERDICT_TEXT[verdict];
+  const unknown = unknownCause(health);
+  const running = health.servers.filter(({ isRunning }) => isRunning);
+  const unknownWord = running.length > 0 && running.every(isFounding) ? "starting" : "unknown";
+  const word = unknown === undefined ? VERDICT_TEXT[verdict] : unknownWord;
   const shown = color
     ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
     : word;
-  const cause = cluster && leadingCause(health.problems);
+  const cause = unknown?.summary ?? leadingCause(health.problems);
   const lead = cause === undefined ? "" : `${printableLine(cause)}; `;
+  if (cluster === undefined) return [`${shown}: ${lead}${unknown?.remedy}`];
   const verdictLine = `${shown}: ${lead}${answering} of ${countText(serverCount, "server")} ${
     answering === 1 ? "answers" : "answer"
-  }; ${consequence(health)}`;
-  if (cluster === undefined) return [verdictLine];
+  }; ${unknown?.remedy ?? consequence(health)}`;
   const { clusterName, productVersion, header } = cluster;
   return [
     verdictLine,
-    ...problemLines(health.problems),
+    ...problemLines(health.problems.filter((one) => one !== unknown)),
     `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
       versionText(health),
   ];
@@ -281,6 +291,8 @@ function roleText({ leads, abstention }: ServerHealth): string {
 
 function answerText(server: ServerHealth): string {
   const { abstention, address, answerMs, error, isRunning, relay } = server;
+  // Its own advice is to start the peers that it has not met, which may be running.
+  if (isFounding(server)) return "INACTIVE, notAdmitted: it waits for its peers";
   if (abstention !== undefined) return `INACTIVE, ${abstention}`;
   const through = relay === undefined ? "" : `, through server ${relay.serverId}`;
   if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}${through}`;

@@ -57,7 +57,9 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
       askProblems(connection, dialled, seen, timeoutMs),
       serves(seen.verdict) || hasLiveShard(seen)
         ? contentsOf(connection.client, call)
-        : "the cluster is unavailable",
+        : seen.groups.length === 0
+          ? "no active server could be asked"
+          : "the cluster is unavailable",
     ]);
     const ofServers = clusterHealth(withVouched(answers, seen, listed));
     const problems = allProblems(ofServers, listed, contents);

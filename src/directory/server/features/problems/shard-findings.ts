@@ -26,7 +26,7 @@ export interface ShardFindings {
 
 const codec = struct<ShardFindings>({
   findings: list(
-    struct<Finding>({
+    struct<Omit<Finding, "summary">>({
       kind: text as Codec<Finding["kind"]>,
       subject: text,
       cause: text,

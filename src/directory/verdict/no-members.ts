@@ -1,0 +1,69 @@
+/**
+ * The words for addresses that do not answer and for servers that are inactive. Neither tells
+ * anything of a quorum: the address may be wrong, and the cluster healthy.
+ */
+
+import type { Finding } from "./problems.ts";
+
+interface Server {
+  readonly serverId: number | undefined;
+  readonly address: string;
+  readonly abstention: string | undefined;
+  readonly isRunning: boolean;
+}
+
+type Words = Pick<Finding, "summary" | "remedy">;
+
+/** Whether it is a founding server that has yet to meet all the others. */
+export function isFounding({ abstention }: Server): boolean {
+  return abstention?.startsWith("notAdmitted:") === true;
+}
+
+export function unanswered(addresses: readonly string[]): Words {
+  return {
+    summary: `nothing answered at ${addresses.join(", ")} with a server's status`,
+    remedy:
+      "check that the address is a server's client port (not its peer or HTTP port or a router), " +
+      "that the TLS options match, and that the server runs",
+  };
+}
+
+/** No active member has answered. The kind stays `noQuorum`, which scripts take for unavailable. */
+export function withoutMembers(servers: readonly Server[]): Finding {
+  const finding = { kind: "noQuorum", subject: "0" } as const;
+  const running = servers.filter(({ isRunning }) => isRunning);
+  if (running.length === 0) {
+    const words = unanswered(servers.map(({ address }) => address));
+    return { ...finding, ...words, cause: "the state of the cluster is not known" };
+  }
+  if (running.every(isFounding)) {
+    const cause = "a new cluster begins once all its servers have met";
+    const summary = "the servers that answer have not formed a cluster yet";
+    return { ...finding, summary, cause, remedy: foundingRemedy(servers) };
+  }
+  return {
+    ...finding,
+    summary: "only inactive servers answer",
+    cause: "they do not know the state of the cluster",
+    remedy: "give the address of an active member, or see why these are inactive",
+  };
+}
+
+export function inactive(server: Server, all: readonly Server[]): Words & Pick<Finding, "cause"> {
+  if (!isFounding(server)) {
+    const remedy = "it runs, so look that reason up in docs/operate/runbook.md#troubleshoot";
+    return { cause: server.abstention ?? "", remedy };
+  }
+  return {
+    summary: `server ${server.serverId} runs, and waits for its peers`,
+    cause: "notAdmitted: it joins once every other server has connected to it",
+    remedy: foundingRemedy(all),
+  };
+}
+
+function foundingRemedy(servers: readonly Server[]): string {
+  const absent = servers.filter(({ isRunning, serverId }) => !isRunning && serverId !== undefined);
+  return absent.length > 0
+    ? `start ${absent.map(({ serverId }) => `server ${serverId}`).join(" and ")}`
+    : "if this lasts, check that the servers have one list and reach each other's peer ports";
+}
