@@ -200,7 +200,8 @@ function ofAnotherCluster(
 function replacesItself(serverId: ServerId): CliError {
   return new CliError({
     message: `server ${serverId} cannot replace itself`,
-    remedy: "start the new server with a higher id than any other and an empty data directory",
+    remedy:
+      "check the address; a new server needs the highest id so far and an empty data directory",
     exit: EXIT.usage,
   });
 }
@@ -208,7 +209,9 @@ function replacesItself(serverId: ServerId): CliError {
 function takesNoPart(serverId: ServerId, { reason, details }: Abstention): CliError {
   return new CliError({
     message: `server ${serverId} cannot join (${reason}: ${details})`,
-    remedy: "add a new server with a higher id than any other and an empty data directory",
+    remedy:
+      "check the address, or add a new server with a higher id than any other and an empty " +
+      "data directory",
     exit: EXIT.conflict,
   });
 }

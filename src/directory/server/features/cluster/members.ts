@@ -298,8 +298,8 @@ export const ROOT_ERRORS: Phrases<
   serverIdNotNew: {
     reason: "INVALID",
     text: (id) =>
-      `server id ${id} is not higher than every id used so far; start the server with a ` +
-      "higher id and an empty data directory",
+      `server id ${id} is not higher than every id used so far; check the address, or start ` +
+      "the server with a higher id and an empty data directory",
     field: "server_id",
   },
   serverRemoved: {
