@@ -1,5 +1,7 @@
 // A suggested command acts on the name in it, after a shell and the CLI's parser have read it.
+// The first thing that a message suggests destroys no data.
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { commandLine } from "../../src/common/base/text/command-line.ts";
@@ -46,4 +48,45 @@ test("no message puts a name into a command by itself", () => {
   const pattern = new RegExp(String.raw`${verb} [\w -]*${name}|cadastre node [\w-]+ \$\{`, "g");
   const sources = readSources(root, ["src"], (file) => /\.tsx?$/.test(file));
   expect(sources.flatMap(({ text }) => text.match(pattern) ?? [])).toEqual([]);
+});
+
+const DESTROYS = new RegExp(
+  [
+    "(an|with|another,) empty (data )?(director|store|one)|empty its|move (the directory|it) away",
+    "--fresh|re-onboard\\b|accept-data-loss|accept the loss",
+    "\\b(discard|wipe|erase|purge|delete) (it|its|the|that|this)\\b",
+  ].join("|"),
+);
+const KEEPS = new RegExp(
+  "\\b(check|keep|omit|mount|grant|restore|another --data-dir|its own|use the release|" +
+    "cadastre move start|start (it(?! with)|these|that|the server that))\\b",
+  "i",
+);
+/** The user has asked for the loss, or the data is known to be of no use. */
+const IS_INTENDED = /was (permanently )?removed|already being deleted|--owners-stopped, --accept/;
+
+function firstAdviceDestroys(advice: string): boolean {
+  const at = advice.search(DESTROYS);
+  return at >= 0 && !KEEPS.test(advice.slice(0, at));
+}
+
+test("no message's first advice destroys data", () => {
+  const root = fileURLToPath(new URL("../..", import.meta.url));
+  const found = readSources(root, ["src"], (file) => /\.tsx?$/.test(file)).flatMap(({ text }) =>
+    text
+      .replaceAll(/^\s*(\/\/|\/?\*).*$/gm, "")
+      .replaceAll(/["`] \+\s+["`]/g, "")
+      .replaceAll(/(remedy:|(?:remedy|advice) =)\s+/g, "; ")
+      .replaceAll(/"(?=mount |Find out )/g, "; ")
+      .split("\n")
+      .filter((line) => !IS_INTENDED.test(line))
+      .filter((line) => firstAdviceDestroys(/(?:; |["`].*?: )(.*)/.exec(line)?.[1] ?? "")),
+  );
+  expect(found).toEqual([]);
+});
+
+test("nor does the runbook's", () => {
+  const text = readFileSync(new URL("../../docs/operate/runbook.md", import.meta.url), "utf8");
+  const entries = text.split(/\n(?=[\n|])/).filter((entry) => !entry.includes("You want an empty"));
+  expect(entries.filter(firstAdviceDestroys)).toEqual([]);
 });

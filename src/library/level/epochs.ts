@@ -77,7 +77,10 @@ async function readMarks(database: Database): Promise<EpochMap> {
   await database.each(EPOCH_BOUNDS, (name, stored) => {
     const mark = textToEpoch(stored.toString());
     if (mark === undefined) {
-      throw new Error(`the store's record ${name} is damaged; start with an empty directory`);
+      throw new Error(
+        `the store's record ${name} is damaged; keep the store, and check that no later ` +
+          "release wrote it; if its ranges have other copies, start with an empty directory",
+      );
     }
     map.apply({ put: [mark], drop: [] });
     return true;

@@ -108,7 +108,8 @@ export function readMarker(folder: string): Marker | undefined {
   if (marker !== undefined) return marker;
   throw new CliError({
     message: `${file} is not valid`,
-    remedy: "add --fresh to delete the cluster's data and start over, or use another --data-dir",
+    remedy:
+      "use the release that wrote it or another --data-dir, or add --fresh to delete the data",
   });
 }
 

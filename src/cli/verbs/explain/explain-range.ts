@@ -210,11 +210,15 @@ function awaitData(facts: RangeFacts, nodeId: string): Explanation {
     `${nodeId} was granted it and gave it up, because it has no record of epoch ` +
       `${mustHoldEpoch}, the last one under which the range was served: its data is missing or ` +
       "out of date.",
+    `First check that ${nodeId} runs on its own data directory, and that its volume is mounted.`,
     `It waits for a grant to a storage node that has the data. ${nodeId} gets it again only ` +
       "if you re-onboard that node, which accepts the loss of the missing data.",
   ];
   const command = commandLine("node re-onboard", [nodeId], { range: rangeIdOf(facts), yes: true });
-  return { sentences, next: { purpose: `To re-onboard ${nodeId}`, command } };
+  return {
+    sentences,
+    next: { purpose: `If the data is gone for good, to re-onboard ${nodeId}`, command },
+  };
 }
 
 /** Nobody is named for it. */

@@ -20,8 +20,8 @@ export class NodeDataError extends Error {
   override readonly name = "NodeDataError";
   /**
    * "locked": another process has it open. "unusable": it cannot be read or written (permissions,
-   * disk, a newer format). Any other code: its epochs cannot be trusted, and the node must serve no
-   * range with it.
+   * disk, a newer format), or must not join a trial restore. Any other code: its epochs cannot be
+   * trusted, and the node must serve no range with it.
    */
   readonly code: "locked" | "unusable" | Distrust;
 
@@ -33,7 +33,8 @@ export class NodeDataError extends Error {
 
 export function untrusted(code: Distrust, what: string, options?: ErrorOptions): NodeDataError {
   const advice =
-    "its fencing high-water marks are lost: move the directory away, start the node under " +
+    "its fencing high-water marks cannot be trusted: check the path, and that the right volume " +
+    "is mounted whole; if the marks are lost, move the directory away, start the node under " +
     "another id, and re-onboard its ranges there";
   return new NodeDataError(code, `${what}; ${advice}`, options);
 }

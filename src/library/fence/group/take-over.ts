@@ -9,7 +9,7 @@
  */
 
 import { commandLine } from "../../../common/base/text/command-line.ts";
-import type { Revision } from "../../../common/base/brands.ts";
+import { type Revision, REVISION_INDEX_LIMIT } from "../../../common/base/brands.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError, CoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
@@ -133,11 +133,14 @@ export class TakeOver {
     const { epoch, isKept, keyspace, rangeId, span } = hold;
     const highest = epochs.highWater(keyspace, span);
     if (highest > epoch) {
+      const generation = Math.floor(highest / REVISION_INDEX_LIMIT);
       return (
         `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
         "here before: the cluster has lost state, or this data belongs to another cluster; " +
-        "if the cluster was created anew, start this node with an empty data directory; " +
-        "if it was restored, restore it again with a higher --generation"
+        "keep the data directory, and check it and the endpoints; after a restore or a trial of " +
+        `one, restore the cluster with a --generation above ${generation} (see ` +
+        "docs/reference/recovery.md#trial-restores); only if the cluster was created anew and " +
+        "this data is not needed, start this node with an empty data directory"
       );
     }
     if (isKept || hold.template.mustHoldEpoch === 0) return undefined;
@@ -148,7 +151,8 @@ export class TakeOver {
     const hasReplica = record.descriptor.replicas.filter(({ inSync }) => inSync).length > 1;
     const remedy = hasReplica
       ? "an in-sync replica takes it over, so make sure that one is running"
-      : "grant it to a node that has its data, or accept the loss with " +
+      : "check this node's data directory and volume, or grant it to a node that has its data, " +
+        "or accept the loss with " +
         `\`${commandLine("node re-onboard", [owner.nodeId])}\``;
     return (
       `range ${rangeId} was served under epoch ${record.mustHoldEpoch} before, and this node ` +

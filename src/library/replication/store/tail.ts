@@ -87,7 +87,10 @@ export class Tail {
       for (const { key, value = EMPTY_BYTES } of page) {
         const [range, at] = [decode(RANGE, key), decode(uint, value)];
         if (!range.ok || !at.ok) {
-          throw new Error(`the store's namespace ${NAMESPACE} cannot be read; use an empty store`);
+          throw new Error(
+            `the store's namespace ${NAMESPACE} cannot be read; keep the store, and use the ` +
+              "release that wrote it; if it is damaged and has replicas, use an empty store",
+          );
         }
         entries.push({ key, value: undefined });
         if (range.value.namespace === CHECKPOINT.namespace) checkpoint = at.value;
