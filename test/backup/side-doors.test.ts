@@ -42,6 +42,40 @@ test("an import grants no local data while a node has yet to report", async () =
   expect(servedEpochs(placed)).toEqual([]);
 });
 
+test("a restore waits for every node but the workers and sidecars that have no data", async () => {
+  const placed = new VirtualNodes();
+  const sidecar = { keyspaces: ["web"], key: { header: "x-user" } };
+  await placed.join("former");
+  await placed.create({ data: "local", placement: "auto" });
+  await placed.until({ former: 12 });
+  await placed.kill("former");
+  for (const name of ["web", "jobs"]) await placed.create({}, name);
+  for (const id of ["former", "sidecar", "named"]) await placed.join(id, sidecar);
+  await placed.join("plain", { keyspaces: ["web"] });
+  await placed.join("keyed", { ...sidecar, keyspaces: ["kv"] });
+  await placed.run(placed.cadastre.work("jobs", async () => {}, { id: "worker" }));
+  await placed.pass(15_000);
+  const image = await imageIn(await backupOf(placed.cluster));
+  const awaited = () => gateOf(there(image.shards[0]).state).awaited.toValues();
+  beginGeneration(image, nextOf(image, { waitForNodes: ["named"] }));
+  expect(awaited()).toEqual(["former", "keyed", "named", "plain"]);
+});
+
+test("a recovery waits for a worker's id that a shard knows from a later registration", async () => {
+  const placed = new VirtualNodes();
+  await placed.create();
+  const worker = await placed.run(
+    placed.cadastre.work("kv", async () => {}, { id: "w", dataDir: "w" }),
+  );
+  const { root } = await imageIn(await backupOf(placed.cluster));
+  await placed.run(worker.leave());
+  await placed.join("w");
+  await placed.until({ w: 12 });
+  const image = { root, shards: (await imageIn(await backupOf(placed.cluster))).shards };
+  beginGeneration(image, nextOf(image));
+  expect(gateOf(there(image.shards[0]).state).awaited.toValues()).toEqual(["w"]);
+});
+
 test("a report waits for a keyspace that the recovered shard has yet to create", async () => {
   const placed = new VirtualNodes();
   const { cluster } = placed;

@@ -47,7 +47,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "src/directory/backup src/directory/server/features/backups src/common/tls",
-    tests: "integration/backup/drill integration/backup/placed",
+    tests: "integration/backup/drill integration/backup/placed integration/backup/trial",
   },
   {
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net

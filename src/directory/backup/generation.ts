@@ -21,6 +21,7 @@ import type { ShardMachine } from "../machine/shard/machine.ts";
 import { highestForeign } from "../machine/shard/restore/gate.ts";
 import type { ShardReset } from "../machine/shard/restore/reset.ts";
 import { LEASE_MS_MAX } from "../../common/wire/limits.ts";
+import { datalessNodeIds } from "./dataless-nodes.ts";
 import { BackupError } from "./errors.ts";
 import type { ClusterImage } from "./load.ts";
 import { isBeingDeleted } from "./splits.ts";
@@ -59,7 +60,7 @@ export function nextGeneration(old: number, wanted: number | undefined): number 
   if (generation < GENERATION_LIMIT) return generation;
   throw new BackupError(
     `a cluster has at most ${GENERATION_LIMIT} generations`,
-    "create a new cluster, and start its storage nodes with empty data directories",
+    "keep the nodes' data directories, and load their data into a new cluster with new nodes",
   );
 }
 
@@ -94,7 +95,9 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
   followShards(state, shards);
   // In a recovery, a shard may know of nodes that the root's copy does not.
   const inSession = shards.flatMap((shard) => [...shard.state.sessions.keys()]);
-  const choices = { ...next, waitForNodes: [...new Set([...inSession, ...next.waitForNodes])] };
+  const dataless = datalessNodeIds({ root, shards });
+  const known = [...state.nodes.keys(), ...inSession].filter((id) => !dataless.has(id));
+  const choices = { ...next, waitForNodes: [...new Set([...known, ...next.waitForNodes])] };
   const lostIds = lost.map(({ terms }) => terms.keyspaceId);
   for (const shard of shards)
     shard.beginGeneration(next.generation, resetOf(state, shard, choices, lostIds));
@@ -143,13 +146,12 @@ function resetOf(
   next: NewGeneration,
   lostKeyspaceIds: readonly number[],
 ): ShardReset {
-  const nodeIds = [...root.nodes.keys(), ...next.waitForNodes];
   return {
     fromRevision: shard.revision,
     lastKeyspaceId: root.lastKeyspaceId,
     // The keyspaces' durations may have been raised since the backup.
     grantsAtMs: next.ownersStopped ? (next.runningLeasesMs ?? 0) : LEASE_MS_MAX,
-    awaitedNodeIds: next.acceptDataLoss ? [] : nodeIds,
+    awaitedNodeIds: next.acceptDataLoss ? [] : next.waitForNodes,
     acceptsLoss: next.acceptDataLoss,
     lostKeyspaceIds,
     recordedTerms(keyspaceId) {

@@ -7,6 +7,7 @@ import { generationOf, type ServerId } from "../../common/base/brands.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { Timers } from "../replica/ports.ts";
 import { holdsStore, installStagedStore, stageStore } from "./data-dir.ts";
+import { datalessNodeIds } from "./dataless-nodes.ts";
 import { BackupError } from "./errors.ts";
 import { readBackupFile } from "./file.ts";
 import type { BackupHeader } from "./format.ts";
@@ -38,6 +39,8 @@ export interface Restored {
   readonly generation: number;
   /** Equal on all servers that were restored alike. */
   readonly lineage: string;
+  /** The workers and sidecars whose reports are not awaited. */
+  readonly datalessIds: readonly string[];
 }
 
 /** Reads the whole file, and builds every group's state from it. Throws a BackupError. */
@@ -74,9 +77,12 @@ export async function restoreBackup(
     if (!(await holdsStore(dataDir))) continue;
     throw new BackupError(
       `${dataDir} already holds a server's data`,
-      "stop that server and move the directory away, or give an empty one",
+      "check the path, and give another directory; or stop that server and move this one away",
     );
   }
+  const datalessIds = [...datalessNodeIds(image)].filter(
+    (id) => !options.waitForNodes.includes(id),
+  );
   beginGeneration(image, { ...options, generation, removed: [] });
   const lineage = lineageOf(image);
   const voters = servers.map(({ serverId }) => serverId);
@@ -84,5 +90,5 @@ export async function restoreBackup(
     await stageStore(dataDir, { image, clusterId, lineage, serverId, voters }, timers);
     await installStagedStore(dataDir);
   }
-  return { generation, lineage };
+  return { generation, lineage, datalessIds };
 }

@@ -44,6 +44,7 @@ export async function registerProcess(
       throw error;
     }),
   );
+  if (options.epochs.enterCluster) await options.epochs.enterCluster(registered.header.clusterId);
   // The guard would call early requests stale by the old marks. If this fails, or a keyspace is
   // created later, the take-over drops them and reports what goes wrong.
   const { epochs } = options;

@@ -81,6 +81,8 @@ export async function openNode<Node>(
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
   let seat: Seat | undefined;
   try {
+    // The marks may be kept elsewhere, and a trial must be refused before the store is opened.
+    if (data.enterCluster && client.clusterId) await data.enterCluster(client.clusterId);
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
     seat = await takeLocalSeat(host, stopped, {

@@ -10,7 +10,7 @@ import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";
 import { countText } from "../../render/table.ts";
 import { headerJson } from "./describe.ts";
-import { choicesOf, grantsText, type RestoreFlags } from "./restore-options.ts";
+import { choicesOf, datalessText, grantsText, type RestoreFlags } from "./restore-options.ts";
 
 export async function verify(context: CliContext, name: string): Promise<void> {
   const file = path.resolve(context.cwd, name);
@@ -51,7 +51,7 @@ export async function restore(
   }
   const backup = await verifyBackup(path.resolve(context.cwd, name));
   const dataDir = path.resolve(context.cwd, server.dataDir);
-  const { generation, lineage } = await restoreBackup(backup, {
+  const { datalessIds, generation, lineage } = await restoreBackup(backup, {
     ...choicesOf(flags),
     clusterId: cluster.id,
     name: cluster.name,
@@ -67,6 +67,6 @@ export async function restore(
     json: () => ({ serverId: server.id, dataDir, clusterId: cluster.id, generation, lineage }),
     text: () =>
       `Restored server ${server.id} into ${dataDir}: cluster ${cluster.id}, generation ` +
-      `${generation}.\n${next}\n${grantsText(flags)}`,
+      `${generation}.\n${next}\n${grantsText(flags)}${datalessText(datalessIds)}`,
   });
 }

@@ -21,6 +21,7 @@ export interface RestoreFlags extends GenerationFlags {
   readonly oldClusterDead?: boolean;
 }
 
+const IDS_SHOWN = 10;
 const LONGEST_LEASE = durationToText(LEASE_MS_MAX);
 
 export function addResumeOptions(command: Command): Command {
@@ -79,6 +80,17 @@ export function grantsText({ ownersStopped }: ResumeFlags): string {
   return (
     `Nothing is granted for the first ${LONGEST_LEASE}, while old leases may still run. If none ` +
     "does, run `cadastre backup resume --owners-stopped`."
+  );
+}
+
+/** A line on the nodes that a restore does not wait for, with its line break; or nothing. */
+export function datalessText(ids: readonly string[]): string {
+  if (ids.length === 0) return "";
+  const more = ids.length > IDS_SHOWN ? ` and ${ids.length - IDS_SHOWN} more` : "";
+  return (
+    `\nNo report is awaited from workers and sidecars: ${ids.slice(0, IDS_SHOWN).join(", ")}` +
+    `${more}. If a node with local data has taken such an id since the backup, restore again ` +
+    "with --wait-for-node ID."
   );
 }
 

@@ -1,10 +1,17 @@
 // `cadastre dev --restore`: fills the folder of a development cluster from a backup. The cluster
-// gets a new id, unless the operator states that the old one is dead.
+// is a trial with a new id, unless the operator states that the old one is dead.
+import { randomBytes } from "node:crypto";
 import path from "node:path";
 import { checkRestore, restoreBackup, verifyBackup } from "../../../directory/backup/restore.ts";
 import type { ServerId } from "../../../common/base/brands.ts";
+import { TRIAL_ID_PREFIX } from "../../../common/base/trial-cluster.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
-import { choicesOf, grantsText, type RestoreFlags } from "../backup/restore-options.ts";
+import {
+  choicesOf,
+  datalessText,
+  grantsText,
+  type RestoreFlags,
+} from "../backup/restore-options.ts";
 import { CliError } from "../../messages/failure.ts";
 import { emptyFolder, type Marker, readMarker, settleMarker } from "./folder.ts";
 import { checkPortsFree, serverAddresses } from "./ports.ts";
@@ -39,13 +46,15 @@ export async function restoreFolder(
   }
   emptyFolder(folder);
   try {
-    const clusterId = choices.isOldClusterDead ? backup.header.clusterId : undefined;
+    const clusterId = choices.isOldClusterDead
+      ? backup.header.clusterId
+      : TRIAL_ID_PREFIX + randomBytes(10).toString("hex");
     const marker = settleMarker(folder, { ...options, shards, clusterId });
     await checkPortsFree(serverAddresses(marker));
     const servers = serverAddresses(marker).map(({ grpc, http, id, peer }) => {
       return { serverId: id as ServerId, grpcAddress: grpc, peerAddress: peer, httpAddress: http };
     });
-    const { generation } = await restoreBackup(backup, {
+    const { datalessIds, generation } = await restoreBackup(backup, {
       ...choices,
       clusterId: marker.clusterId,
       name: marker.name,
@@ -57,7 +66,7 @@ export async function restoreFolder(
       timers: systemTimers,
     });
     const words = `restored ${restore.file} as generation ${generation}. ${grantsText(restore)}`;
-    voice.say("restored", words, { file: restore.file, generation });
+    voice.say("restored", words + datalessText(datalessIds), { file: restore.file, generation });
     return marker;
   } catch (error) {
     // A marker beside half a restore would let the next start make an empty cluster.

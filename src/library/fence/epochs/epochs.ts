@@ -48,6 +48,11 @@ export interface EpochMemory {
    * ranges with local data wait for the operator after a restore.
    */
   marks?(): Iterable<ReportedEpoch>;
+  /**
+   * Called before the node opens a session. Rejects if the cluster is a trial restore and this is
+   * the memory of a real node, not a copy. {@link openNodeData} provides it.
+   */
+  enterCluster?(clusterId: string): Promise<void>;
   /** The keyspaces that have a mark. */
   markedKeyspaces?(): Iterable<string>;
   /**

@@ -41,6 +41,7 @@ import {
   textToMeta,
   unsealed,
 } from "./node-records.ts";
+import { originalInode } from "./trial-guard.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
 const STORE_FOLDER = "cadastre-node";
@@ -100,7 +101,7 @@ export async function openNodeData(dataDir: string): Promise<NodeData> {
   try {
     const loaded = await load(store, folder);
     const start = await noteStart(store, lock, loaded.startCount);
-    return new LevelNodeData({ store, closeStore, start, ...loaded });
+    return new LevelNodeData({ folder: path.resolve(folder), store, closeStore, start, ...loaded });
   } catch (error) {
     await closeStore();
     if (error instanceof NodeDataError) throw error;
@@ -179,6 +180,7 @@ class LevelNodeData implements NodeData {
       }),
   };
   #meta: Meta;
+  readonly #folder: string;
   readonly #store: Level<string, string>;
   readonly #closeStore: () => Promise<void>;
   readonly #epochs: EpochMap;
@@ -190,17 +192,19 @@ class LevelNodeData implements NodeData {
 
   constructor(
     opened: Meta & {
+      readonly folder: string;
       readonly store: Level<string, string>;
       readonly closeStore: () => Promise<void>;
       readonly start: ProcessStart | undefined;
       readonly epochs: EpochMap;
     },
   ) {
-    const { dataUuid, origins, storeIds, storeSerial } = opened;
-    this.#meta = { dataUuid, origins, storeIds, storeSerial };
+    const { dataUuid, inode, origins, storeIds, storeSerial } = opened;
+    this.#meta = { dataUuid, inode, origins, storeIds, storeSerial };
     this.storeSerial = storeSerial ?? 0;
     this.predatesStoreSerial = storeSerial === undefined;
     this.storeIds = storeIds;
+    this.#folder = opened.folder;
     this.#store = opened.store;
     this.#closeStore = opened.closeStore;
     this.dataUuid = opened.dataUuid;
@@ -210,6 +214,11 @@ class LevelNodeData implements NodeData {
 
   remember(epochs: readonly RememberedEpoch[]): Promise<void> {
     return this.#inTurn(() => this.#write(epochs));
+  }
+
+  async enterCluster(clusterId: string): Promise<void> {
+    const inode = await originalInode(this.#folder, this.#meta.inode, clusterId);
+    if (inode !== this.#meta.inode) await this.#inTurn(() => this.#putMeta({ inode }));
   }
 
   voidProof(): Promise<void> {

@@ -23,11 +23,13 @@ export interface Meta {
   readonly storeSerial: number | undefined;
   readonly storeIds?: StoreIds | undefined;
   readonly origins: Origins;
+  /** Of the folder that last joined a cluster which was no trial. */
+  readonly inode?: string | undefined;
 }
 
-export function metaToText({ dataUuid, origins, storeIds, storeSerial = 0 }: Meta): string {
+export function metaToText({ dataUuid, inode, origins, storeIds, storeSerial = 0 }: Meta): string {
   const more = origins.size > 0 && { origins: Object.fromEntries(origins) };
-  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, storeIds, ...more });
+  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, storeIds, inode, ...more });
 }
 
 export function textToMeta(text: string): Meta | undefined {
@@ -39,7 +41,10 @@ export function textToMeta(text: string): Meta | undefined {
   const storeIds = "storeIds" in meta ? (meta.storeIds as StoreIds) : undefined;
   const stored = "origins" in meta ? (meta.origins as Record<string, readonly string[]>) : {};
   const origins = new Map(Object.entries(stored));
-  return typeof dataUuid === "string" ? { dataUuid, storeSerial, storeIds, origins } : undefined;
+  const inode = "inode" in meta ? String(meta.inode) : undefined;
+  return typeof dataUuid === "string"
+    ? { dataUuid, storeSerial, storeIds, origins, inode }
+    : undefined;
 }
 
 /** The value with a checksum over key and value in front. */

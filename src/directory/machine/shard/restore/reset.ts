@@ -66,7 +66,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   }
   const { grantsAtMs, lastKeyspaceId } = reset;
   gate.point = { fromRevision: knownUpTo as Revision, lastKeyspaceId, grantsAtMs };
-  if (reset.awaitedNodeIds.length === 0) gate.awaited.clear();
+  if (reset.acceptsLoss) gate.awaited.clear();
   for (const nodeId of reset.awaitedNodeIds) gate.awaited.set(nodeId, nodeId);
   beginClaims(state, reset, histories);
 }

@@ -49,9 +49,16 @@ export function neededNodeIds(state: ShardState, timeMs: number): Set<string> | 
   // While no session can open, a node without one need not be down. A staged map may name any node.
   if (restoreBlock(state, undefined, timeMs) !== undefined || state.imports.size > 0)
     return undefined;
+  const needed = nodeIdsWithData(state);
+  for (const byNode of [state.sessions, state.intended, gateOf(state).awaited])
+    for (const nodeId of byNode.keys()) needed?.add(nodeId);
+  return needed;
+}
+
+/** The nodes that have local data of this shard, or are to get some. undefined: any node may. */
+export function nodeIdsWithData(state: ShardState): Set<string> | undefined {
   const { deletions, purges, retired } = state.moves;
-  const tables = [state.sessions, state.intended, gateOf(state).awaited, deletions, purges];
-  const needed = new Set(tables.flatMap((byNode) => Array.from(byNode.keys())));
+  const needed = new Set([...deletions.keys(), ...purges.keys()]);
   for (const copies of retired.values()) for (const { nodeId } of copies) needed.add(nodeId);
   const withoutData = new Set<string>();
   for (const { ranges, terms } of state.keyspaces.values()) {
