@@ -14,9 +14,9 @@ interface Server {
 
 type Words = Pick<Finding, "summary" | "remedy">;
 
-/** Whether it is a founding server that has yet to meet all the others. */
+/** Whether it is a founding server that only has yet to meet the others, and knows no other cause. */
 export function isFounding({ abstention }: Server): boolean {
-  return abstention?.startsWith("notAdmitted:") === true;
+  return /^notAdmitted: .*(start server \d+|being recorded)$/.test(abstention ?? "");
 }
 
 export function unanswered(addresses: readonly string[]): Words {
