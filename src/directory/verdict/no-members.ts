@@ -14,7 +14,7 @@ interface Server {
 
 type Words = Pick<Finding, "summary" | "remedy">;
 
-/** Whether it is a founding server that only has yet to meet the others, and knows no other cause. */
+/** Whether it is a founding server that only has yet to meet the others, as far as it knows. */
 export function isFounding({ abstention }: Server): boolean {
   return /^notAdmitted: .*(start server \d+|being recorded)$/.test(abstention ?? "");
 }
