@@ -1,6 +1,7 @@
 /**
  * Opens what a storage node is made of: its data directory, its mover, its ranges and its seat.
- * If any step fails, what was opened before it is closed again.
+ * If any step fails, what was opened before it is closed again. The data directory refuses a trial
+ * restore before the store is touched, even if the marks are kept elsewhere.
  */
 
 import { knownOptions } from "../../common/base/text/unknown-options.ts";
@@ -81,7 +82,6 @@ export async function openNode<Node>(
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
   let seat: Seat | undefined;
   try {
-    // The marks may be kept elsewhere, and a trial must be refused before the store is opened.
     if (data.enterCluster && client.clusterId) await data.enterCluster(client.clusterId);
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
