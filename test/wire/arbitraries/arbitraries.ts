@@ -51,8 +51,7 @@ function whole<T extends number>(min = 0, max = Number.MAX_SAFE_INTEGER): fc.Arb
 }
 
 const orNone = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined });
-const UINT32_LARGEST = 2 ** 32 - 2;
-const uint32 = <T extends number>(min = 0): fc.Arbitrary<T> => whole<T>(min, UINT32_LARGEST);
+const uint32 = <T extends number>(min = 0): fc.Arbitrary<T> => whole<T>(min, 2 ** 32 - 2);
 const group = uint32<GroupId>();
 const flag = fc.constantFrom(true, undefined);
 const revision = whole<Revision>();
