@@ -6,9 +6,12 @@ import {
   refusalByStores,
   volatileStanding,
 } from "../../src/directory/net/connect/standing.ts";
-import { refusalOfCaller, refusalOfStranger } from "../../src/directory/net/connect/strangers.ts";
 import {
-  COPY_PROVEN_MS,
+  noteIfDisplaced,
+  refusalOfCaller,
+  refusalOfStranger,
+} from "../../src/directory/net/connect/strangers.ts";
+import {
   NEW_CLUSTER_MS,
   watchWrongStarts,
 } from "../../src/directory/server/process/wrong-starts.ts";
@@ -92,8 +95,8 @@ test("a stranger cannot quarantine a member, and a listed server is no founder",
   expect(disowned).toHaveLength(1);
 });
 
-function watched(serverCount: number, term: number) {
-  const { standing, disowned } = serverTwo({ opened: new Map([[0, { term }]]) });
+function watched(serverCount: number, term: number, more = {}) {
+  const { standing, disowned } = serverTwo({ opened: new Map([[0, { term }]]), ...more });
   const clock = { ms: 0, nowMs: () => clock.ms };
   const config = {
     server: { id: 2, dataDir: "/data" },
@@ -108,17 +111,22 @@ function watched(serverCount: number, term: number) {
   };
 }
 
-test("a moved server outlasts the stream of its dead predecessor, and a copy exits", () => {
-  const { clock, failures, standing } = watched(3, 1);
-  const refuseAt = (ms: number) => {
-    clock.ms = ms;
+test.each([
+  ["s2:1", true, 0],
+  ["s2:1", false, 1],
+  ["copy:1", true, 1],
+])(
+  "of two on one store, only the one in service stays: %s, met %s",
+  (peerAddress, hasMet, exits) => {
+    const { failures, standing } = watched(3, 1, {
+      peerAddress,
+      servers: () => helloOf("ours").servers,
+    });
+    if (hasMet) standing.onRemembered(3);
     standing.onRefusal(1, { reason: "runsElsewhere", details: "it runs" });
-    return failures.length;
-  };
-  expect([0, COPY_PROVEN_MS - 1].map(refuseAt)).toEqual([0, 0]);
-  standing.onRemembered(1);
-  expect([COPY_PROVEN_MS, 2 * COPY_PROVEN_MS].map(refuseAt)).toEqual([0, 1]);
-});
+    expect(failures).toHaveLength(exits);
+  },
+);
 
 test.each([
   [1, 0, NEW_CLUSTER_MS - 1, 1],
@@ -130,14 +138,14 @@ test.each([
   (count, term, ms, yields) => {
     const { clock, disowned, standing } = watched(count, term);
     clock.ms = ms;
-    refusalOfStranger(helloOf("twin"), standing, undefined);
+    noteIfDisplaced(helloOf("twin"), standing);
     expect(disowned).toHaveLength(yields);
   },
 );
 
 test("a peer is looked for where it says it is, where the root says, and where it is listed", () => {
   const location = new PeerLocation("recorded", "listed");
-  const attempts = () => [location.next(), location.next(), location.next()];
+  const attempts = () => Array.from({ length: 6 }, () => location.next()).slice(-3);
   expect(attempts()).toEqual(["recorded", "recorded", "listed"]);
   location.found("announced");
   expect(location.record("recorded")).toBe(false);

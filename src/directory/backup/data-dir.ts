@@ -17,7 +17,6 @@ import { replicaOf } from "../replica/host.ts";
 import type { DurableStep, SnapshotStore, Timers } from "../replica/ports.ts";
 import { fromLevelError, StorageError } from "../../common/disk/errors.ts";
 import { publishWhole } from "../../common/disk/files.ts";
-import { readMarker } from "../storage/data-dir.ts";
 import { createLogStore, openLogStore } from "../storage/log/log-store.ts";
 import { NodeFileStore } from "../../common/disk/node-files.ts";
 import { isUsableDirectory, readIfPresent, syncPath } from "../../common/disk/paths.ts";
@@ -103,8 +102,7 @@ export async function installStagedStore(dataDir: string): Promise<void> {
     const installing = join(dataDir, INSTALLING);
     if (names.includes(COMMITTED)) {
       const old = names.filter((name) => STORE_NAMES.has(name));
-      const next = join(dataDir, COMMITTED);
-      const name = (await readLineage(next)) || (await readMarker(new NodeFileStore(next), next));
+      const name = (await readLineage(join(dataDir, COMMITTED))) || randomUUID();
       const aside = join(dataDir, `before-${name}`);
       if (old.length > 0) await move(old, dataDir, aside);
       await rename(join(dataDir, COMMITTED), installing);

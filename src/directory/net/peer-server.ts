@@ -53,7 +53,7 @@ import type { NetworkContext, PeerLink } from "./stream/peer-link.ts";
 import { PEER_SERVICE } from "./peer-channel.ts";
 import type { FetchCall, SnapshotSender } from "./snapshots/snapshot-sender.ts";
 import { knownStore, refusalByStores } from "./connect/standing.ts";
-import { refusalOfCaller, refusalOfStranger } from "./connect/strangers.ts";
+import { noteIfDisplaced, refusalOfCaller, refusalOfStranger } from "./connect/strangers.ts";
 import { serverOptions } from "./tuning.ts";
 import { StrayConnections } from "./connect/stray-connections.ts";
 
@@ -207,6 +207,7 @@ export class PeerServer {
     const { standing, clusterId, self } = this.#options.context;
     const isForUs = hello.clusterId === clusterId && hello.to === self;
     if (!isForUs && hello.to === self) this.#options.lineage?.onCalledBy(hello.clusterId);
+    if (hello.to === self) noteIfDisplaced(hello, standing);
     if (!isForUs || this.#strangerRefusal(hello) !== undefined) return;
     const { from, peerAddress, servers, storeUuid } = hello;
     if (servers !== undefined) standing.onServers(servers);

@@ -81,6 +81,9 @@ export interface ClusterHealth {
   readonly servers: readonly ServerHealth[];
 }
 
+/** How the error of an answer begins that came from outside the cluster. */
+export const OTHER_CLUSTER = "it answers for another cluster";
+
 /** More entries than a healthy follower is ever behind for longer than a moment. */
 const LAG_MAX = 1_000;
 
@@ -193,6 +196,10 @@ function serverFindings(server: ServerHealth, all: readonly ServerHealth[]): Fin
 }
 
 function dialFailure(address: string, error: string): Pick<Finding, "cause" | "remedy"> {
+  if (error.startsWith(OTHER_CLUSTER)) {
+    const remedy = "start it on its own data directory, or use `cluster replace` if that is lost";
+    return { cause: `${OTHER_CLUSTER} (${address})`, remedy };
+  }
   // grpc-js passes the error of a handshake on only as text.
   const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error) ?? [];
   if (rejected?.includes("certificate") === true) {

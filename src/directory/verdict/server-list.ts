@@ -40,7 +40,9 @@ export function differenceWords({ address, kind, serverId }: ListDifference): {
 }
 
 export function listFindings(statuses: readonly ClusterStatus[]): Finding[] {
+  // Without a leader, it may be the root that is out of date.
   const all = statuses
+    .filter(({ header }) => header.leaderServerId !== undefined)
     .flatMap(({ header, listDifferences = [] }) =>
       listDifferences.map((one) => ({ ...one, by: header.serverId })),
     )
@@ -50,7 +52,7 @@ export function listFindings(statuses: readonly ClusterStatus[]): Finding[] {
       ({ kind, serverId }) => kind === one.kind && serverId === one.serverId,
     );
     const { cause, remedy } = differenceWords(one);
-    const where = `on server ${alike.map(({ by }) => by).join(", ")}`;
+    const where = `on server${alike.length > 1 ? "s" : ""} ${alike.map(({ by }) => by).join(", ")}`;
     const subject = String(one.serverId);
     return { kind: "serverListDiffers", subject, cause: `${where} it ${cause}`, remedy };
   });

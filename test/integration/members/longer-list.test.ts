@@ -24,7 +24,7 @@ test.each([{}, { id: CLUSTER_ID }])(
     expect(status).toMatch(/^healthy: 1 of 1 server answers/);
     expect(status).toContain(command);
 
-    const { clusterId } = await statusAt(one);
+    const { clusterId } = await statusAt(...others, one);
     const early = await verbs.run(`cluster add ${all[1].grpc} --voter`);
     expect(early.stderr).toContain(`cluster.join: true and cluster.id: "${clusterId}"`);
     for (const { id, grpc } of others) {

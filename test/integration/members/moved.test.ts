@@ -1,5 +1,5 @@
 // Servers without `cluster.id` move to other addresses, and are not confused with their doubles.
-import { cpSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
 import { realClient } from "../../kit/processes/clients.ts";
@@ -31,7 +31,7 @@ test("a server that the quorum needs moves, and status names the lists that are 
   await site.ready(old[1]);
   await until(async () => (await statusAt(old[1])).verdict === "healthy");
   expect(await verbsAt(old[1]).must("status")).toContain(
-    "note: cluster.servers differs from the membership: on server 1, 2 it has another address " +
+    "note: cluster.servers differs from the membership: on servers 1, 2 it has another address " +
       `for server 3, which is at ${next[2].grpc}; correct the list`,
   );
 }, 180_000);
@@ -42,7 +42,7 @@ test("the stores of the last release move all at once, but not under another nam
   await site.stop(1, 2, 3);
   const wrong = site.start(1, next, { name: "other" });
   expect((await wrong.ended).code).toBe(1);
-  expect(wrong.stderr()).toContain(`belongs to cluster ${clusterId}, not to other`);
+  expect(wrong.stderr()).toContain(`belongs to cluster ${clusterId}, and records no name`);
   await site.startAll(next);
   await until(async () => (await statusAt(next[0])).problems.length === 0);
   expect(await statusAt(next[0])).toMatchObject({ clusterId, keyspaces: [{ name: "kept" }] });
@@ -84,9 +84,7 @@ test("copies of a running cluster's directories exit, and leave it as it was", a
   await until(async () => (await statusAt(...old)).verdict === "healthy", WAIT_MS);
   for (const server of next.map(({ id }) => copy.start(id, next))) {
     expect((await server.ended).code).toBe(1);
-    expect(server.stderr()).toMatch(
-      /is a copy, since server \d already runs at .*restore a backup/,
-    );
+    expect(server.stderr()).toMatch(/server \d already runs at .*restore a backup/);
   }
   expect(copy.log).not.toMatch(/peerReachable|ownAddressTold/);
   expect((await statusAt(old[0])).servers).toMatchObject(
@@ -94,7 +92,7 @@ test("copies of a running cluster's directories exit, and leave it as it was", a
   );
 }, 180_000);
 
-test("a sole server moves", async () => {
+test("a sole server moves, and keeps its id in a restore", async () => {
   const site = new Site();
   const [before, after] = [await placeFor(1), await placeFor(1)];
   await site.startAll([before]);
@@ -103,4 +101,35 @@ test("a sole server moves", async () => {
   await site.startAll([after]);
   await until(async () => (await statusAt(after)).servers[0].address === after.grpc);
   expect(await statusAt(after)).toMatchObject({ clusterId, verdict: "healthy" });
+
+  const backup = `${site.dir}/today.backup`;
+  await verbsAt(after).must("backup save", backup);
+  await site.stop(1);
+  rmSync(site.dataDir(1), { recursive: true });
+  await verbsAt(after).must(
+    "backup restore --old-cluster-dead --config",
+    `${site.dir}/s1.yaml`,
+    backup,
+  );
+  await site.startAll([after]);
+  expect(await statusAt(after)).toMatchObject({ clusterId });
+}, 180_000);
+
+test("a member that has lost its disk is told so, although it derives another id", async () => {
+  const { site, old, next } = await founded();
+  const { clusterId } = await statusAt(...old);
+  for (const [list, says] of [
+    [[old[0], old[1], next[2]], "mount that volume"],
+    [[old[0]], "quarantined"],
+  ] as const) {
+    await site.stop(1);
+    rmSync(site.dataDir(1), { recursive: true });
+    await site.start(1, list).says(says);
+    await site.running.get(1)?.says("serverStarted");
+    await site.ready(old[1], old[2]);
+    const status = await statusAt(...old);
+    expect(status.clusterId).toBe(clusterId);
+    expect(status.problems[0].cause).toContain("it answers for another cluster");
+  }
+  await verbsAt(...old).must("cluster remove 1");
 }, 180_000);

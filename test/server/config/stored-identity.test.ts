@@ -100,3 +100,15 @@ test.each([{ servers: listOf(2) }, { join: true }, { join: true, id: ID, servers
     expect([load("/data", more, false).ok, load("/data", more, true).ok]).toEqual([false, true]);
   },
 );
+
+test("a founder that has met a peer is the same store after a typo", async () => {
+  const dir = testFolder();
+  const open = () => openDataStore(configOf(dir), recordingLogger(), () => expect.unreachable());
+  const first = await open();
+  await first.memory.remember(2, "store of 2");
+  await first.store.close();
+  await start(dir, { name: "dmeo" });
+  const again = await open();
+  await again.store.close();
+  expect([again.identity, again.memory.storeOf(2)]).toEqual([first.identity, "store of 2"]);
+});

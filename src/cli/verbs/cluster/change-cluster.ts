@@ -158,6 +158,7 @@ async function introduce(
     throw ofAnotherCluster(address, status, ours.clusterId);
   if (serverId === oldServerId) throw replacesItself(serverId);
   const own = ownAddresses(status);
+  if (isFounding && ours.serverIds.includes(serverId)) throw lostItsData(serverId);
   if (isFounding) throw notJoining(serverId, ours.clusterId);
   const isNew = reason === "notAdded";
   if (status.abstention !== undefined && !isNew) throw takesNoPart(serverId, status.abstention);
@@ -212,6 +213,14 @@ function takesNoPart(serverId: ServerId, { reason, details }: Abstention): CliEr
     remedy:
       "check the address, or add a new server with a higher id than any other and an empty " +
       "data directory",
+    exit: EXIT.conflict,
+  });
+}
+
+function lostItsData(serverId: ServerId): CliError {
+  return new CliError({
+    message: `server ${serverId} is a member already, with another data directory`,
+    remedy: "mount its volume; a new server needs a higher id than any other, and cluster.join",
     exit: EXIT.conflict,
   });
 }

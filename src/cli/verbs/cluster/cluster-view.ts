@@ -38,7 +38,7 @@ export function clusterView(answers: readonly ServerAnswer[]): ClusterView | str
   const taking = answers.flatMap(({ status, address }) =>
     status !== undefined && status.abstention === undefined ? [{ status, address }] : [],
   );
-  const [first] = taking;
+  const first = taking.find(({ status }) => status.header.founderMark) ?? taking[0];
   if (first === undefined)
     return "none of the servers that answer is an active member of the cluster";
   const { clusterId, founderMark } = first.status.header;

@@ -219,7 +219,11 @@ async function changeCluster(
 async function showMembers(world: VerbWorld, context: CliContext): Promise<void> {
   await withConnection(world, context, async (connection) => {
     const { timeoutMs, color } = context.options;
-    const answers = await askServers(connection, { timeoutMs, nowMs: nowOf(world) });
+    const answers = await askServers(connection, {
+      timeoutMs,
+      nowMs: nowOf(world),
+      onlyShows: true,
+    });
     const view = membersView(answers);
     if (view === undefined) throw nobodyAnswers(answers);
     context.print({ json: () => membersJson(view), text: () => membersText(view, color) });

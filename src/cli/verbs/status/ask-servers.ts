@@ -10,12 +10,15 @@ import {
   type ServerAnswer,
   unaskedAddresses,
 } from "../../../directory/verdict/cluster-health.ts";
+import { withoutOtherClusters } from "./other-clusters.ts";
 
 const SERVER_TIMEOUT_MS = 2_000;
 
 interface AskOptions {
   readonly timeoutMs: number;
   readonly nowMs: () => number;
+  /** The caller only shows a cluster, and takes the first if the endpoints lead to two. */
+  readonly onlyShows?: boolean;
   /** These earlier failures stand, and their addresses are not asked again. */
   readonly silent?: readonly ServerAnswer[];
 }
@@ -31,8 +34,10 @@ export async function askServers(
   if (message !== undefined && answers.every(({ status }) => status === undefined)) {
     throw new CliError({ message, exit: EXIT.denied });
   }
-  const others = await askAll(connection, unaskedAddresses(answers), options);
-  return [...answers, ...others.answers];
+  const rule = { keepsRivals: options.onlyShows !== true };
+  const unasked = unaskedAddresses(withoutOtherClusters(answers, rule));
+  const others = await askAll(connection, unasked, options);
+  return withoutOtherClusters([...answers, ...others.answers], rule);
 }
 
 /** Asks for each member that could not be dialled through a server that reaches it. */

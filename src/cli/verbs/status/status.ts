@@ -50,7 +50,7 @@ async function showStatus(world: VerbWorld, context: CliContext): Promise<void> 
   await withConnection(world, context, async (connection, call) => {
     const { timeoutMs } = context.options;
     const nowMs = (): number => world.wallNow().getTime();
-    const dialled = await askServers(connection, { timeoutMs, nowMs });
+    const dialled = await askServers(connection, { timeoutMs, nowMs, onlyShows: true });
     const seen = clusterHealth(dialled);
     const [answers, listed, contents] = await Promise.all([
       withRelayed(connection, dialled, { timeoutMs, nowMs }),

@@ -19,7 +19,6 @@ import {
 } from "../stream/frames.ts";
 import { peerCredentials } from "./peer-identity.ts";
 import { heedRefusal, refusalByStores } from "./standing.ts";
-import type { PeerLocation } from "./peer-location.ts";
 import { refusalOfStranger } from "./strangers.ts";
 import { channelOptions } from "../tuning.ts";
 
@@ -29,7 +28,6 @@ const ROUNDS_MAX = 4;
 export interface DialAttemptOptions {
   readonly link: PeerLink;
   readonly address: string;
-  readonly location: PeerLocation;
   readonly hello: Hello;
   readonly context: NetworkContext;
   readonly onAccepted: () => void;
@@ -106,11 +104,9 @@ export class DialAttempt {
 
   /** The answer to our Hello from the peer that was meant, or what it is instead. */
   #readHello(frame: ReceivedFrame): Hello | string {
-    const { address, link, location, context, hello } = this.#options;
+    const { link, context, hello } = this.#options;
     const { peer } = link;
     if (frame.refusal) {
-      // Copies of a running cluster must not go on to find each other at their listed addresses.
-      if (frame.refusal.reason === "runsElsewhere") location.found(address);
       heedRefusal(peer, frame.refusal, context.standing);
       return frame.refusal.details;
     }

@@ -49,7 +49,6 @@ export class Dialer {
     const attempt = new DialAttempt({
       link: this.#link,
       address: this.#address,
-      location: this.#location,
       hello: this.#link.hello(++this.#attempts),
       context: this.#context,
       onAccepted: () => {

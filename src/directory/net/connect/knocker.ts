@@ -47,7 +47,6 @@ export class Knocker {
     const attempt = new DialAttempt({
       link,
       address: this.#location.next(),
-      location: this.#location,
       hello: link.hello(1),
       context,
       onAccepted: () => {},

@@ -4,8 +4,11 @@
  * address in this server's configuration is tried too, in case both have moved.
  */
 
-/** The configured address is usually just out of date, so it gets only one attempt in so many. */
-const LISTED_EVERY = 3;
+/**
+ * The configured address gets only one attempt in so many. It is usually just out of date, and
+ * copies of a running cluster must hear from the originals before they find each other.
+ */
+const LISTED_EVERY = 6;
 
 export class PeerLocation {
   readonly #listed: string | undefined;

@@ -19,17 +19,21 @@ export function refusalOfStranger(
   connectedAt: string | undefined,
 ): Refusal | undefined {
   const contradicts = (entry: ServerEntry): boolean => isContradicted(entry, hello, standing);
-  const disputed = hello.servers?.servers.filter(contradicts) ?? [];
-  if (disputed.length === 0) return refusalOfCopy(hello, standing, connectedAt);
-  const own = disputed.find(({ serverId }) => serverId === hello.to);
-  if (own !== undefined && isExpectedHere(own, standing)) standing.onDisplaced(hello.from);
+  if (!hello.servers?.servers.some(contradicts)) return refusalOfCopy(hello, standing, connectedAt);
   const details =
     `cluster mismatch: servers ${hello.from} and ${hello.to} belong to two clusters that share ` +
     "an id; correct the addresses in cluster.servers";
   return { code: status.FAILED_PRECONDITION, reason: "clusterMismatch", details };
 }
 
-/** The same for a call beside the stream. Releases before 0.5.0 do not name their store there. */
+/** The cluster ids may differ, since an empty directory derives its own from today's list. */
+export function noteIfDisplaced({ from, servers, to }: Hello, standing: Standing): void {
+  const own = servers?.servers.find(({ serverId }) => serverId === to);
+  if (!own?.storeUuid || own.storeUuid === standing.storeUuid) return;
+  if (isExpectedHere(own, standing)) standing.onDisplaced(from);
+}
+
+/** Judges a call beside the stream. Releases before 0.5.0 do not name their store there. */
 export function refusalOfCaller(
   ids: PeerIds,
   standing: Standing,

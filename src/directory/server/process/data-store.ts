@@ -12,7 +12,7 @@ import {
 } from "../../backup/data-dir.ts";
 import type { GroupId, ServerId } from "../../../common/base/brands.ts";
 import { ROOT_GROUP } from "../../../common/base/brands.ts";
-import { replicaOf } from "../../replica/host.ts";
+import { replicaOf, serversOf } from "../../replica/host.ts";
 import { configurationOf, NO_CONFIGURATION } from "../../raft/configuration.ts";
 import type { ServerList } from "../../machine/root/types.ts";
 import { promiseMsOf } from "../../raft/reads/read-lease.ts";
@@ -70,7 +70,7 @@ export async function openDataStore(
       return { ...opened, snapshots, fence, serverList };
     }
     logger.info("unusedStoreSetAside", { dir: dataDir, clusterId });
-    await stageWith(dataDir, (dir) => createStore(dir, config, logger));
+    await stageWith(dataDir, (dir) => createAgain(dir, opened, config, logger));
   } catch (error) {
     await opened.store.close();
     throw error;
@@ -93,12 +93,45 @@ export async function withStoredId(
   return { ...config, cluster: { ...cluster, id: id ?? cluster.id } };
 }
 
-async function createStore(dir: string, config: ServerConfig, logger: Logger): Promise<void> {
+/** A founder keeps its store's id and what it remembers, because peers may have met it already. */
+async function createAgain(
+  dir: string,
+  { identity, memory, replicas }: OpenedLogStore,
+  config: ServerConfig,
+  logger: Logger,
+): Promise<void> {
+  if (config.cluster.join) return await createStore(dir, config, logger);
+  await createStore(dir, config, logger, identity.storeUuid);
+  let failure: StorageError | undefined;
+  const onFatal = (error: StorageError): void => void (failure = error);
+  const next = await openLogStore({
+    dir,
+    expect: { serverId: identity.serverId },
+    timers: systemTimers,
+    onFatal,
+  });
+  const voters = [...replicas, ...next.replicas].flatMap(
+    ({ configuration }) => configuration.voters,
+  );
+  for (const peer of new Set(serversOf(voters))) {
+    const storeUuid = memory.storeOf(peer);
+    if (storeUuid !== undefined) void next.memory.remember(peer, storeUuid);
+  }
+  await next.store.close();
+  if (failure !== undefined) throw failure;
+}
+
+async function createStore(
+  dir: string,
+  config: ServerConfig,
+  logger: Logger,
+  storeUuid: string = randomUUID(),
+): Promise<void> {
   const { id: clusterId, join, servers } = config.cluster;
   const serverId = config.server.id as ServerId;
   const voters = servers.map(({ id }) => replicaOf(id as ServerId));
   const groups = [ROOT_GROUP, ...shardGroups(config)];
-  const identity = { clusterId, serverId, storeUuid: randomUUID() };
+  const identity = { clusterId, serverId, storeUuid };
   const replicaId = replicaOf(serverId);
   const configuration = join ? NO_CONFIGURATION : configurationOf(voters);
   const replicas = groups.map((group) => ({ group, replicaId, configuration }));

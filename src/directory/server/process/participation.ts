@@ -52,6 +52,13 @@ export const REMOVED: Abstention = {
     "empty data directory to add it again",
 };
 
+const DISPLACED: Abstention = {
+  reason: "notAdmitted",
+  details:
+    "a running cluster knows this server with another data directory; mount that volume, or, " +
+    "if it is lost, start a server with a new id and run `cadastre cluster replace`",
+};
+
 const WAITS_TO_BE_ADDED: Abstention = {
   reason: "notAdded",
   details:
@@ -75,6 +82,7 @@ export class Participation {
   readonly #rejecting = new Set<ServerId>();
   #isAdmitted: boolean;
   #isRemoved = false;
+  #isDisplaced = false;
   #distrust: StorageError | undefined;
 
   constructor(options: ParticipationOptions) {
@@ -121,9 +129,10 @@ export class Participation {
     if (this.#isRemoved) return REMOVED;
     if (this.#isAdmitted) return undefined;
     if (this.#options.isJoining) return WAITS_TO_BE_ADDED;
+    if (this.#isDisplaced) return DISPLACED;
     if (this.#rejecting.size > 0) {
-      const by = `server ${[...this.#rejecting].join(", ")}`;
-      const details = `this server is new, and ${by} has another cluster; ${JOIN_INSTEAD}`;
+      const by = `server ${Math.min(...this.#rejecting)}`;
+      const details = `this server is new, and ${by} belongs to another cluster; ${JOIN_INSTEAD}`;
       return { reason: "notAdmitted", details };
     }
     const names = [...this.#missing].map((id) => `server ${id}`).join(" and ");
@@ -141,9 +150,15 @@ export class Participation {
     this.#options.onRemoved();
   }
 
+  onDisplaced(): void {
+    if (this.#isAdmitted || this.#isDisplaced) return;
+    this.#isDisplaced = true;
+    this.#options.logger.error("dataDirectoryMissing", { problem: DISPLACED.details });
+  }
+
   onRefusal(peer: ServerId, { reason }: ToldRefusal): void {
     if (this.#options.isJoining || !this.#missing.has(peer) || this.#rejecting.has(peer)) return;
-    if (!OF_ANOTHER_CLUSTER.has(reason)) return;
+    if (this.#isDisplaced || !OF_ANOTHER_CLUSTER.has(reason)) return;
     this.#rejecting.add(peer);
     this.#options.logger.warn("peerHasAnotherCluster", { peer, remedy: JOIN_INSTEAD });
   }

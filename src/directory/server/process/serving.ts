@@ -100,7 +100,7 @@ export function standingOf(
     isAdmitted: () => participation.isAdmitted,
     isKnown: (peer: ServerId) => servers.isKnown(peer),
     onRefusal: (peer: ServerId, refusal: ToldRefusal) => participation.onRefusal(peer, refusal),
-    onDisplaced: () => {},
+    onDisplaced: () => participation.onDisplaced(),
     distrust: () => participation.distrust,
     recordOf: (peer: ServerId) => servers.entryOf(peer),
     servers: () => servers.list,

@@ -27,6 +27,10 @@ export async function readClusterName(files: FileStore): Promise<NamedCluster | 
   return id === undefined || name === undefined ? undefined : { id, name };
 }
 
+export function writeClusterName(files: FileStore, { id, name }: NamedCluster): Promise<void> {
+  return publishWhole(files, FILE, utf8ToBytes(`${id} ${name}\n`));
+}
+
 /** Throws `clusterMismatch` unless the configuration means this store, and records the name. */
 export async function confirmCluster(
   files: FileStore,
@@ -40,10 +44,13 @@ export async function confirmCluster(
     storedName === undefined ? foundersId(name, list) === clusterId : storedName === name;
   if (id !== clusterId && (isIdGiven || !isNamed)) {
     const stored = storedName === undefined ? clusterId : `${storedName} (${clusterId})`;
-    const what = `${dir} belongs to cluster ${stored}, not to ${isIdGiven ? id : name}`;
+    const what =
+      storedName === undefined && !isIdGiven
+        ? `${dir} belongs to cluster ${stored}, and records no name to compare with ${name}`
+        : `${dir} belongs to cluster ${stored}, not to ${isIdGiven ? id : name}`;
     throw new StorageError("clusterMismatch", { dir, what });
   }
-  if (storedName !== name) await publishWhole(files, FILE, utf8ToBytes(`${clusterId} ${name}\n`));
+  if (storedName !== name) await writeClusterName(files, { id: clusterId, name });
 }
 
 /**
