@@ -14,6 +14,7 @@ export interface CredentialFlags {
   readonly tlsCa?: string | undefined;
   readonly tlsCert?: string | undefined;
   readonly tlsKey?: string | undefined;
+  readonly tlsMode?: string | undefined;
   readonly tokenFile?: string | undefined;
 }
 

@@ -102,6 +102,7 @@ export function createProgram(context: CliContext, world: CliWorld): Command {
     .option("--tls-ca <file>", "use TLS and trust this CA (default: CADASTRE_TLS_CA)")
     .option("--tls-cert <file>", "certificate to identify with (default: CADASTRE_TLS_CERT)")
     .option("--tls-key <file>", "the certificate's key (default: CADASTRE_TLS_KEY)")
+    .option("--tls-mode <mode>", "accept, prefer or require (default: CADASTRE_TLS_MODE)")
     .option("--token-file <file>", "bearer token to identify with (default: CADASTRE_TOKEN_FILE)")
     .option(
       "--no-color",
@@ -180,6 +181,7 @@ class Run implements CliContext {
       tlsCa: raw.tlsCa,
       tlsCert: raw.tlsCert,
       tlsKey: raw.tlsKey,
+      tlsMode: raw.tlsMode,
       tokenFile: raw.tokenFile,
       timeoutMs: raw.timeout ?? parseDurationMs(DEFAULT_TIMEOUT),
       color: colorOf(this.#world, raw.color !== false),

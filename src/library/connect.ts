@@ -76,6 +76,8 @@ export function connect(
   const files = tls && tlsFilesOf(tls);
   if (files !== undefined && log !== undefined) {
     files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
+    files.onDialFailed = (address, problem) =>
+      log.write("warn", "TLS dial failed", { address, problem });
   }
   const client = connectClient(servers, { defaultDeadlineMs: timeoutMs, tls, warningLog: log });
   const revocations =

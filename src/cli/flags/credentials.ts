@@ -8,6 +8,7 @@ import { EXIT } from "../../common/wire/errors.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, usageError } from "../messages/failure.ts";
 import { numberOf, parseJson } from "../json-fields.ts";
+import { TLS_MODES } from "../../common/tls/mode.ts";
 
 /** Undefined if no credential option is given: the command then connects without TLS. */
 export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | undefined {
@@ -24,7 +25,13 @@ export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | un
   if ((cert === undefined) !== (key === undefined)) {
     throw usageError("--tls-cert and --tls-key belong together", "give both");
   }
-  if (ca !== undefined) return { ca, cert, key, tokenFile };
+  const givenMode = options.tlsMode ?? variableOf(env, "CADASTRE_TLS_MODE");
+  const mode = TLS_MODES.find((one) => one === givenMode);
+  if (mode !== givenMode) {
+    const source = options.tlsMode === undefined ? "CADASTRE_TLS_MODE" : "--tls-mode";
+    throw usageError(`${source} is not a TLS mode`, `give one of ${TLS_MODES.join(", ")}`);
+  }
+  if (ca !== undefined) return { ca, cert, key, tokenFile, mode };
   if (cert === undefined && tokenFile === undefined) return undefined;
   throw usageError("a certificate or token is only sent over TLS", "give --tls-ca too");
 }

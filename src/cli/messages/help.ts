@@ -35,6 +35,7 @@ export const GLOBAL_VALUE_FLAGS: readonly string[] = [
   "--tls-ca",
   "--tls-cert",
   "--tls-key",
+  "--tls-mode",
   "--token-file",
 ];
 

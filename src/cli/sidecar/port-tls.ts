@@ -16,9 +16,14 @@ import type { TlsFiles, TlsMaterial } from "../../common/tls/tls-files.ts";
 import { Trust } from "../../common/tls/trust.ts";
 import type { LogLimit } from "../../directory/net/log-limit.ts";
 import { refuse } from "./refuse.ts";
+import { acceptsPlain } from "../../common/tls/mode.ts";
+import { PlainConnections } from "../../common/tls/plain-connections.ts";
+import { seriesText } from "../../directory/admin/metrics.ts";
+import { PLAIN_SERIES } from "../../directory/admin/plain-metrics.ts";
 
 const RELOAD_EVERY_MS = 1_000;
 const NO_LIST = "the cluster's revocation list has not arrived yet; try again";
+const NO_TLS = "this port requires TLS; use https://, or run its process with --tls-mode prefer";
 const NO_HTTP2 = {
   problem: "a client offered only HTTP/2, as gRPC does, and HTTP/2 is not supported",
   remedy: "use HTTP/1.1, or route gRPC with the library's routes.grpc",
@@ -44,6 +49,7 @@ export class PortTls {
   readonly #options: PortTlsOptions;
   readonly #trust: Trust;
   readonly #timer: NodeJS.Timeout;
+  readonly #plain = new Map<string, PlainConnections>();
   readonly #sockets = new Set<Socket>();
   /** Why a connection may ask for nothing but probes. */
   readonly #denials = new WeakMap<Socket, string>();
@@ -67,7 +73,7 @@ export class PortTls {
     createServer: (handler) => this.secure(createServer(handler), { hasProbes: true }),
     denialOf: ({ socket }, _route, role) =>
       Promise.resolve(role === "anyone" ? undefined : this.#denialNow(socket)),
-    metricsText: () => "",
+    metricsText: () => seriesText(PLAIN_SERIES, { plain: this.#plain }),
   };
 
   /** Makes a new server's parser get each connection only after the handshake and the checks. */
@@ -77,6 +83,8 @@ export class PortTls {
     const acceptor = new TlsAcceptor(files, "http/1.1", () =>
       log.warn("http2NotSupported", "", NO_HTTP2),
     );
+    const plain = new PlainConnections();
+    this.#plain.set(hasProbes ? "http" : "listen", plain);
     return server.removeAllListeners("connection").on("connection", (raw: Socket) => {
       this.#sockets.add(raw.once("close", () => this.#sockets.delete(raw)));
       const onReady = (socket: Socket, material: TlsMaterial): void => {
@@ -89,6 +97,7 @@ export class PortTls {
           }
           this.#denials.set(socket, message);
         }
+        if (socket === raw) plain.add(raw);
         defined(parse, "an HTTP server listens for its connections").call(server, socket);
         onOpen?.(socket);
       };
@@ -114,9 +123,9 @@ export class PortTls {
   }
 
   #denialOf(socket: Socket, material: TlsMaterial): string | undefined {
-    const { keyspace, mode } = this.#options;
+    const { files, keyspace, mode } = this.#options;
     if (mode === "optional") return undefined;
-    if (!(socket instanceof TLSSocket)) return "this port requires TLS; use https://";
+    if (!(socket instanceof TLSSocket)) return acceptsPlain(files.paths) ? undefined : NO_TLS;
     if (mode === "required") return undefined;
     const presented = this.#trust.track(socket, material);
     if ("cause" in presented) {

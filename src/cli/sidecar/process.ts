@@ -17,6 +17,7 @@ import { checkPort } from "./check-port.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
+import { acceptsPlain } from "../../common/tls/mode.ts";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 
@@ -131,6 +132,9 @@ function certificateWarnings({ tls }: FrontOptions): string[] {
   if (tls === undefined) return [];
   const { certificate, identity } = tls.files.current;
   const warnings: string[] = [];
+  if (acceptsPlain(tls.files.paths)) {
+    warnings.push("callers without TLS are served unchecked until --tls-mode is require");
+  }
   if (certificate?.keyUsage?.includes(SERVER_AUTH) === false) {
     warnings.push("TLS callers will reject this certificate; issue one with --host");
   }

@@ -64,6 +64,7 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   const { runRouter } = await import("../../directory/router/process.ts");
   const { createServerLog } = await import("../../directory/server/process/logging.ts");
   const { loadHttp, loadLimits } = await import("../../directory/server/config/load.ts");
+  const { tlsFilesOf } = await import("../../common/tls/tls-files.ts");
   const limits = loadLimits(context.env);
   if (!limits.ok) throw usageError(limits.error.join("; "));
   const hosts = loadHttp(context.env, flags.allowedHosts);
@@ -71,7 +72,8 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   const format = context.options.output === "json" ? "json" : "pretty";
   const logger = createServerLog({ serverName: "router", level: "info", format });
   const security = await openSecurity(context, logger);
-  await withConnection(world, context, async ({ client }) => {
+  await withConnection(world, context, async ({ client, tls }) => {
+    if (tls !== undefined) tlsFilesOf(tls).onDialFailed = security?.trust.files.onDialFailed;
     const interrupt = world.catchInterrupt();
     try {
       const settings = { listen, http, maxStalenessMs, limits: limits.value, security };
@@ -93,7 +95,12 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
 async function openSecurity(context: CliContext, logger: ServerLog): Promise<Security | undefined> {
   const { loadSecurity } = await import("../../directory/server/config/load.ts");
   const tls = tlsOptionsOf(context);
-  const flags = { "tls-ca": tls?.ca, "tls-cert": tls?.cert, "tls-key": tls?.key };
+  const flags = {
+    "tls-ca": tls?.ca,
+    "tls-cert": tls?.cert,
+    "tls-key": tls?.key,
+    "tls-mode": tls?.mode,
+  };
   const settings = loadSecurity({ env: context.env, flags });
   if (!settings.ok) throw usageError(settings.error.join("; "));
   if (settings.value === undefined) return undefined;

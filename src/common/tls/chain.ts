@@ -72,3 +72,12 @@ export function isValid(certificates: readonly X509Certificate[], nowMs: number)
 export function expiryMsOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
+
+const KEY_USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" };
+
+/** The first key usage that the certificate lacks for both listening and dialling. */
+export function missingKeyUsage(certificate: X509Certificate): string | undefined {
+  // A certificate without extended key usages may be used for everything.
+  const usages: readonly string[] | undefined = certificate.keyUsage;
+  return Object.entries(KEY_USAGES).find(([, id]) => usages?.includes(id) === false)?.[0];
+}

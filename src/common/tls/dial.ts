@@ -16,6 +16,7 @@ import {
 import { type Identity, identityInNames, identityText } from "./identity.ts";
 import { readText, TlsError, tokenIn } from "./read-text.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
+import { dialsPlain, TLS_ABSENT } from "./mode.ts";
 
 /** Who must answer, beyond having a trusted certificate for the host name. */
 export interface Expected {
@@ -57,8 +58,12 @@ export function identityCheck(expected: Expected): typeof checkServerIdentity {
   };
 }
 
-export function channelCredentials(options: DialOptions): ChannelCredentials {
-  return new ReloadingCredentials(options);
+/**
+ * Undefined if the mode is to dial without TLS. Only these credentials attach the token, so it
+ * cannot travel on a plain connection.
+ */
+export function channelCredentials(options: DialOptions): ChannelCredentials | undefined {
+  return dialsPlain(options.files.paths) ? undefined : new ReloadingCredentials(options);
 }
 
 class ReloadingCredentials extends ChannelCredentials {
@@ -121,7 +126,14 @@ function handshake(raw: Socket, options: DialOptions, closed: AbortSignal): Prom
       if (problem === undefined) resolve(socket);
       else socket.destroy(new TlsError(problem));
     });
-    socket.on("error", (error: NodeJS.ErrnoException) => reject(handshakeError(error)));
+    socket.on("error", (error: NodeJS.ErrnoException) => {
+      const failure = handshakeError(error);
+      // Node sets `authorizationError` only if it is the certificate that has failed.
+      if (failure.message === TLS_ABSENT || socket.authorizationError) {
+        options.files.onDialFailed?.(options.address, failure.message);
+      }
+      reject(failure);
+    });
     socket.once("close", () => reject(new TlsError("closed during the TLS handshake")));
   });
 }
@@ -130,9 +142,12 @@ function handshakeError({ code, message }: NodeJS.ErrnoException): TlsError {
   if (code === "CERT_NOT_YET_VALID" || code === "CERT_HAS_EXPIRED") {
     return new TlsError(`TLS handshake failed: ${message}; check its chain and this clock`);
   }
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
+    return new TlsError(`TLS handshake failed: ${message}; issue it with --host for this address`);
+  }
   const isPlain =
     code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG";
-  return new TlsError(isPlain ? "the port does not use TLS" : `TLS handshake failed: ${message}`);
+  return new TlsError(isPlain ? TLS_ABSENT : `TLS handshake failed: ${message}`);
 }
 
 function bearer(tokenFile: string): CallCredentials {

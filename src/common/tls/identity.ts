@@ -20,6 +20,12 @@ export interface Identity {
   readonly subject?: string;
 }
 
+/**
+ * A caller without TLS that `tls.mode` admits. It has every right. No credential can have this
+ * identity, because its name is empty.
+ */
+export const ANONYMOUS: Identity = { role: "admin", name: "", keyspaces: undefined };
+
 export const IDENTITY_KEYSPACES_MAX = 64;
 /** Wide enough for an e-mail address or a Kubernetes service account. */
 const NAME = /^[\w.@:|+-]{1,128}$/;
@@ -68,8 +74,8 @@ function isKeyspaceList(value: unknown): value is readonly string[] {
 }
 
 /** As logs and the revocation file spell it: `node/store-7`. */
-export function identityText({ role, name }: Identity): string {
-  return `${role}/${name}`;
+export function identityText(identity: Identity): string {
+  return identity === ANONYMOUS ? "anonymous" : `${identity.role}/${identity.name}`;
 }
 
 /** The name for the ledger, which is `store-7 (SUBJECT)` for a node with a mapped subject. */

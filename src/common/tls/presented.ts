@@ -6,9 +6,10 @@ import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { type DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { CHAIN_LENGTH_MAX, isValid, pathOf, periodOf } from "./chain.ts";
-import { type Identity, identityInNames } from "./identity.ts";
+import { ANONYMOUS, type Identity, identityInNames } from "./identity.ts";
 import { serialEntry } from "./revocations.ts";
 import type { TlsMaterial } from "./tls-files.ts";
+import { TLS_REQUIRED } from "./mode.ts";
 
 /** A verified certificate or token. */
 export interface Credential {
@@ -34,12 +35,16 @@ export interface Unproved {
 
 export type Presented = Credential | Unproved;
 
+/** Stands in for the credential of a connection without TLS that `tls.mode` admits. */
+export const PLAIN_CALLER: Credential = {
+  identity: ANONYMOUS,
+  expiresAtMs: Infinity,
+  serial: undefined,
+};
+
 /** Parses the certificate, so call it once per connection. */
 export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number): Presented {
-  if (!(socket instanceof TLSSocket)) {
-    const message = "this port requires TLS; give a CA file, and a certificate or a token";
-    return { cause: "plaintext", message };
-  }
+  if (!(socket instanceof TLSSocket)) return { cause: "plaintext", message: TLS_REQUIRED };
   const chain = chainOn(socket);
   const [certificate] = chain;
   if (certificate === undefined) {

@@ -10,12 +10,14 @@ import { type OptionCheck, optionCheck } from "../base/text/unknown-options.ts";
 import { isAnchored, isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { readText, readTextSync, TlsError } from "./read-text.ts";
+import { TLS_MODES } from "./mode.ts";
 
 export const warnOfTlsOptions: OptionCheck = optionCheck<TlsOptions>("tls", {
   ca: true,
   cert: true,
   key: true,
   tokenFile: true,
+  mode: true,
 });
 
 /** Paths of PEM files. They are read again for new connections, so rotation needs no restart. */
@@ -28,6 +30,12 @@ export interface TlsOptions {
   readonly key?: string | undefined;
   /** A file with a bearer token. Its identity is used instead of the certificate's. */
   readonly tokenFile?: string | undefined;
+  /**
+   * Turns TLS on or off one process at a time. With `accept` and `prefer`, a node's transfer port
+   * also serves callers without TLS. `accept` dials without TLS, and then sends no token. It has no
+   * effect without `cert`. Default: `require`.
+   */
+  readonly mode?: "accept" | "prefer" | "require" | undefined;
 }
 
 /** The contents of the files at one time. */
@@ -48,6 +56,8 @@ export class TlsFiles {
   readonly paths: TlsOptions;
   /** Told once of each problem that {@link refresh} meets. */
   onProblem: ((error: Error) => void) | undefined;
+  /** Told when a port that is dialled has no TLS, or a certificate that fails the checks. */
+  onDialFailed: ((address: string, problem: string) => void) | undefined;
   readonly #check: (material: TlsMaterial) => void;
   #texts: readonly string[];
   #current: TlsMaterial;
@@ -58,6 +68,9 @@ export class TlsFiles {
     if (typeof paths.ca !== "string") throw new TlsError("TLS needs the path of a CA file");
     if ((paths.cert === undefined) !== (paths.key === undefined)) {
       throw new TlsError("a certificate and its key must be given together");
+    }
+    if (paths.mode !== undefined && !TLS_MODES.includes(paths.mode)) {
+      throw new TlsError(`tls.mode must be one of ${TLS_MODES.join(", ")}`);
     }
     this.paths = paths;
     this.#check = check;

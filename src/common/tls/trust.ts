@@ -8,9 +8,17 @@
 import type { Socket } from "node:net";
 import { TlsAcceptor } from "./acceptor.ts";
 import { identityText } from "./identity.ts";
-import { type Credential, type Presented, presentedOn, type Unproved } from "./presented.ts";
+import {
+  type Credential,
+  PLAIN_CALLER,
+  type Presented,
+  presentedOn,
+  type Unproved,
+} from "./presented.ts";
 import type { Revocations } from "./revocations.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
+import { acceptsPlain } from "./mode.ts";
+import { PlainConnections } from "./plain-connections.ts";
 
 /** Long enough to tell a client why it is refused. Then it must reconnect, with its new files. */
 const UNPROVED_MS_MAX = 2_000;
@@ -20,6 +28,8 @@ export interface TrustOptions {
   readonly revocations: Pick<Revocations, "includes">;
   readonly wallMs: () => number;
   readonly onClosed: (identity: string, why: string) => void;
+  /** Told of each connection that is admitted without TLS. */
+  readonly onPlain?: (port: string, socket: Socket) => void;
 }
 
 interface Tracked {
@@ -30,6 +40,8 @@ interface Tracked {
 
 export class Trust {
   readonly files: TlsFiles;
+  /** By the name of the port. */
+  readonly plain: Map<string, PlainConnections> = new Map();
   readonly #options: TrustOptions;
   readonly #connections = new Map<Socket, Tracked>();
   readonly #withTokens = new WeakSet<Presented>();
@@ -40,10 +52,19 @@ export class Trust {
   }
 
   /** Returns a function that takes a listener's new sockets through the handshake. */
-  acceptor(protocol: "h2" | "http/1.1"): Accept {
+  acceptor(protocol: "h2" | "http/1.1", port: string): Accept {
+    const plain = this.plain.get(port) ?? new PlainConnections();
+    this.plain.set(port, plain);
     const acceptor = new TlsAcceptor(this.files, protocol);
     return (raw, onReady) =>
-      acceptor.accept(raw, (socket, material) => onReady(socket, this.track(socket, material)));
+      acceptor.accept(raw, (socket, material) => {
+        if (socket !== raw || !acceptsPlain(this.files.paths)) {
+          return onReady(socket, this.track(socket, material));
+        }
+        plain.add(raw);
+        this.#options.onPlain?.(port, raw);
+        onReady(raw, PLAIN_CALLER);
+      });
   }
 
   /** Watches a connection whose handshake is done, and returns what its other side presented. */

@@ -41,6 +41,8 @@ function Page({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
 }
 
 function Banner({ problem }: { problem: Problem }): VNode {
+  // A page that was loaded without TLS is denied once the server requires it.
+  const isEncrypted = location.protocol === "https:";
   const signIn = (event: Event): void => {
     event.preventDefault();
     setToken(document.querySelector<HTMLInputElement>("#token")?.value.trim() ?? "");
@@ -49,7 +51,7 @@ function Banner({ problem }: { problem: Problem }): VNode {
   return (
     <div class="banner" role="alert">
       <strong>{printableLine(problem.message)}</strong>
-      {problem.reason === "DENIED" ? (
+      {problem.reason === "DENIED" && isEncrypted ? (
         <form class="search" onSubmit={signIn}>
           <label for="token">Bearer token</label>
           <input id="token" type="password" autocomplete="off" pattern=" *[!-~]+ *" />

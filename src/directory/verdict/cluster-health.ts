@@ -64,6 +64,7 @@ export interface ServerHealth {
   readonly isRunning: boolean;
   readonly relay?: Relay | undefined;
   readonly vitals?: ServerVitals | undefined;
+  readonly tls?: ClusterStatus["tls"];
 }
 
 export interface ClusterHealth {
@@ -336,6 +337,7 @@ function serverRows(
       isRunning: true,
       relay,
       vitals: vitals.get(serverId),
+      tls: status.tls,
     });
   }
   const silent = {

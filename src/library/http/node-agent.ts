@@ -17,6 +17,9 @@ import { workloadNames } from "../../common/tls/workload-name.ts";
 import type { Log } from "../observe/log.ts";
 import { KEEP_ALIVE_DELAY_MS, Pool, type PoolOptions } from "./pool.ts";
 
+const NO_CA_HERE =
+  "; this process has no tls.ca, so give it one, or keep the node at tls.mode accept";
+
 export interface NodeRequestArgs extends ClientRequestArgs {
   /** Asks for TLS, and names the node that must answer. */
   readonly tlsNodeId?: string | undefined;
@@ -93,7 +96,7 @@ export class NodeAgent extends Pool {
       // Node sets `authorizationError` only if it is the certificate that has failed.
       if (!(error instanceof TlsError) && !socket.authorizationError) return;
       const [address, problem] = [`${host}:${options.port}`, error.message];
-      const remedy = remedyFor(error, nodeId);
+      const remedy = remedyFor(error, nodeId) + (files === undefined ? NO_CA_HERE : "");
       log?.write("warn", "node certificate rejected", { nodeId, address, problem, remedy });
     });
     return socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS);

@@ -85,6 +85,7 @@ export async function openNode<Node>(
     if (data.enterCluster && client.clusterId) await data.enterCluster(client.clusterId);
     if (options.renewalThread === true) renewals = host.startRenewalThread();
     attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
+    observer.plain = attachment?.plain;
     seat = await takeLocalSeat(host, stopped, {
       ...knownOptions(world, SEAT_OPTIONS),
       freshNonce,

@@ -10,6 +10,7 @@ import {
   type Meter,
   type MeterProvider,
   metrics,
+  type ObservableCounter,
   type ObservableGauge,
 } from "@opentelemetry/api";
 
@@ -22,6 +23,8 @@ export interface Instruments {
   readonly changes: Histogram;
   readonly expiries: Counter;
   readonly ranges: ObservableGauge;
+  readonly plainOpen: ObservableGauge;
+  readonly plainTotal: ObservableCounter;
 }
 
 const byProvider = new WeakMap<MeterProvider, Instruments | undefined>();
@@ -62,6 +65,14 @@ function createInstruments(meter: Meter): Instruments {
     ranges: meter.createObservableGauge("cadastre.node.ranges", {
       unit: "{range}",
       description: "The ranges that a node serves.",
+    }),
+    plainOpen: meter.createObservableGauge("cadastre.node.plain_connections.open", {
+      unit: "{connection}",
+      description: "Open connections that the transfer port has admitted without TLS.",
+    }),
+    plainTotal: meter.createObservableCounter("cadastre.node.plain_connections.accepted", {
+      unit: "{connection}",
+      description: "Connections that the transfer port has admitted without TLS.",
     }),
   };
 }

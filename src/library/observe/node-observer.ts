@@ -22,6 +22,7 @@ import {
   startSpan,
   within,
 } from "./tracing.ts";
+import type { PlainCount } from "../../common/tls/plain-connections.ts";
 
 /** For each kind of change. All kinds together stay within the SDK's default queue of 2,048. */
 const SPANS_PER_PERIOD = 256;
@@ -41,6 +42,8 @@ export interface Arrival {
 }
 
 export class NodeObserver {
+  /** The counts of the transfer port, if the node has one and a certificate. */
+  plain: PlainCount | undefined;
   readonly #host: Pick<Host, "clock" | "log">;
   readonly #nodeId: string;
   readonly #listRanges: () => readonly Range[];
@@ -48,6 +51,7 @@ export class NodeObserver {
   /** Only keyspaces that this node was granted become labels, since callers can send any name. */
   readonly #keyspaces = new Set<string>();
   #instruments: Instruments | undefined;
+  #loggedPlain: PlainCount = { open: 0, total: 0 };
 
   constructor(
     host: Pick<Host, "clock" | "log">,
@@ -66,8 +70,13 @@ export class NodeObserver {
     if (instruments !== this.#instruments) {
       this.#instruments?.ranges.removeCallback(this.#countRanges);
       instruments?.ranges.addCallback(this.#countRanges);
+      this.#instruments?.plainOpen.removeCallback(this.#countPlainOpen);
+      instruments?.plainOpen.addCallback(this.#countPlainOpen);
+      this.#instruments?.plainTotal.removeCallback(this.#countPlainTotal);
+      instruments?.plainTotal.addCallback(this.#countPlainTotal);
       this.#instruments = instruments;
     }
+    this.#logPlain();
     if (event.kind === "granted") this.#keyspaces.add(event.keyspace);
     if (event.kind === "expired") instruments?.expiries.add(1, this.#labels(event.keyspace));
     if (this.#host.log !== undefined) logSeatEvent(this.#host.log, this.#nodeId, event);
@@ -185,6 +194,22 @@ export class NodeObserver {
     }
     for (const [keyspace, count] of counts) gauge.observe(count, this.#labels(keyspace));
   };
+
+  readonly #countPlainOpen: ObservableCallback = (gauge) => {
+    if (this.plain !== undefined) gauge.observe(this.plain.open, this.#labels(undefined));
+  };
+
+  readonly #countPlainTotal: ObservableCallback = (counter) => {
+    if (this.plain !== undefined) counter.observe(this.plain.total, this.#labels(undefined));
+  };
+
+  /** Gives the same counts to an operator who collects no metrics from the node. */
+  #logPlain(): void {
+    const { open, total } = this.plain ?? this.#loggedPlain;
+    if (open === this.#loggedPlain.open && total === this.#loggedPlain.total) return;
+    this.#loggedPlain = { open, total };
+    this.#host.log?.write("info", "plain connections", { nodeId: this.#nodeId, open, total });
+  }
 
   #labels(keyspace: string | undefined, errorType?: string): Record<string, string> {
     return {

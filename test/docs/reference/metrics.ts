@@ -55,7 +55,8 @@ export function sidecarMetrics(): string {
 
 export function securityMetrics(): string {
   const metrics = { expirySeconds: { own: 0, ca: 0 }, isReloadOk: true, denials: { role: 0 } };
-  return seriesTable(seriesText(SECURITY_SERIES, metrics));
+  const plain = new Map([["grpc", { open: 0, total: 0 }]]);
+  return seriesTable(seriesText(SECURITY_SERIES, { ...metrics, plain }));
 }
 
 function seriesTable(text: string): string {

@@ -18,6 +18,7 @@ const DERIVED: Readonly<Record<string, string>> = {
   "tls.ca": "no TLS",
   "tls.cert": "no TLS",
   "tls.key": "no TLS",
+  "tls.mode": "`require`",
   "auth.keySet": "no tokens",
   "auth.issuer": "any",
   "auth.audience": "`cadastre`",

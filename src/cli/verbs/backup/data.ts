@@ -23,6 +23,7 @@ import { spanText } from "../../render/keys.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { sizeText } from "./describe.ts";
+import { dialsPlain } from "../../../common/tls/mode.ts";
 
 const REDRAW_MS = 200;
 /** Without a terminal, every report is a line of its own. */
@@ -102,7 +103,7 @@ function run<T>(
     const keyspace = await findKeyspace(client, name, call);
     // Servers that publish no revocation list issue no passes either, which the command reports.
     const revocations = tls && openRevocationFeed(client, () => {});
-    const endpoint = dialOwners(tls?.ca, revocations);
+    const endpoint = dialOwners(tls && dialsPlain(tls) ? undefined : tls?.ca, revocations);
     const interrupt = world.catchInterrupt();
     try {
       return await work({

@@ -13,6 +13,7 @@ import { usageError } from "../../messages/failure.ts";
 import type { TlsMode } from "../../sidecar/port-tls.ts";
 import type { FrontOptions } from "../../sidecar/process.ts";
 import type { FrontFlags } from "./flags.ts";
+import { dialsPlain } from "../../../common/tls/mode.ts";
 
 export interface PortSecurityParts {
   readonly mode: TlsMode | undefined;
@@ -22,7 +23,10 @@ export interface PortSecurityParts {
 
 export function tlsModeOf(context: CliContext, { listenTls }: FrontFlags): TlsMode | undefined {
   if (listenTls === "off") return undefined;
-  if (tlsOptionsOf(context)?.cert !== undefined) return listenTls ?? "optional";
+  const tls = tlsOptionsOf(context);
+  // The callers of these ports are the user's own, so only an explicit `require` shuts them out.
+  const byMode = tls?.mode === "require" ? "required" : "optional";
+  if (tls?.cert !== undefined) return listenTls ?? byMode;
   if (listenTls === undefined) return undefined;
   const remedy = "give --tls-ca, --tls-cert and --tls-key";
   throw usageError(`--listen-tls ${listenTls} needs a certificate`, remedy);
@@ -43,7 +47,8 @@ export function advertisedAddress(
   nodeId: string,
   address: string,
 ): string {
-  if (tls === undefined) return address;
+  // With `accept`, some callers may not have the CA yet.
+  if (tls === undefined || dialsPlain(tls.files.paths)) return address;
   const { certificate, identity } = tls.files.current;
   const { host } = splitAddress(address);
   const isOwn =

@@ -27,6 +27,7 @@ import {
   type ServerHealth,
 } from "../../../directory/verdict/cluster-health.ts";
 import { isFounding } from "../../../directory/verdict/no-members.ts";
+import { tlsJson, tlsWarnings } from "./tls-warnings.ts";
 
 /** What the directory holds, or why that is not known. */
 export type ContentsView =
@@ -111,6 +112,7 @@ export function statusJson(
     verdictKnown: health.groups.length > 0,
     cause: unknownCause(health)?.summary ?? leadingCause(health.problems) ?? null,
     problems: health.problems.map((problem) => ({ ...problem, count: String(problem.count) })),
+    tlsWarnings: tlsWarnings(health.servers),
     canLose: health.canLose,
     clusterName: cluster?.clusterName ?? null,
     clusterId: cluster?.header.clusterId ?? null,
@@ -144,6 +146,7 @@ export function statusJson(
       running: server.isRunning,
       relayedBy: server.relay?.serverId ?? null,
       syncMs: server.vitals?.syncMs || null,
+      tls: tlsJson(server),
     })),
     keyspaces: isKnown ? contents.keyspaces.map(keyspaceJson) : null,
     unserved: isKnown
@@ -202,6 +205,7 @@ function headLines(
   return [
     verdictLine,
     ...problemLines(health.problems.filter((one) => one !== unknown)),
+    ...tlsWarnings(health.servers).map((warning) => printableLine(`warning: ${warning}`)),
     `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
       versionText(health),
   ];

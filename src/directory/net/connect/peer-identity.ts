@@ -9,11 +9,11 @@ import { type ChannelCredentials, status } from "@grpc/grpc-js";
 import type { ServerId } from "../../../common/base/brands.ts";
 import { channelCredentials } from "../../../common/tls/dial.ts";
 import { type Identity, identityText } from "../../../common/tls/identity.ts";
-import type { Presented } from "../../../common/tls/presented.ts";
+import { PLAIN_CALLER, type Presented } from "../../../common/tls/presented.ts";
 import type { Accept, Trust } from "../../../common/tls/trust.ts";
 import type { Refusal } from "./handshake.ts";
 
-/** Undefined without TLS. */
+/** Undefined if this server dials without TLS. */
 export function peerCredentials(
   trust: Trust | undefined,
   peer: ServerId,
@@ -38,7 +38,7 @@ export class PeerIdentities {
   readonly #byRemote = new Map<string, Presented>();
 
   constructor(trust: Trust | undefined) {
-    this.#handshake = trust?.acceptor("h2");
+    this.#handshake = trust?.acceptor("h2", "peer");
   }
 
   accept(raw: Socket, onReady: (socket: Socket) => void): void {
@@ -59,6 +59,7 @@ export class PeerIdentities {
     const presented = this.#byRemote.get(remote);
     if (presented === undefined) return wrongCredential("the connection has closed");
     if ("cause" in presented) return wrongCredential(presented.message);
+    if (presented === PLAIN_CALLER) return undefined;
     const { identity } = presented;
     if (claimed === undefined ? identity.role === "peer" : isServer(identity, claimed)) {
       return undefined;

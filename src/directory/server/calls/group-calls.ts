@@ -11,7 +11,7 @@ import type { ShardCommand, ShardRequest } from "../../machine/shard/commands.ts
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import { recordedName } from "../../../common/tls/identity.ts";
 import type * as api from "../../../common/wire/api.ts";
-import type { CallContext } from "../../../common/wire/api-services.ts";
+import { type CallContext, provenCaller } from "../../../common/wire/api-services.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import { headerOf, type ShardGroup, shardOf } from "../groups/cluster-groups.ts";
 import type { CallHost } from "./call-host.ts";
@@ -42,7 +42,7 @@ export async function ask<K extends ShardResult["kind"]>(
   if (!found.ok) return found;
   const shard = found.value;
   const { requestId, command, reason } = call;
-  const identity = context.caller?.identity;
+  const identity = provenCaller(context)?.identity;
   const actor = identity && `${identity.role}/${recordedName(identity)}`;
   const request: ShardRequest = { requestId, command, actor, reason };
   const outcome = await shard.access.submit(request, context.timeoutMs, context);

@@ -11,7 +11,7 @@ import {
   type ServerAddresses,
   type ServerConfig,
 } from "./schema.ts";
-import { securityOf } from "./security.ts";
+import { MODE_UNUSED, securityOf } from "./security.ts";
 
 /** Raft's own rule: so many heartbeats may be lost before anybody stands for election. */
 const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN = 10;
@@ -80,7 +80,8 @@ export function completeConfig(
   if (security.ok && security.value !== undefined) {
     return ok({ config: { ...config, security: security.value }, warnings: [] });
   }
-  return ok({ config, warnings: openListenWarnings(addresses) });
+  const unused = merged.tls.mode === undefined ? [] : [MODE_UNUSED];
+  return ok({ config, warnings: [...unused, ...openListenWarnings(addresses)] });
 }
 
 /** What is not said follows from the own entry of the list. */

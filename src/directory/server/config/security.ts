@@ -3,11 +3,13 @@
 import { z } from "zod";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { type SubjectRule, subjectsSchema } from "./subjects.ts";
+import { TLS_MODES, type TlsMode } from "../../../common/tls/mode.ts";
 
 export interface TlsSection {
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
+  readonly mode?: TlsMode | undefined;
 }
 
 export interface AuthSection {
@@ -18,15 +20,23 @@ export interface AuthSection {
   readonly subjects?: readonly SubjectRule[] | undefined;
 }
 
-/** With these, every port requires TLS and every call needs a role. */
+/** With these, every port has TLS, and every call over TLS needs a role. */
 export interface SecuritySettings {
-  readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
+  readonly tls: TlsSection & { readonly ca: string; readonly cert: string; readonly key: string };
   readonly auth: AuthSection & { readonly audience: string };
 }
 
+export const MODE_UNUSED =
+  "tls.mode: has no effect, and TLS is off; give tls.ca, tls.cert and tls.key";
+
 const text = z.string().min(1).optional();
 
-export const tlsSchema: z.ZodType<TlsSection> = z.strictObject({ ca: text, cert: text, key: text });
+export const tlsSchema: z.ZodType<TlsSection> = z.strictObject({
+  ca: text,
+  cert: text,
+  key: text,
+  mode: z.enum(TLS_MODES).optional(),
+});
 
 export const authSchema: z.ZodType<AuthSection> = z.strictObject({
   keySet: text,
@@ -46,9 +56,12 @@ export function securityOf(
     return failed(["auth.keySet: must be given too; auth.subjects applies only to tokens"]);
   }
   if (ca !== undefined && cert !== undefined && key !== undefined) {
-    return ok({ tls: { ca, cert, key }, auth: { ...auth, audience: auth.audience ?? "cadastre" } });
+    return ok({
+      tls: { ...tls, ca, cert, key },
+      auth: { ...auth, audience: auth.audience ?? "cadastre" },
+    });
   }
-  const given: readonly unknown[] = Object.values({ ...tls, ...auth });
+  const given: readonly unknown[] = Object.values({ ca, cert, key, ...auth });
   const isWanted = given.some((one) => one !== undefined);
   if (!isWanted) return ok(undefined);
   const missing = (["ca", "cert", "key"] as const).filter((name) => tls[name] === undefined);

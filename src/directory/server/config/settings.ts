@@ -30,6 +30,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("tls.ca", "text", "PEM file of the certificate authorities to trust", "tls-ca"),
   setting("tls.cert", "text", "PEM file of this server's certificate", "tls-cert"),
   setting("tls.key", "text", "PEM file of the certificate's key", "tls-key"),
+  setting("tls.mode", "text", "accept or prefer: also serve callers without TLS", "tls-mode"),
   setting("auth.keySet", "text", "JSON Web Key Set file; enables bearer tokens"),
   setting("auth.issuer", "text", "the `iss` that tokens must have"),
   setting("auth.audience", "text", "the `aud` that tokens must have"),

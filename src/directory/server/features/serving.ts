@@ -41,6 +41,7 @@ export interface ClusterFacts {
   readonly listDifferences: () => readonly ListDifference[];
   readonly abstention: () => api.Abstention | undefined;
   readonly storeUuid: string;
+  readonly tls?: (() => api.ClusterStatus["tls"]) | undefined;
 }
 
 /** The last stage of an RPC's pipeline. Its request and answer follow from the declaration. */

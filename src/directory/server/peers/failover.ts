@@ -9,7 +9,7 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../../common/base/br
 import { encode } from "../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
-import type { CallContext } from "../../../common/wire/api-services.ts";
+import { type CallContext, provenCaller } from "../../../common/wire/api-services.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../net/wire/packed-entries.ts";
 import { bytesToOutcome } from "../../../common/wire/proxied-read.ts";
@@ -117,7 +117,8 @@ function senderOf<Request, Answer>(
 ): ((server: ServerId) => Promise<Reply<Answer>>) | undefined {
   const { codecs, ifUnknown } = method;
   const { carriesCaller, carriesErrors, prefix } = FRAMINGS[method.framing];
-  const { caller, isAbandoned } = context;
+  const { isAbandoned } = context;
+  const caller = provenCaller(context);
   const bytes = codecs.encodeRequest(request);
   const command = carriesCaller ? encode(WITH_CALLER, { request: bytes, caller }) : bytes;
   if (command.length > ENTRY_PAYLOAD_BYTES_MAX) return undefined;

@@ -163,9 +163,10 @@ class ServerProcess implements RunningServer {
   }
 
   async #openSecurity(): Promise<void> {
-    const { security: settings, server } = this.#config;
+    const { cluster, security: settings, server } = this.#config;
     if (settings === undefined) return;
-    const own = { role: "peer", name: String(server.id) } as const;
+    const listed = cluster.servers.find(({ id }) => id === server.id);
+    const own = { role: "peer", name: String(server.id), listed } as const;
     const security = await Security.open(settings, own, this.#logger);
     this.#security = security;
     this.#closers.push(() => security.close());
@@ -303,6 +304,7 @@ class ServerProcess implements RunningServer {
       clock: systemClock,
       timers: systemTimers,
       productVersion: productVersion(),
+      tls: () => this.#security?.status(),
       isReachable: (server: ServerId) => this.#reachable.has(server),
       abstention: () => participation.abstention,
     };

@@ -55,6 +55,7 @@ export interface ServerCoreOptions extends Omit<
   /** Of this server's data directory. */
   readonly storeUuid?: string;
   readonly productVersion: string;
+  readonly tls?: ClusterFacts["tls"];
   /** What one frame of a watch may weigh; simulations draw small ones. */
   readonly watchFrameBytesMax?: number;
   /** Aborted when the server drains. */
@@ -234,7 +235,7 @@ function sumCounts(batchers: readonly RenewalBatcher[]): Readonly<Record<string,
 export function clusterFactsOf(
   options: Pick<
     ServerCoreOptions,
-    "config" | "clock" | "isReachable" | "productVersion" | "abstention" | "storeUuid"
+    "config" | "clock" | "isReachable" | "productVersion" | "abstention" | "storeUuid" | "tls"
   > & { readonly servers: ClusterServers },
 ): ClusterFacts {
   const { config, clock, isReachable, storeUuid = "" } = options;
@@ -251,6 +252,7 @@ export function clusterFactsOf(
   return {
     clusterName: cluster.name,
     productVersion: options.productVersion,
+    tls: options.tls,
     uptimeMs: () => Math.round(clock.nowMs() - startedAtMs),
     servers,
     listDifferences: () => options.servers.differences,

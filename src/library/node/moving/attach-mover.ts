@@ -24,6 +24,7 @@ import type { RangeLife } from "../life/range-life.ts";
 import { MovingRanges } from "./moving-ranges.ts";
 import { certificateProblem, transferAddressesOf } from "./transfer-port.ts";
 import { WRITE_FENCES, WriteFence } from "./write-fence.ts";
+import type { PlainCount } from "../../../common/tls/plain-connections.ts";
 
 const COPY_TIMEOUT_MS = 2_000;
 
@@ -35,6 +36,8 @@ export interface Moving {
 
 export interface MoverAttachment {
   readonly seatOptions: Pick<SeatOptions, "epochs" | "copies" | "decideBounds">;
+  /** The connections that the transfer port has admitted without TLS. */
+  readonly plain: PlainCount | undefined;
   onEvent(event: SeatEvent): void;
   start(seat: Seat, warn: (error: unknown) => void): Moving;
   /** Tells the owners of this node's copies that it has stopped. */
@@ -75,6 +78,7 @@ export async function attachMover(
     (pass) => mover?.archives.passes.termsOf(pass) ?? Promise.reject(new Error("it is starting")),
   );
   return {
+    plain: endpoint.plain,
     seatOptions: {
       epochs: withCopies(opened),
       decideBounds: (wished) => decideBounds(wished, life, mover, options),

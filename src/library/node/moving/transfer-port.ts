@@ -6,9 +6,9 @@ import { identityText } from "../../../common/tls/identity.ts";
 import type { TlsFiles } from "../../../common/tls/tls-files.ts";
 import { withoutScheme } from "../../http/address.ts";
 import type { JoinOptions } from "../join-options.ts";
+import { missingKeyUsage } from "../../../common/tls/chain.ts";
 
 const WILDCARD = /^(?:0\.0\.0\.0|\[[0:]+\])$/;
-const KEY_USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" };
 
 /** Port 0 in `advertised` stands for the port that is bound. Throws a TypeError. */
 export function transferAddressesOf(options: JoinOptions): Record<"bound" | "advertised", string> {
@@ -35,10 +35,8 @@ export function certificateProblem(files: TlsFiles, nodeId: string): string | un
   if (identity !== undefined && identity.name !== nodeId) {
     return `${cannot} is for ${identityText(identity)}; issue one for node/${nodeId}`;
   }
-  // A certificate without extended key usages may be used for everything.
-  const usages: readonly string[] | undefined = certificate?.keyUsage;
-  const missing = Object.entries(KEY_USAGES).find(([, id]) => usages?.includes(id) === false);
-  return missing && `${cannot} lacks the key usage ${missing[0]}; issue one that has it`;
+  const missing = certificate && missingKeyUsage(certificate);
+  return missing && `${cannot} lacks the key usage ${missing}; issue one that has it`;
 }
 
 function hostOf(address: string): string {

@@ -2,7 +2,8 @@
  * The transfer endpoint of a real process: a gRPC server on its own port, and channels to the
  * other nodes. With TLS, both sides must present a certificate with the role `node`, and the mover
  * learns which node is calling. A caller without a certificate is a guest, and can only export or
- * import data with a pass.
+ * import data with a pass. Until `tls.mode` is `require`, a caller without TLS is served as on a
+ * port that has none.
  */
 
 import { once } from "node:events";
@@ -29,6 +30,8 @@ import { type RevocationSource, watchPeer } from "../../../common/tls/revoked-pe
 import type { TlsFiles, TlsMaterial } from "../../../common/tls/tls-files.ts";
 import type { Frame } from "../messages.ts";
 import type { CheckPass, Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
+import { acceptsPlain, TLS_REQUIRED } from "../../../common/tls/mode.ts";
+import { PlainConnections } from "../../../common/tls/plain-connections.ts";
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 const CONNECTIONS_MAX = 4_096;
@@ -69,22 +72,21 @@ export async function openTransfer(
     throw new TypeError("with TLS, a node that moves data needs a certificate with the role node");
   }
   const service = loadService();
-  const server = new Server({ ...SIZES, "grpc.max_connection_age_ms": CONNECTION_AGE_MS });
-  const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
-    const callerId = tls && nameIn(call.getAuthContext().sslPeerCertificate?.subjectaltname);
-    void serve(call.request, callerId).then((frame) => reply(null, frame));
+  const { guests, nodes, plainCallers } = serversOf(service, serve, checkPass, tls);
+  const [plain, toPlain] = [new PlainConnections(), injectorOf(plainCallers)];
+  const counted: Admit = (socket) => {
+    plain.add(socket);
+    toPlain(socket);
   };
-  const withPass = passHandler(serve, checkPass);
-  // As a stream, the request is read only when the handler asks for it.
-  const ExchangeWithPass = { ...(service["ExchangeWithPass"] as Exchange), requestStream: true };
-  server.addService(
-    { ...service, ExchangeWithPass },
-    { Exchange: exchange, ExchangeWithPass: withPass },
-  );
-  const guests = new Server({ ...SIZES, "grpc.max_concurrent_streams": GUEST_CALLS_MAX });
-  guests.addService({ ExchangeWithPass }, { ExchangeWithPass: withPass });
-  const admit = admitter(tls, revocations, injectorOf(server), fewAtOnce(injectorOf(guests)));
-  const shutDown = (): void => [server, guests].forEach((one) => one.forceShutdown());
+  const admit =
+    tls === undefined
+      ? toPlain
+      : admitter(tls, revocations, {
+          onNode: injectorOf(nodes),
+          onGuest: fewAtOnce(injectorOf(guests)),
+          onPlain: acceptsPlain(tls.paths) ? counted : fewAtOnce(toPlain),
+        });
+  const shutDown = (): void => [nodes, guests, plainCallers].forEach((one) => one.forceShutdown());
   const sockets = new Set<Socket>();
   const listener = createServer({ noDelay: true }, (socket) => {
     sockets.add(socket.on("error", () => {}).once("close", () => sockets.delete(socket)));
@@ -103,6 +105,7 @@ export async function openTransfer(
   const channels = new Channels(service["Exchange"] as Exchange, tls, revocations);
   return {
     address: address.replace(/:0+$/, `:${(listener.address() as AddressInfo).port}`),
+    plain: tls && plain,
     send: (peer, frame, timeoutMs) => channels.send(peer, frame, timeoutMs),
     close: async () => {
       channels.close();
@@ -112,6 +115,49 @@ export async function openTransfer(
     },
   };
 }
+
+/** One gRPC server for each kind of caller, so that no call can be taken for another kind's. */
+function serversOf(
+  service: ServiceDefinition,
+  serve: ServeTransfer,
+  checkPass: CheckPass,
+  tls: TlsFiles | undefined,
+): Record<"nodes" | "guests" | "plainCallers", Server> {
+  // As a stream, the request is read only when the handler asks for it.
+  const unread = (name: string): Exchange => ({
+    ...(service[name] as Exchange),
+    requestStream: true,
+  });
+  const withPass = passHandler(serve, checkPass);
+  const full = (isAuthenticated: boolean): Server => {
+    const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
+      const callerId = isAuthenticated
+        ? nameIn(call.getAuthContext().sslPeerCertificate?.subjectaltname)
+        : undefined;
+      void serve(call.request, callerId).then((frame) => reply(null, frame));
+    };
+    const server = new Server({ ...SIZES, "grpc.max_connection_age_ms": CONNECTION_AGE_MS });
+    server.addService(
+      { ...service, ExchangeWithPass: unread("ExchangeWithPass") },
+      { Exchange: exchange, ExchangeWithPass: withPass },
+    );
+    return server;
+  };
+  const limited = (names: readonly string[], handler: typeof withPass): Server => {
+    const server = new Server({ ...SIZES, "grpc.max_concurrent_streams": GUEST_CALLS_MAX });
+    for (const name of names) server.addService({ [name]: unread(name) }, { [name]: handler });
+    return server;
+  };
+  const servesPlain = tls === undefined || acceptsPlain(tls.paths);
+  return {
+    nodes: full(true),
+    guests: limited(["ExchangeWithPass"], withPass),
+    plainCallers: servesPlain ? full(false) : limited(Object.keys(service), askForTls),
+  };
+}
+
+const askForTls: handleClientStreamingCall<Frame, Frame> = (_call, reply) =>
+  reply({ code: status.PERMISSION_DENIED, details: TLS_REQUIRED });
 
 export function loadService(): ServiceDefinition {
   const loaded = loadProtoWith({ defaults: true }, ["cadastre/transfer/v1/transfer.proto"]);
@@ -157,18 +203,17 @@ function fewAtOnce(admit: Admit): Admit {
 }
 
 function admitter(
-  tls: TlsFiles | undefined,
+  tls: TlsFiles,
   revocations: RevocationSource | undefined,
-  onAdmitted: Admit,
-  onGuest: Admit,
+  { onGuest, onNode, onPlain }: Readonly<Record<"onNode" | "onGuest" | "onPlain", Admit>>,
 ): Admit {
-  if (tls === undefined) return onAdmitted;
   const acceptor = new TlsAcceptor(tls, "h2");
   const check = (socket: Socket, material: TlsMaterial): void => {
     const presented = presentedOn(socket, material, Date.now());
     const isNode = "identity" in presented && presented.identity.role === "node";
-    if (isNode && whyRevoked(revocations, socket as TLSSocket) === undefined) onAdmitted(socket);
+    if (isNode && whyRevoked(revocations, socket as TLSSocket) === undefined) onNode(socket);
     else if ("cause" in presented && presented.cause === "noCredential") onGuest(socket);
+    else if ("cause" in presented && presented.cause === "plaintext") onPlain(socket);
     else socket.destroy();
   };
   // A node cannot join without the cluster, so waiting for the cluster's list delays nobody.

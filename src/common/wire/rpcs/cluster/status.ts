@@ -45,6 +45,22 @@ export interface ClusterStatus {
   readonly vitals?: readonly ServerVitals[] | undefined;
   /** Where the answering server's `cluster.servers` differs from the membership. */
   readonly listDifferences?: readonly ListDifference[] | undefined;
+  /** Absent if the answering server has no certificate. */
+  readonly tls?: TlsStatus | undefined;
+}
+
+/** How far a server has got in turning TLS on. */
+export interface TlsStatus {
+  /** `accept`, `prefer` or `require`. Until `require`, a caller without TLS has every right. */
+  readonly mode: string;
+  /** The connections that each port has admitted without TLS. */
+  readonly plainConnections: readonly {
+    readonly port: string;
+    readonly open: number;
+    readonly total: number;
+  }[];
+  /** Why TLS callers will reject the server's certificate, or empty. */
+  readonly certificateProblem: string;
 }
 
 /** The proto file lists the kinds. */
@@ -141,6 +157,15 @@ const abstention: Codec<Abstention> = message({
   details: text({ max: LINE_CHARS_MAX }),
 });
 
+const tlsStatus = message<TlsStatus>({
+  mode: text({ max: NAME_CHARS_MAX }),
+  plainConnections: list(
+    message({ port: text({ max: NAME_CHARS_MAX }), open: uint32(), total: uint64() }),
+  ),
+  // It names up to three hosts.
+  certificateProblem: text({ max: 4 * ADDRESS_CHARS_MAX }),
+});
+
 const serverVitals: Codec<ServerVitals> = message({
   serverId: uint32({ min: 1 }),
   uptimeMs: uint64(),
@@ -188,6 +213,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       versionHolds: optional(list(message({ serverId: uint32(), maxClusterVersion: uint32() }))),
       vitals: optional(list(serverVitals)),
       listDifferences: optional(list(listDifference)),
+      tls: optional(tlsStatus),
     }),
   },
 );

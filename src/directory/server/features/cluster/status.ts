@@ -105,6 +105,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     })),
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
+    tls: facts.tls?.(),
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),
@@ -135,6 +136,7 @@ export function abstainingStatus(
     groups: [],
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
+    tls: facts.tls?.(),
     supportedVersion: SUPPORTED_VERSION,
   };
 }

@@ -27,7 +27,7 @@ const UNIMPLEMENTED = { "content-type": "application/grpc", "grpc-status": statu
 
 const callers = new WeakMap<ServerHttp2Stream, Caller>();
 
-/** Undefined without TLS. */
+/** Undefined on a server without a certificate. */
 export function callerOf(stream: ServerHttp2Stream): Caller | undefined {
   return callers.get(stream);
 }
@@ -49,7 +49,7 @@ export class Gate {
   constructor(security: Security, rules: ReadonlyMap<unknown, PathRule>) {
     this.#security = security;
     this.#rules = rules;
-    this.handshake = security.trust.acceptor("h2");
+    this.handshake = security.trust.acceptor("h2", "grpc");
     security.onRefresh(() => {
       for (const arrival of this.#tokenStreams) void this.#checkAgain(arrival);
     });

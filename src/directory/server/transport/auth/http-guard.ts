@@ -23,6 +23,7 @@ import {
   UNSCOPED_ONLY,
 } from "./policy.ts";
 import type { Security, SecurityMetrics } from "./security.ts";
+import { PLAIN_SERIES } from "../../../admin/plain-metrics.ts";
 
 export interface CallerGuard extends HttpGuard {
   /** Checks the role only. The guarded services check what the request names. */
@@ -80,7 +81,7 @@ function tlsServer(
 ): Server {
   const server = createServer(handler);
   const [parse] = server.listeners("connection") as ((socket: Socket) => void)[];
-  const handshake = security.trust.acceptor("http/1.1");
+  const handshake = security.trust.acceptor("http/1.1", "http");
   const handshaking = new Set<Socket>();
   server.removeAllListeners("connection").on("connection", (raw: Socket) => {
     handshaking.add(raw);
@@ -118,4 +119,5 @@ export const SECURITY_SERIES: readonly Series<SecurityMetrics>[] = [
     help: "Calls and HTTP requests that were denied, by cause.",
     samples: ({ denials }) => byLabel("cause", denials, {}),
   },
+  ...PLAIN_SERIES,
 ];

@@ -8,7 +8,7 @@ import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import { issuerOf, periodOf } from "../../../../common/tls/chain.ts";
 import { identityText, type Role } from "../../../../common/tls/identity.ts";
-import type { Presented } from "../../../../common/tls/presented.ts";
+import { PLAIN_CALLER, type Presented } from "../../../../common/tls/presented.ts";
 import { readText, TlsError } from "../../../../common/tls/read-text.ts";
 import { Revocations } from "../../../../common/tls/revocations.ts";
 import { ownPath, TlsFiles, type TlsMaterial } from "../../../../common/tls/tls-files.ts";
@@ -16,6 +16,10 @@ import { Trust } from "../../../../common/tls/trust.ts";
 import type { SecuritySettings } from "../../config/security.ts";
 import { systemClock } from "../system.ts";
 import { TokenVerifier } from "./tokens.ts";
+import { acceptsPlain, modeOf } from "../../../../common/tls/mode.ts";
+import type { TlsStatus } from "../../../../common/wire/rpcs/cluster/status.ts";
+import type { PlainMetrics } from "../../../admin/plain-metrics.ts";
+import { certificateProblem } from "./own-certificate.ts";
 
 const REFRESH_EVERY_MS = 1_000;
 const NO_TOKENS: Presented = {
@@ -26,14 +30,18 @@ const NO_BEARER: Presented = {
   cause: "untrusted",
   message: "the authorization header must be `Bearer TOKEN`",
 };
+const LEFT_PLAIN = { remedy: "move this caller to TLS before you set tls.mode require" };
+const EXPOSED_TOKEN = { remedy: "send tokens only over TLS, and replace this one" };
 
 /** The identity that this process's own certificate must have. */
 export interface OwnIdentity {
   readonly role: Extract<Role, "peer" | "router">;
   readonly name?: string;
+  /** The addresses at which others dial this server. */
+  readonly listed?: { readonly grpc: string; readonly peer: string } | undefined;
 }
 
-export interface SecurityMetrics {
+export interface SecurityMetrics extends PlainMetrics {
   readonly expirySeconds: { readonly own: number; readonly ca: number };
   readonly isReloadOk: boolean;
   readonly denials: Readonly<Record<string, number>>;
@@ -47,6 +55,7 @@ export class Security {
   /** A router also applies those of its servers. */
   inherited: Pick<Revocations, "includes"> | undefined;
   readonly #settings: SecuritySettings;
+  readonly #addresses: readonly string[];
   readonly #limitedLog: LogLimit;
   readonly #texts = new Map<string, string>();
   readonly #onRefresh = new Set<() => void>();
@@ -59,6 +68,7 @@ export class Security {
 
   private constructor(settings: SecuritySettings, own: OwnIdentity, logger: Logger) {
     this.#settings = settings;
+    this.#addresses = own.listed === undefined ? [] : [own.listed.peer, own.listed.grpc];
     this.logger = logger;
     this.#limitedLog = new LogLimit(logger, systemClock);
     this.trust = new Trust({
@@ -69,7 +79,18 @@ export class Security {
       wallMs: () => Date.now(),
       onClosed: (identity, why) =>
         this.#limitedLog.warn("connectionClosed", identity, { identity, why }),
+      onPlain: (port, { remoteAddress: remote }) => {
+        // With `accept`, every caller is expected to be plain. With `prefer`, it was left behind.
+        if (settings.tls.mode !== "prefer") return;
+        this.#limitedLog.warn("plainConnection", `${port} ${remote}`, {
+          port,
+          remote,
+          ...LEFT_PLAIN,
+        });
+      },
     });
+    this.trust.files.onDialFailed = (address, problem) =>
+      this.#limitedLog.warn("tlsDialFailed", address, { address, problem });
   }
 
   /** Rejects with a TlsError if a file cannot be used. */
@@ -82,6 +103,12 @@ export class Security {
     await security.#reloadKeySet();
     await security.#reloadRevocations();
     security.#logCertificate();
+    if (acceptsPlain(settings.tls)) {
+      logger.warn("plainCallersAccepted", {
+        mode: settings.tls.mode,
+        effect: "a caller without TLS has every right until tls.mode is require",
+      });
+    }
     security.#timer = setInterval(() => void security.#refresh(), REFRESH_EVERY_MS).unref();
     return security;
   }
@@ -97,13 +124,21 @@ export class Security {
   authenticate(connection: Presented, header: string | undefined): Presented | Promise<Presented> {
     const isPlaintext = "cause" in connection && connection.cause === "plaintext";
     if (header === undefined || isPlaintext) return this.#stillValid(connection);
+    const isBearer = header.slice(0, 7).toLowerCase() === "bearer ";
+    // A proxy in front of a plain port may pass on its own Basic login, which is not meant for us.
+    if (connection === PLAIN_CALLER && !isBearer) return connection;
     const tokens = this.#tokens;
     if (tokens === undefined) return NO_TOKENS;
-    if (header.slice(0, 7).toLowerCase() !== "bearer ") return NO_BEARER;
+    if (!isBearer) return NO_BEARER;
     const token = header.slice(7);
     const cached = tokens.cached(token);
     const judge = (presented: Presented): Presented => {
-      if (!("cause" in presented)) this.trust.noteToken(connection);
+      if ("cause" in presented) return presented;
+      this.trust.noteToken(connection);
+      if (connection === PLAIN_CALLER) {
+        const identity = identityText(presented.identity);
+        this.#limitedLog.warn("tokenWithoutTls", identity, { identity, ...EXPOSED_TOKEN });
+      }
       return this.#stillValid(presented);
     };
     return cached === undefined ? tokens.verify(token, Date.now()).then(judge) : judge(cached);
@@ -127,7 +162,30 @@ export class Security {
     const own = periodOf(ownPath(current, Date.now())).expiryMs / 1_000;
     const ca = periodOf(current.authorities).expiryMs / 1_000;
     const isReloadOk = this.#problems.length === 0;
-    return { expirySeconds: { own, ca }, isReloadOk, denials: this.#denials };
+    return {
+      expirySeconds: { own, ca },
+      isReloadOk,
+      denials: this.#denials,
+      plain: this.trust.plain,
+    };
+  }
+
+  status(): TlsStatus {
+    return {
+      mode: modeOf(this.#settings.tls),
+      plainConnections: Array.from(this.trust.plain, ([port, { open, total }]) => ({
+        port,
+        open,
+        total,
+      })),
+      certificateProblem: this.#certificateProblem() ?? "",
+    };
+  }
+
+  /** With `require`, callers report a bad certificate themselves. */
+  #certificateProblem(): string | undefined {
+    if (!acceptsPlain(this.#settings.tls)) return undefined;
+    return certificateProblem(this.trust.files.current, this.#addresses, Date.now());
   }
 
   #stillValid(presented: Presented): Presented {
@@ -208,6 +266,11 @@ export class Security {
     if (startMs > nowMs) {
       const starts = new Date(startMs).toISOString();
       this.logger.warn("certificateNotYetValid", { starts, remedy: "wait, or check the clocks" });
+    }
+    const problem = this.#certificateProblem();
+    if (problem !== undefined) {
+      const remedy = "replace the files before any process gets tls.mode prefer";
+      this.logger.error("certificateUnusable", { problem, remedy });
     }
     const [, issuer] = path;
     if (issuer === undefined || issuer.checkIssued(issuer)) return;

@@ -1,0 +1,42 @@
+// The warnings of `cadastre status` while TLS is being turned on or off. They are no problems of
+// the verdict, because a planned change must raise no alert.
+import type { ServerHealth } from "../../../directory/verdict/cluster-health.ts";
+import type { JsonValue } from "../../context.ts";
+
+export function tlsWarnings(servers: readonly ServerHealth[]): string[] {
+  const warnings = servers.flatMap(({ serverId, tls }) => {
+    if (tls === undefined || tls.mode === "require") return [];
+    const open = tls.plainConnections.map((one) => `${one.port} ${one.open}`).join(", ");
+    const rights = `a caller without TLS has every right (open plain connections: ${open})`;
+    const problem = tls.certificateProblem;
+    return [
+      `server ${serverId} has tls.mode ${tls.mode}, so ${rights}`,
+      ...(problem ? [`TLS callers will reject server ${serverId}: ${problem}`] : []),
+    ];
+  });
+  return warnings.length === 0 ? [] : [...warnings, `to turn TLS on, ${nextStep(servers)}`];
+}
+
+function nextStep(servers: readonly ServerHealth[]): string {
+  if (servers.some(({ tls }) => tls?.certificateProblem)) {
+    return "replace the rejected certificates before any process gets tls.mode prefer";
+  }
+  if (servers.some(({ error }) => error !== undefined)) {
+    return "wait until every server answers before the next change of tls.mode";
+  }
+  if (servers.some(({ tls }) => tls === undefined)) {
+    return "give every process a certificate and tls.mode accept before any gets prefer";
+  }
+  return servers.some(({ tls }) => tls?.mode === "accept")
+    ? "set tls.mode prefer once every server, router, node and client has accept"
+    : "set tls.mode require once no plain connection is open and no new ones arrive";
+}
+
+export function tlsJson({ tls }: ServerHealth): JsonValue {
+  if (tls === undefined) return null;
+  return {
+    mode: tls.mode,
+    plainConnections: tls.plainConnections.map((one) => ({ ...one, total: String(one.total) })),
+    certificateProblem: tls.certificateProblem || null,
+  };
+}
