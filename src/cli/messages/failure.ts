@@ -83,7 +83,8 @@ export function isDenial({
   readonly metadata?: Readonly<Record<string, string>>;
 }): boolean {
   const cause = metadata?.["cause"];
-  return reason === "DENIED" ? cause !== undefined : reason === "TRANSIENT" && cause === "expired";
+  if (reason === "TRANSIENT") return cause === "expired" || cause === "plaintext";
+  return reason === "DENIED" && cause !== undefined;
 }
 
 /** A CoordinationError of client/, known by its shape so that local verbs load no client. */

@@ -10,6 +10,7 @@ import { inactive, unanswered, withoutMembers } from "./no-members.ts";
 import { type Finding, problemsOf } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
+import { TLS_ABSENT, TLS_REQUIRED } from "../../common/tls/mode.ts";
 
 /** What one address answered. */
 export interface ServerAnswer {
@@ -200,6 +201,11 @@ function dialFailure(address: string, error: string): Pick<Finding, "cause" | "r
   if (error.startsWith(OTHER_CLUSTER)) {
     const remedy = "start it on its own data directory, or use `cluster replace` if that is lost";
     return { cause: `${OTHER_CLUSTER} (${address})`, remedy };
+  }
+  const mismatch = [TLS_ABSENT, TLS_REQUIRED].find((text) => error.includes(text));
+  if (mismatch !== undefined) {
+    const [cause, remedy = ""] = mismatch.split("; ");
+    return { cause: `${cause} (${address})`, remedy };
   }
   // grpc-js passes the error of a handshake on only as text.
   const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error) ?? [];

@@ -39,7 +39,7 @@ export function noteRefusal(history: History, refusal: Refusal): void {
   const { address, cause, group } = refusal.metadata;
   history.lastRefusal = refusal;
   if (Number(group) > 0) history.failedShard = group;
-  if (cause === "expired") history.denial = refusal;
+  if (cause === "expired" || cause === "plaintext") history.denial = refusal;
   // Only an attempt that got no answer names an address.
   else if (address === undefined) history.denial = undefined;
 }

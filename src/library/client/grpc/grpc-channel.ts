@@ -97,8 +97,11 @@ export class GrpcChannel implements ServerChannel {
   readonly #pipeline: MutationPipeline | undefined;
   readonly #renewals: MutationPipeline | undefined;
   readonly #resets = new ResetBudget();
+  readonly #wasServed: (() => boolean) | undefined;
 
-  constructor(address: string, options: GrpcChannelOptions) {
+  /** `wasServed` tells whether any server has answered the client that owns this channel. */
+  constructor(address: string, options: GrpcChannelOptions, wasServed?: () => boolean) {
+    this.#wasServed = wasServed;
     const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT, gathersLookups = true } = options;
     this.address = address;
     this.#connection = connectionTo(address, connectTimeoutMs, options.tls);
@@ -316,8 +319,10 @@ export class GrpcChannel implements ServerChannel {
     const wasSent = call.getAuthContext() !== null;
     const found = fromGrpcError(error, { address: this.address, mutates: row.mutates, wasSent });
     // The files are read again for a retry, so a late rotation does not end a storage node.
-    const hasExpired = found.reason === "DENIED" && found.metadata["cause"] === "expired";
-    return hasExpired ? { ...found, reason: "TRANSIENT" } : found;
+    // Nor does one server that has begun to require TLS too early, while the others still serve it.
+    const cause = found.reason === "DENIED" ? found.metadata["cause"] : undefined;
+    const mayPass = cause === "expired" || (cause === "plaintext" && this.#wasServed?.() === true);
+    return mayPass ? { ...found, reason: "TRANSIENT" } : found;
   }
 
   #notDialled(): Refusal {

@@ -37,14 +37,15 @@ export function connect(
   warnOfConnectOptions(options, warningLog);
   warnOfTlsOptions(options.tls, warningLog);
   if (options.tls !== undefined) tlsFilesOf(options.tls);
-  return new Client({
+  const client: Client = new Client({
     clientId,
     defaultDeadlineMs,
     warningLog,
     endpoints,
-    channels: (address) => new GrpcChannel(address, options),
+    channels: (address) => new GrpcChannel(address, options, () => client.clusterId !== undefined),
     clock: processClock,
     timers: processTimers,
     prng: Prng.fromSeed(randomInt(SEED_LIMIT)),
   });
+  return client;
 }
