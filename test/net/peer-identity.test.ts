@@ -23,6 +23,7 @@ import {
   until,
 } from "../integration/net/support.ts";
 import { Pki } from "../tls/pki.ts";
+import { atStage, PAIRS } from "../tls/stages.ts";
 
 const [pki, foreign] = [await Pki.create(), await Pki.create()];
 const SNAPSHOT = {
@@ -42,10 +43,11 @@ function trustOf(files: TlsOptions | undefined): Trust | undefined {
 /** Server 1 dials server 2. `heard` is what server 2 has acted on. */
 async function startTwo(first: TlsOptions | undefined, second: TlsOptions | undefined) {
   const heard: string[] = [];
+  const trust = trustOf(second);
   const two = await startServer({
     self: 2,
     peers: { 1: "127.0.0.1:1" },
-    trust: trustOf(second),
+    trust,
     onForward: (_from, { command }) =>
       Promise.resolve(NOT_LEADER).finally(() => heard.push(Buffer.from(command).toString())),
     snapshots: {
@@ -86,7 +88,7 @@ async function startTwo(first: TlsOptions | undefined, second: TlsOptions | unde
   await chunks[Symbol.asyncIterator]()
     .next()
     .catch(() => {});
-  return { one, two, heard };
+  return { one, two, heard, trust };
 }
 
 test("servers with their own certificates use every peer RPC", async () => {
@@ -129,4 +131,24 @@ test.each([
   const { one, two, heard } = await startTwo(await pki.issue("peer/1"), files);
   expect([...heard, ...two.told]).toEqual([]);
   expect(JSON.stringify(one.log)).toContain(why);
+});
+
+test.each(PAIRS)("a server at %s calls one at %s: %s", async (from, to, outcome) => {
+  const [first, second] = [await pki.issue("peer/1"), await pki.issue("peer/2")];
+  const { one, heard, trust } = await startTwo(atStage(from, first), atStage(to, second));
+  const isServed = typeof outcome === "string";
+  expect(heard).toEqual(isServed ? Object.keys(PEER_SERVICE) : []);
+  expect(JSON.stringify(one.log)).toMatch(isServed ? "peerReachable" : outcome);
+  expect(Boolean(trust?.plain.get("peer")?.total)).toBe(outcome === "plain" && to !== "off");
+});
+
+test.each([
+  ["caller", "peer/3", "peer/2"],
+  ["port", "peer/1", "peer/3"],
+])("a wrong certificate of the %s is not avoided by a plain call", async (_, first, second) => {
+  const { heard, trust } = await startTwo(
+    atStage("prefer", await pki.issue(first)),
+    atStage("accept", await pki.issue(second)),
+  );
+  expect([heard, trust?.plain.get("peer")?.total]).toEqual([[], 0]);
 });

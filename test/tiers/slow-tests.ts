@@ -50,6 +50,10 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/backup/drill integration/backup/placed integration/backup/trial",
   },
   {
+    sources: "src/common/tls src/directory/server/transport/auth src/library/replication/grpc",
+    tests: "integration/security/modes",
+  },
+  {
     sources: `src/directory/raft src/directory/machine src/directory/storage src/directory/net
       src/directory/server src/library/fence src/library/replication`,
     tests: `integration/upgrade/rolling-upgrade integration/upgrade/replicated-upgrade

@@ -12,6 +12,7 @@ import type { Role } from "../../../src/common/tls/identity.ts";
 import { TlsFiles } from "../../../src/common/tls/tls-files.ts";
 import { dialOwners } from "../../../src/library/replication/grpc/dial-owners.ts";
 import { Pki } from "../../tls/pki.ts";
+import { atStage, PAIRS, type Stage } from "../../tls/stages.ts";
 import { Publisher } from "../../tls/published.ts";
 import { freshFolder } from "../../kit/processes/cleanups.ts";
 import { WAIT_MS } from "../../kit/processes/waiting.ts";
@@ -84,4 +85,25 @@ test("a sender that is closed while it waits for the revocation list sends nothi
   const sent = sender.send({ nodeId: "b", address: b.address }, FRAME, 20_000);
   await sender.close();
   await expect(sent).rejects.toThrow("closed");
+});
+
+test.each(PAIRS)("a node at %s sends to one at %s: %s", async (from, to, outcome) => {
+  const pki = await Pki.create();
+  onTestFinished(() => pki.remove());
+  const tellKind: ServeTransfer = async (_, callerId) => ({
+    ...FRAME,
+    payload: Buffer.from(callerId === undefined ? "plain" : `tls from ${callerId}`),
+  });
+  const open = async (id: string, stage: Stage): Promise<TransferEndpoint> => {
+    const tls = atStage(stage, await pki.issue(`node/${id}`));
+    const endpoint = await openTransfer("127.0.0.1:0", tellKind, tls && new TlsFiles(tls));
+    onTestFinished(() => endpoint.close());
+    return endpoint;
+  };
+  const [a, b] = [await open("a", from), await open("b", to)];
+  const large = { ...FRAME, payload: Buffer.alloc(2 ** 20) };
+  const sent = a.send({ nodeId: "b", address: b.address }, large, WAIT_MS);
+  const said = await sent.then(({ payload }) => Buffer.from(payload).toString(), String);
+  expect(said).toMatch(outcome === "tls" ? "tls from a" : outcome);
+  expect(b.plain?.open).toBe(to === "off" ? undefined : Number(outcome === "plain"));
 });
