@@ -129,7 +129,9 @@ test("servers, replicated nodes and a released client turn TLS on and off", SLOW
   }
   await stopClient?.();
   expect(await sdk.points("cadastre.node.lease.expirations")).toEqual({});
-  expect(cluster.output.join("")).not.toMatch(/tlsDialFailed|peerRefused|certificateUnusable/);
+  expect(cluster.output.join("")).not.toMatch(
+    /tls dial failed|wrongCredential|certificate unusable/,
+  );
   await Promise.all([...nodes.values()].map((stop) => stop()));
 });
 
@@ -150,8 +152,8 @@ test("sidecars and a router turn TLS on and off", SLOW, async () => {
   for (const [step, stage] of ON_AND_OFF.entries()) {
     if (step > 0) await restart(1, stage);
     const router = await replace("router/r", stage, "router");
-    const lookup = await cluster.inProcessVerbs.run(`lookup t k --endpoints=${router}`);
-    expect(lookup.stderr.includes("tls.mode")).toBe(stage === "require");
+    const lookup = await cluster.inProcessVerbs.run(`route k --keyspace=t --endpoints=${router}`);
+    expect(lookup.stderr).toMatch(stage === "require" ? "tls.mode" : /^$/);
     for (const id of ["a", "b"]) {
       const mutual = id === "b" && stage !== "off" ? " --listen-tls=mutual" : "";
       const front = `--keyspace=t --key-path=/t/:key --upstream=${service.address}${mutual}`;
@@ -175,9 +177,18 @@ test("a server that skips a step names the remedy, and running clients go on", S
   const logs = (line: RegExp) => until(() => line.test(cluster.output.join("")), WAIT_MS);
   expect((await status(...flagsOf(admin))).stdout).toMatch(/does not use TLS.*tls\.mode accept/);
   expect((await status("--tls-mode=on")).stderr).toContain("accept, prefer, require");
+  for (const [who, line] of [
+    ["router/r", "router"],
+    ["reader/g", "gateway --keyspace=t --key-path=/t/:key"],
+  ] as const) {
+    const flags = flagsOf(atStage("prefer", await pki.issue(who)));
+    const child = cluster.verbs.spawn(`${line} --listen=${await freeAddress()}`, ...flags);
+    await child.says("tls.mode accept");
+    await child.stop("SIGKILL");
+  }
 
   await restart(3, "prefer", "/livez");
-  await logs(/tlsDialFailed.*tls\.mode accept/);
+  await logs(/tls dial failed.*tls\.mode accept/);
   await restart(3, "accept");
   expect(JSON.parse((await status("-o", "json")).stdout)).toMatchObject({
     tlsWarnings: [expect.stringContaining("server 3"), expect.stringContaining("before any gets")],

@@ -13,11 +13,6 @@ export class Knocker {
   readonly #context: NetworkContext;
   readonly #location: PeerLocation;
   #isClosed = false;
-  /**
-   * With `tls.mode: prefer`, a peer without TLS still reaches this server, which cannot call it
-   * back. One knock puts that into the log before a forwarded request needs the connection.
-   */
-  #mustTryTls: boolean;
   /** Ends what is under way: a knock, or the wait before the next one. */
   #cancel: () => void = () => {};
 
@@ -25,7 +20,6 @@ export class Knocker {
     this.#link = link;
     this.#location = location;
     this.#context = context;
-    this.#mustTryTls = context.trust?.files.paths.mode === "prefer";
     this.#wait();
   }
 
@@ -46,11 +40,10 @@ export class Knocker {
     const again = (): void => this.#wait();
     const { standing } = context;
     // Nobody needs a removed one to dial, and its address may be another's by now.
-    const isMissed = (!link.isReachable || this.#mustTryTls) && !standing.isRemoved(link.peer);
+    const isMissed = !link.isReachable && !standing.isRemoved(link.peer);
     // A founder has its address to tell, and learns from a refusal why it is not dialled.
     const isFounder = !standing.isJoined && standing.peerAddress !== undefined;
     if (!isMissed || (standing.servers() === undefined && !isFounder)) return again();
-    if (link.isReachable) this.#mustTryTls = false;
     const attempt = new DialAttempt({
       link,
       address: this.#location.next(),
