@@ -78,6 +78,13 @@ export function identityText(identity: Identity): string {
   return identity === ANONYMOUS ? "anonymous" : `${identity.role}/${identity.name}`;
 }
 
+/** The caller for the history, which names nobody for a call without TLS. */
+export function provenCaller<Caller extends { readonly identity: Identity }>(
+  caller: Caller | undefined,
+): Caller | undefined {
+  return caller?.identity === ANONYMOUS ? undefined : caller;
+}
+
 /** The name for the ledger, which is `store-7 (SUBJECT)` for a node with a mapped subject. */
 export function recordedName({ name, subject }: Identity): string {
   return subject === undefined ? name : `${name} (${subject})`;

@@ -7,7 +7,7 @@
 
 import { defined } from "../base/assert.ts";
 import type { Result } from "../base/result.ts";
-import { ANONYMOUS, type Identity } from "../tls/identity.ts";
+import type { Identity } from "../tls/identity.ts";
 import type * as api from "./api.ts";
 import type { MethodTable, NamedRow } from "./methods.ts";
 import type { MethodRow } from "./rpc.ts";
@@ -17,11 +17,6 @@ export interface Caller {
   readonly identity: Identity;
   /** address:port. */
   readonly remote: string;
-}
-
-/** The caller for the history, which names nobody for a call without TLS. */
-export function provenCaller({ caller }: Pick<CallContext, "caller">): Caller | undefined {
-  return caller?.identity === ANONYMOUS ? undefined : caller;
 }
 
 /** What every call gets beside its request. */

@@ -1,4 +1,5 @@
 // The series that count connections without TLS, which servers, routers and sidecars share.
+// An operator waits for them to come to rest before setting `tls.mode` to `require`.
 import type { PlainCount } from "../../common/tls/plain-connections.ts";
 import type { Sample, Series } from "./series.ts";
 

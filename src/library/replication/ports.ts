@@ -16,7 +16,6 @@ import type { KeyRange, RangeMover, SelfReplicatingStore } from "./range-mover.t
 import type { Delays } from "./slow/delays.ts";
 import type { Tail } from "./store/tail.ts";
 import type { Trails } from "./store/trail.ts";
-import type { PlainCount } from "../../common/tls/plain-connections.ts";
 
 export interface Peer {
   readonly nodeId: string;
@@ -32,7 +31,7 @@ export interface TransferEndpoint {
   /** Where other nodes reach it. */
   readonly address: string;
   /** The connections that it has admitted without TLS. Absent if it has no certificate. */
-  readonly plain?: PlainCount | undefined;
+  readonly plain?: Readonly<Record<"open" | "total", number>> | undefined;
   /** Rejects if the frame cannot be delivered, and may never settle if the reply is lost. */
   send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame>;
   close(): Promise<void>;

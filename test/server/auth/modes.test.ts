@@ -7,11 +7,8 @@ import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { failed } from "../../../src/common/base/result.ts";
 import { HANDSHAKE_MS_MAX } from "../../../src/common/tls/acceptor.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
-import {
-  type ApiServices,
-  type CallContext,
-  provenCaller,
-} from "../../../src/common/wire/api-services.ts";
+import { provenCaller } from "../../../src/common/tls/identity.ts";
+import type { ApiServices, CallContext } from "../../../src/common/wire/api-services.ts";
 import { byMethod } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { serveSurface } from "../../../src/directory/admin/server.ts";
@@ -42,7 +39,9 @@ const SURFACE = {
 };
 const services = byMethod<ApiServices>(
   () => async (_: unknown, context: CallContext) =>
-    failed(refusal("ALREADY_EXISTS", `served ${provenCaller(context)?.identity.name ?? "plain"}`)),
+    failed(
+      refusal("ALREADY_EXISTS", `served ${provenCaller(context.caller)?.identity.name ?? "plain"}`),
+    ),
 );
 
 afterAll(() => [pki, foreign].forEach((one) => one.remove()));

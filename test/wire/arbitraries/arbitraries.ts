@@ -538,13 +538,6 @@ export const SAMPLES: Samples = {
         ),
         abstention: orNone(fc.record({ reason: name, details: text })),
         groups: list(groupStatus({ group, revision, membership })),
-        tls: fc.record({
-          mode: name,
-          plainConnections: list(
-            fc.record({ port: name, open: uint32<number>(0), total: whole<number>() }),
-          ),
-          certificateProblem: text,
-        }),
       }),
     },
     transferLeader: {

@@ -9,13 +9,14 @@ import { type GroupId, ROOT_GROUP, type ServerId } from "../../../common/base/br
 import { encode } from "../../../common/base/codec.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import type { Clock, Forwarder, Timers } from "../../replica/ports.ts";
-import { type CallContext, provenCaller } from "../../../common/wire/api-services.ts";
+import type { CallContext } from "../../../common/wire/api-services.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { ENTRY_PAYLOAD_BYTES_MAX } from "../../net/wire/packed-entries.ts";
 import { bytesToOutcome } from "../../../common/wire/proxied-read.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import { countdown, inTime } from "./countdown.ts";
 import { type Answered, FRAMINGS, type PeerMethod, WITH_CALLER } from "./methods.ts";
+import { provenCaller } from "../../../common/tls/identity.ts";
 
 /** An attempt that takes longer than this is hedged, or checked against the poll of the holders. */
 export const PATIENCE_MS = 500;
@@ -118,7 +119,7 @@ function senderOf<Request, Answer>(
   const { codecs, ifUnknown } = method;
   const { carriesCaller, carriesErrors, prefix } = FRAMINGS[method.framing];
   const { isAbandoned } = context;
-  const caller = provenCaller(context);
+  const caller = provenCaller(context.caller);
   const bytes = codecs.encodeRequest(request);
   const command = carriesCaller ? encode(WITH_CALLER, { request: bytes, caller }) : bytes;
   if (command.length > ENTRY_PAYLOAD_BYTES_MAX) return undefined;
