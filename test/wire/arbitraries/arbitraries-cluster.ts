@@ -68,3 +68,12 @@ export function watchStatus({
     frames: fc.maxSafeNat(),
   });
 }
+
+/** The fields of a status that describe the answering server's own condition. */
+export function ownStatus(name: fc.Arbitrary<string>, text: fc.Arbitrary<string>) {
+  const plainConnections = fc.array(fc.record({ port: name, open: fc.nat(), total: fc.nat() }));
+  return {
+    abstention: fc.option(fc.record({ reason: name, details: text }), { nil: undefined }),
+    tls: fc.record({ mode: name, plainConnections, certificateProblem: text }),
+  };
+}

@@ -14,7 +14,7 @@ import { compareBytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
 import { isValidSpan, type Span } from "../../../src/common/base/span.ts";
 import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
-import { groupStatus, watchStatus } from "./arbitraries-cluster.ts";
+import { groupStatus, ownStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { loadSamples } from "./arbitraries-load.ts";
 import { problemSamples } from "./arbitraries-problems.ts";
 import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
@@ -536,7 +536,7 @@ export const SAMPLES: Samples = {
             reachable: fc.boolean(),
           }),
         ),
-        abstention: orNone(fc.record({ reason: name, details: text })),
+        ...ownStatus(name, text),
         groups: list(groupStatus({ group, revision, membership })),
       }),
     },
