@@ -5,6 +5,8 @@ import { restoreBackup, verifyBackup } from "../../../directory/backup/restore.t
 import { generationOf, type ServerId } from "../../../common/base/brands.ts";
 import { ClusterServers } from "../../../directory/server/groups/cluster-servers.ts";
 import type { ServerConfig } from "../../../directory/server/config/schema.ts";
+import { NodeFileStore } from "../../../common/disk/node-files.ts";
+import { writeClusterName } from "../../../directory/server/process/stored-identity.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
 import type { CliContext } from "../../context.ts";
 import { usageError } from "../../messages/failure.ts";
@@ -51,22 +53,26 @@ export async function restore(
   }
   const backup = await verifyBackup(path.resolve(context.cwd, name));
   const dataDir = path.resolve(context.cwd, server.dataDir);
+  // Once its list has changed, a cluster's own configuration no longer derives its id.
+  const keepsId = flags.oldClusterDead === true && !cluster.isIdGiven;
+  const clusterId = keepsId ? backup.header.clusterId : cluster.id;
   const { datalessIds, generation, lineage } = await restoreBackup(backup, {
     ...choicesOf(flags),
-    clusterId: cluster.id,
+    clusterId,
     name: cluster.name,
     servers: new ClusterServers(config).configured,
     targets: [{ serverId: server.id as ServerId, dataDir }],
     timers: systemTimers,
   });
+  await writeClusterName(new NodeFileStore(dataDir), { id: clusterId, name: cluster.name });
   const next =
     cluster.servers.length === 1
       ? "Start the server."
       : `Restore every other server alike (each must print ${lineage}), and start them all.`;
   context.print({
-    json: () => ({ serverId: server.id, dataDir, clusterId: cluster.id, generation, lineage }),
+    json: () => ({ serverId: server.id, dataDir, clusterId, generation, lineage }),
     text: () =>
-      `Restored server ${server.id} into ${dataDir}: cluster ${cluster.id}, generation ` +
+      `Restored server ${server.id} into ${dataDir}: cluster ${clusterId}, generation ` +
       `${generation}.\n${next}\n${grantsText(flags)}${datalessText(datalessIds)}`,
   });
 }
