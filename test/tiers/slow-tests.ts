@@ -128,6 +128,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/cli/npm-parent.cjs`,
     tests: "cli/bootstrap",
   },
+  {
+    sources: `deploy/prometheus docs/operate src/directory src/common/channel src/common/tls
+      src/library/client src/cli/verbs`,
+    tests: "integration/drill",
+  },
   { sources: "test/bench", tests: "integration/bench" },
   {
     sources: `src/library/proxy src/library/node src/cli/sidecar src/cli/verbs/sidecar
