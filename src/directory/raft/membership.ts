@@ -161,7 +161,9 @@ function riskOf(
 ): Refusal | undefined {
   const { self } = state;
   const { electionTimeoutTicksMin } = state.config;
-  const heard = leader.progress.filter((each) => each.isHeardWithin(electionTimeoutTicksMin));
+  const heard = leader.progress.filter(
+    (each) => !each.isDisconnected && each.isHeardWithin(electionTimeoutTicksMin),
+  );
   for (const peer of promote) {
     const progress = heard.find((each) => each.peer === peer);
     if (progress === undefined) return { reason: "lagging", details: `${peer} is unreachable` };

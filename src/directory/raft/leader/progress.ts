@@ -45,6 +45,8 @@ export class Progress {
   contactElapsedTicks = 0;
   /** It has answered in this term. */
   hasAnswered = false;
+  /** Its connection has broken since it last answered. */
+  isDisconnected = false;
   /** Highest read round that it has confirmed. */
   ackedRound = 0;
   /** Until this reading of the leader's clock it elects nobody else (R31). */
@@ -64,6 +66,7 @@ export class Progress {
   answered(): void {
     this.contactElapsedTicks = 0;
     this.hasAnswered = true;
+    this.isDisconnected = false;
   }
 
   /** It has answered in this term, and not longer ago than that. A new leader has heard nobody. */
@@ -212,6 +215,7 @@ export class Progress {
 
   /** The connection broke: appends under way may be lost. A snapshot comes by another way. */
   disconnected(): void {
+    this.isDisconnected = true;
     if (this.#mode !== "snapshot") this.startProbing();
   }
 
@@ -244,6 +248,7 @@ export class Progress {
       Number(this.#heardAck),
       this.contactElapsedTicks,
       Number(this.hasAnswered),
+      Number(this.isDisconnected),
       this.ackedRound,
       this.promisedUntilMs,
       this.toldCommitIndex,
@@ -264,6 +269,7 @@ export class Progress {
     copy.#heardAck = this.#heardAck;
     copy.contactElapsedTicks = this.contactElapsedTicks;
     copy.hasAnswered = this.hasAnswered;
+    copy.isDisconnected = this.isDisconnected;
     copy.ackedRound = this.ackedRound;
     copy.promisedUntilMs = this.promisedUntilMs;
     copy.toldCommitIndex = this.toldCommitIndex;
