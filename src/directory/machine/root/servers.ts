@@ -6,7 +6,12 @@
  */
 
 import type { Revision, ServerId } from "../../../common/base/brands.ts";
-import { FIRST_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
+import {
+  FIRST_VERSION,
+  NODE_NAMES_VERSION,
+  PLACEMENT_VERSION,
+  SUPPORTED_VERSION,
+} from "../../../common/base/cluster-version.ts";
 import {
   brandedUint,
   list,
@@ -81,6 +86,21 @@ export interface RaiseVersion {
   readonly version: number;
   /** Those that have reported that they support it. */
   readonly serverIds: readonly ServerId[];
+  /**
+   * The version again, in a form that only a program that supports it can decode. A server that is
+   * rolled back too late therefore halts here, and applies no later entry by its older rules.
+   */
+  readonly barrier?: string;
+}
+
+/** The released versions were raised without a barrier, and their servers could not read one. */
+const BARRIERS = Array.from({ length: SUPPORTED_VERSION - NODE_NAMES_VERSION + 1 }, (_, at) =>
+  String(NODE_NAMES_VERSION + at),
+);
+
+export function raiseTo(version: number, serverIds: readonly ServerId[]): RaiseVersion {
+  const barrier = BARRIERS[version - NODE_NAMES_VERSION];
+  return { kind: "raiseVersion", version, serverIds, ...(barrier !== undefined && { barrier }) };
 }
 
 const serverId = brandedUint<ServerId>();
@@ -158,6 +178,14 @@ export const SERVERS: RootFeature<"servers"> = {
       tag: 10,
       version: PLACEMENT_VERSION,
       fields: struct({ version: uint, serverIds: list(serverId) }),
+      later: [
+        {
+          tag: 239,
+          version: NODE_NAMES_VERSION,
+          when: "barrier",
+          fields: struct({ version: uint, serverIds: list(serverId), barrier: oneOf(BARRIERS) }),
+        },
+      ],
       apply: raiseVersion,
     },
   },

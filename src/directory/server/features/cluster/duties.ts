@@ -4,6 +4,7 @@
 
 import type { ServerId } from "../../../../common/base/brands.ts";
 import { FIRST_VERSION } from "../../../../common/base/cluster-version.ts";
+import { raiseTo } from "../../../machine/root/servers.ts";
 import type { ClusterRecord } from "../../../machine/root/types.ts";
 import { differenceWords } from "../../../verdict/server-list.ts";
 import { askVersion } from "../../calls/versions.ts";
@@ -62,7 +63,7 @@ export function versionRaiser(groups: Serving): Duty {
     if (version <= groups.rootState.version || !root.isLeader) return;
     // A server that was added meanwhile might not be able to read the entry.
     if (members().some((id) => !serverIds.includes(id))) return;
-    const command = { kind: "raiseVersion", version, serverIds } as const;
+    const command = raiseTo(version, serverIds);
     await root.submitOnce({ requestId: undefined, command }, 1_000);
     if (groups.rootState.version === version) logger.info("clusterVersionRaised", { version });
   };
