@@ -36,6 +36,24 @@ test("a first start makes a store of all groups, which no other server knows yet
   await again.store.close();
 });
 
+test.each([
+  [false, [0, 1, 2, 3]],
+  [true, [0, 1]],
+])(
+  "with three shards in its file and join %s, a store has the groups %j",
+  async (joins, groups) => {
+    const base = configOf(testFolder());
+    const config = {
+      ...base,
+      shards: 3,
+      cluster: { ...base.cluster, join: joins, isIdGiven: true },
+    };
+    const made = await openDataStore(config, recordingLogger(), () => expect.unreachable());
+    await made.store.close();
+    expect(made.replicas.map(({ group }) => group)).toEqual(groups);
+  },
+);
+
 test("a log whose snapshot is lost is damaged: what it stood for is gone (law 30)", async () => {
   const dir = testFolder();
   const { store } = await open(dir);

@@ -22,6 +22,7 @@ import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
 import { shardMover } from "./shards/shard-mover.ts";
 import { shardPlacer } from "./shards/shard-placer.ts";
+import { shardsSettingCheck } from "./shards/shards-setting.ts";
 import { splitStarter, splitter } from "./splits/splitter.ts";
 
 export interface DutyOptions {
@@ -46,6 +47,7 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     splitStarter(groups, config.splitAboveRanges ?? 0),
     shardPlacer(groups, config.shardReplicas ?? 0),
     shardMover(groups),
+    shardsSettingCheck(groups, config.shards),
     holderPoll(groups),
     groups.backups.marker,
     addressReporter(groups, options.servers),

@@ -130,7 +130,8 @@ async function createStore(
   const { id: clusterId, join, servers } = config.cluster;
   const serverId = config.server.id as ServerId;
   const voters = servers.map(({ id }) => replicaOf(id as ServerId));
-  const groups = [ROOT_GROUP, ...shardGroups(config)];
+  // A server that joins learns the other shards from the cluster, which may lack those of its file.
+  const groups = [ROOT_GROUP, ...shardGroups(config).slice(0, join ? 1 : undefined)];
   const identity = { clusterId, serverId, storeUuid };
   const replicaId = replicaOf(serverId);
   const configuration = join ? NO_CONFIGURATION : configurationOf(voters);
