@@ -157,11 +157,12 @@ async function introduce(
   if (!isFounding && !isSameCluster(status.header, ours))
     throw ofAnotherCluster(address, status, ours.clusterId);
   if (serverId === oldServerId) throw replacesItself(serverId);
-  const own = ownAddresses(status);
   if (isFounding && ours.serverIds.includes(serverId)) throw lostItsData(serverId);
   if (isFounding) throw notJoining(serverId, ours.clusterId);
   const isNew = reason === "notAdded";
   if (status.abstention !== undefined && !isNew) throw takesNoPart(serverId, status.abstention);
+  const own = ownAddresses(status);
+  if (oldServerId !== undefined) checkReplacement(ours.groups, oldServerId, serverId);
   if (dryRun) return serverId;
   const request = { serverId, ...own, storeUuid: isNew ? status.storeUuid : "" };
   await cluster.toRoot(({ services }, timeoutMs) =>
@@ -169,6 +170,21 @@ async function introduce(
   );
   onStep(`server ${serverId} is known to the cluster`);
   return serverId;
+}
+
+/**
+ * A voter's address in place of the new server's would only remove the old server. With an even
+ * number of voters that costs no fault tolerance, and completes an earlier `add --voter`.
+ */
+function checkReplacement(groups: readonly GroupView[], oldId: ServerId, newId: ServerId): void {
+  const onlyShrinks = ({ isPlaced, membership: { voterServerIds: voters } }: GroupView): boolean =>
+    isPlaced || (voters.includes(oldId) && voters.includes(newId) && voters.length % 2 === 1);
+  if (!groups.every(onlyShrinks)) return;
+  throw new CliError({
+    message: `server ${newId} is a voter already, so it cannot take the place of server ${oldId}`,
+    remedy: `give a new server's address, or shrink with \`cadastre cluster remove ${oldId}\``,
+    exit: EXIT.conflict,
+  });
 }
 
 function stranger(serverId: ServerId, known: readonly ServerId[]): CliError {

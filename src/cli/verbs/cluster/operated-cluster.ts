@@ -10,7 +10,7 @@ import type {
   Membership,
   Refusal,
 } from "../../../common/wire/api.ts";
-import { EXIT } from "../../../common/wire/errors.ts";
+import { EXIT, reasonRow } from "../../../common/wire/errors.ts";
 import { CliError } from "../../messages/failure.ts";
 import { failedAfter, ofOneCall } from "../../messages/follow-up.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
@@ -114,7 +114,7 @@ export class OperatedCluster {
   async statusOf(address: string): Promise<ClusterStatus> {
     return await this.#onServer(address, async ({ services }) => {
       const answer = await services.cluster.getStatus({}, { timeoutMs: this.#callMs() });
-      if (!answer.ok) throw failureOf(answer.error);
+      if (!answer.ok) throw noStatusFrom(answer.error);
       return answer.value;
     });
   }
@@ -255,6 +255,16 @@ class Later {
   constructor(reason: string) {
     this.reason = reason;
   }
+}
+
+/** The usual advice is to ask another server, but only the new one can tell of itself. */
+function noStatusFrom(refusal: Refusal): Error {
+  if (refusal.reason === "DENIED") return failureOf(refusal);
+  return new CliError({
+    message: refusal.message.replace("; another server may answer", ""),
+    remedy: "check that the new server runs, and give its `grpc` address, not `peer` or `http`",
+    exit: reasonRow(refusal.reason).exit,
+  });
 }
 
 function tooLate(timeoutMs: number, { reason }: Later): CliError {

@@ -240,7 +240,11 @@ function refuseChange(
   }
   if (outcome.reason === "notLeader") return refuseNotLeader(groups, access);
   const { reason: cause, details } = outcome;
-  const message = `group ${group} is unchanged: ${details}; ${REMEDIES[cause]}`;
+  const isUnheard = cause === "lagging" && details.endsWith("is unreachable");
+  const remedy = isUnheard
+    ? "check that it runs, and that the other servers can reach its peer port"
+    : REMEDIES[cause];
+  const message = `group ${group} is unchanged: ${details}; ${remedy}`;
   return refusal("MEMBERS_STAY", message, { metadata: { group: String(group), cause } });
 }
 
@@ -285,7 +289,8 @@ export const ROOT_ERRORS: Phrases<
   serverNotFound: {
     reason: "NOT_FOUND",
     text: (id) =>
-      `there never was a server ${id} in this cluster; add a new server with its store's uuid`,
+      `there never was a server ${id} in this cluster; check the id in ` +
+      "`cadastre cluster members`, or add a new server with its store's uuid",
     field: "server_id",
   },
   serverIdTaken: {
