@@ -66,6 +66,12 @@ export class Applications {
     }
   }
 
+  /** Restarts the clients, of which those that call the servers then present this token. */
+  async useToken(tokenFile: string): Promise<void> {
+    await this.#stopClients();
+    await this.#startClients(tokenFile);
+  }
+
   async kill(): Promise<void> {
     await this.#stopClients();
     for (const running of [...this.#owners.values(), this.#router]) await running?.stop("SIGKILL");
@@ -105,15 +111,20 @@ export class Applications {
     return { ...files, ...(this.tls !== "require" && { mode: this.tls }) };
   }
 
-  async #connect(endpoints: string): Promise<library.Cadastre> {
-    const tls = await this.#tlsOf(CLIENTS, "clients", "operator");
+  async #connect(endpoints: string, tokenFile?: string): Promise<library.Cadastre> {
+    const files = await this.#tlsOf(CLIENTS, "clients", "operator");
+    const tls = files && tokenFile !== undefined ? { ca: files.ca, tokenFile } : files;
     return moduleOf<typeof library>(this.build, "index.js").connect(endpoints, tls && { tls });
   }
 
   async #startOwner(id: OwnerId): Promise<void> {
     const machine = OWNERS[id];
     const tls = await this.#tlsOf(machine, id, "node");
-    const DRILL = JSON.stringify({ root: this.build.root, endpoints: this.#servers.endpoints, tls });
+    const DRILL = JSON.stringify({
+      root: this.build.root,
+      endpoints: this.#servers.endpoints,
+      tls,
+    });
     const line = `${id} /var/lib/node${isStore(id) ? ` 10.0.0.${machine}:8000` : ""}`;
     const program = [process.execPath, scriptPath("drill/owner.mjs")];
     const running = this.#site.start(machine, program, line, { DRILL });
@@ -136,9 +147,9 @@ export class Applications {
     await this.#router.says(":7700");
   }
 
-  async #startClients(): Promise<void> {
-    const busy = await this.#connect(this.#servers.endpoints);
-    const idle = await this.#connect(this.#servers.endpoints);
+  async #startClients(tokenFile?: string): Promise<void> {
+    const busy = await this.#connect(this.#servers.endpoints, tokenFile);
+    const idle = await this.#connect(this.#servers.endpoints, tokenFile);
     const routed = await this.#connect(this.#site.address(ROUTER, 7700));
     const notes = await busy.routes("notes");
     await idle.client.directory.lookup(LOOKUP);

@@ -63,7 +63,7 @@ export class Drill {
     const { applications, servers, site } = this;
     return this.monitor.scrape({
       cadastre: {
-        targets: servers.members.map(({ machine }) => site.address(machine, 7402)),
+        targets: servers.members.map((server) => servers.httpAddress(server)),
         hasTls: servers.members.every(({ tls }) => dialsTls(tls)),
       },
       "cadastre-router": {

@@ -35,7 +35,13 @@ test("all servers are replaced in turn", LONG, async () => {
       await drill.updateTargets();
     }
   });
-  await drill.change("restart the new servers", () => drill.servers.restartEach(() => {}));
+  await drill.change("give the new servers the file of the first ones", () =>
+    drill.servers.set({
+      "cluster.servers": listOf(drill.servers.members),
+      "cluster.join": undefined,
+      "cluster.id": undefined,
+    }),
+  );
 });
 
 test("all servers move to new addresses in turn", LONG, async () => {
@@ -53,8 +59,11 @@ test("all servers move to new addresses in turn", LONG, async () => {
       await drill.updateTargets();
     }),
   );
-  await drill.change("bring the lists up to date", () =>
-    servers.restartEach(({ settings }) => (settings["cluster.servers"] = listOf(servers.members))),
+  await drill.change("bring the lists up to date, and write the id down", async () =>
+    servers.set({
+      "cluster.servers": listOf(servers.members),
+      "cluster.id": (await servers.status()).clusterId,
+    }),
   );
   expect((await servers.status()).problems).toEqual([]);
 });

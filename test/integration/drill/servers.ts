@@ -18,6 +18,8 @@ export interface Server {
   readonly file: object;
   settings: Settings;
   machine: number;
+  /** The first of its three ports. Default: 7400. */
+  port?: number;
   tls: TlsStage;
   binary: string;
   env: Env;
@@ -45,7 +47,11 @@ export class Servers {
   }
 
   get endpoints(): string {
-    return this.members.map(({ machine }) => this.#site.address(machine, 7400)).join();
+    return this.members.map(({ machine, port = 7400 }) => this.#site.address(machine, port)).join();
+  }
+
+  httpAddress({ machine, port = 7400 }: Server): string {
+    return this.#site.address(machine, port + 2);
   }
 
   get(id: number): Server {
@@ -70,7 +76,8 @@ export class Servers {
   /** Prepares a server that is to join. It lists itself and one current server. */
   async newcomer(id: number, machine: number = id): Promise<Server> {
     const known = there(this.members.at(-1));
-    const [clusterId] = /\b[0-9a-f]{32}\b/.exec(await this.must(manualCommand("cluster mem"))) ?? [];
+    const [clusterId] =
+      /\b[0-9a-f]{32}\b/.exec(await this.must(manualCommand("cluster mem"))) ?? [];
     const list = listOf([known, { id, machine }]);
     const settings = { "cluster.id": there(clusterId), "cluster.servers": list };
     const { binary, env, tls } = known;
@@ -102,6 +109,11 @@ export class Servers {
     }
   }
 
+  /** Changes settings by a rolling restart. */
+  set(settings: Settings): Promise<void> {
+    return this.restartEach((server) => Object.assign(server.settings, settings));
+  }
+
   async writeConfig({ file, id, machine, settings, tls }: Server): Promise<void> {
     const config = new Document(file);
     const all: Settings = { "server.id": id };
@@ -128,8 +140,9 @@ export class Servers {
     expect((await there(process).stop("SIGTERM")).code, `the exit of server ${id}`).toBe(0);
   }
 
-  async untilReady({ id, machine, process, tls }: Server): Promise<void> {
-    const at = `${this.#site.address(machine, 7402)}/readyz`;
+  async untilReady(server: Server): Promise<void> {
+    const { id, process, tls } = server;
+    const at = `${this.httpAddress(server)}/readyz`;
     const files = tls === "off" ? undefined : await this.#site.tlsFiles(DESK, "admin", "admin");
     const isReady = async (): Promise<boolean> => {
       if (!process?.isRunning()) throw new Error(`server ${id} has ended: ${process?.output()}`);
@@ -172,10 +185,10 @@ export class Servers {
 }
 
 /** A `cluster.servers` whose entries are like the guide's first one. */
-export function listOf(servers: readonly Pick<Server, "id" | "machine">[]): object[] {
+export function listOf(servers: readonly Pick<Server, "id" | "machine" | "port">[]): object[] {
   const entry = JSON.stringify(FIRST_FILE.cluster.servers[0]);
-  return servers.map(({ id, machine }) => ({
-    ...(JSON.parse(entry.replaceAll("10.0.0.1:", `10.0.0.${machine}:`)) as object),
+  return servers.map(({ id, machine, port = 7400 }) => ({
+    ...(JSON.parse(entry.replaceAll("10.0.0.1:740", `10.0.0.${machine}:${port / 10}`)) as object),
     id,
   }));
 }

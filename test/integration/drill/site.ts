@@ -95,7 +95,8 @@ export class Site {
     const [name, role] = there(this.certified.get(machine));
     const dir = path.join(this.#folder, ca);
     const line = manualCommand("certs issue n1", { n1: name, node: role, certs: dir });
-    await new InProcessVerbs([]).must(`${line} --yes --host ${this.#network}${machine}`);
+    const host = /peer|node|router/.test(role) ? ` --host ${this.#network}${machine}` : "";
+    await new InProcessVerbs([]).must(`${line} --yes${host}`);
     for (const file of [`${name}.pem`, `${name}-key.pem`]) {
       this.write(machine, `/etc/cadastre/tls/${file}`, readFileSync(path.join(dir, file), "utf8"));
     }

@@ -1,0 +1,58 @@
+// The drill for the settings of credentials, in the order of docs/reference/configuration.md.
+import { renameSync } from "node:fs";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { expect, test } from "vitest";
+import { Drill, LONG } from "./drill.ts";
+import { manualYaml } from "./manual.ts";
+import { DESK } from "./site.ts";
+
+const { auth } = manualYaml<{ auth: { keySet: string; subjects: unknown } }>("subjects:");
+/** The guide's rules make this subject an operator. */
+const SUBJECT = "repo:acme/infra:ref:refs/heads/main";
+const HEADER = { alg: "ES256", kid: "one" };
+
+test("tokens are turned on, their issuer and audience change, and files move", LONG, async () => {
+  const drill = await Drill.start({ tls: "require" });
+  const { applications, servers, site } = drill;
+  const { privateKey, publicKey } = await generateKeyPair(HEADER.alg);
+  const keySet = JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), ...HEADER }] });
+  const writeToken = async (file: string, iss: string, aud: string[]): Promise<string> => {
+    const token = new SignJWT({ sub: SUBJECT, iss, aud }).setExpirationTime("1h");
+    site.write(DESK, file, await token.setProtectedHeader(HEADER).sign(privateKey));
+    return site.translate(DESK, file);
+  };
+
+  await drill.change("accept tokens, and move the certificates", async () => {
+    await servers.restartEach(({ id, machine, settings }) => {
+      const from = site.translate(machine, "/etc/cadastre/tls");
+      renameSync(from, site.translate(machine, "/etc/pki"));
+      site.write(machine, auth.keySet, keySet);
+      site.write(machine, "/etc/cadastre/revoked", "node/store-7\n");
+      Object.assign(settings, {
+        "tls.ca": "/etc/pki/ca.pem",
+        "tls.cert": `/etc/pki/server-${id}.pem`,
+        "tls.key": `/etc/pki/server-${id}-key.pem`,
+        "auth.keySet": auth.keySet,
+        "auth.subjects": auth.subjects,
+        "auth.issuer": "old",
+        "auth.revoked": "/etc/cadastre/revoked",
+      });
+    });
+    await applications.useToken(await writeToken("/etc/token", "old", ["cadastre"]));
+  });
+  await drill.change("accept any issuer, and give out tokens for both audiences", async () => {
+    await servers.set({ "auth.issuer": undefined });
+    await writeToken("/etc/token", "new", ["cadastre", "next"]);
+  });
+  await drill.change("require the new issuer and audience", () =>
+    servers.set({ "auth.issuer": "new", "auth.audience": "next" }),
+  );
+
+  for (const [iss, aud, said] of [
+    ["old", "next", /\biss\b|issuer/],
+    ["new", "cadastre", /\baud\b|audience/],
+  ] as const) {
+    const file = await writeToken("/etc/stale", iss, [aud]);
+    expect((await servers.type(`keyspace list --token-file ${file}`)).stderr()).toMatch(said);
+  }
+});
