@@ -115,7 +115,7 @@ test("a roll-back after the version has risen, and settings that cannot change",
   await fails(servers.start({ ...one, binary }), /install a version that knows it/);
   for (const [settings, said] of [
     [{ "server.id": 2 }, /belongs to server 1/],
-    [{ "cluster.name": "other" }, /cluster\.name/],
+    [{ "cluster.name": "other" }, /belongs to cluster demo .*not to other/],
     [{ "cluster.id": "ab".repeat(16) }, /cluster\.id/],
   ] as const) {
     await fails(servers.start(withSettings(one, settings)), said);

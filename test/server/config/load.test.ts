@@ -197,7 +197,8 @@ cluster:
     - {id: 1, grpc: "b:1", peer: "a:2", http: "b:3"}
 `;
   expect(problemsOf({ text })).toEqual([
-    "cluster.servers: must list 1, 3, 5, 7 or 9 servers, not 2",
+    "cluster.servers: must list 1, 3, 5, 7 or 9 servers, not 2, unless cluster.join adds this " +
+      "server to a running cluster",
     "cluster.servers: must list this server, 9; it lists 1, 1",
     "cluster.servers[1].id: id 1 is already cluster.servers[0].id",
     "cluster.servers[1].peer: a:2 is already cluster.servers[0].peer",

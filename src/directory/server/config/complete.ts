@@ -114,7 +114,8 @@ export function firstStartProblems({
   const count = servers?.length ?? 1;
   if (!join) {
     if (CLUSTER_SIZES.includes(count)) return [];
-    return [`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${count}`];
+    const unless = "unless cluster.join adds this server to a running cluster";
+    return [`cluster.servers: must list 1, 3, 5, 7 or 9 servers, not ${count}, ${unless}`];
   }
   const problems: string[] = [];
   if (!isIdGiven) problems.push("cluster.id: must be given with cluster.join");

@@ -240,11 +240,7 @@ function refuseChange(
   }
   if (outcome.reason === "notLeader") return refuseNotLeader(groups, access);
   const { reason: cause, details } = outcome;
-  const isUnheard = cause === "lagging" && details.endsWith("is unreachable");
-  const remedy = isUnheard
-    ? "check that it runs, and that the other servers can reach its peer port"
-    : REMEDIES[cause];
-  const message = `group ${group} is unchanged: ${details}; ${remedy}`;
+  const message = `group ${group} is unchanged: ${details}; ${remedyOf(cause, details)}`;
   return refusal("MEMBERS_STAY", message, { metadata: { group: String(group), cause } });
 }
 
@@ -252,6 +248,13 @@ type Cause = Exclude<
   Extract<MembershipOutcome, { readonly kind: "refused" }>["reason"],
   "notLeader"
 >;
+
+function remedyOf(cause: Cause, details: string): string {
+  if (details.endsWith("is unreachable")) {
+    return "check that it runs, and that the other servers can reach its peer port";
+  }
+  return details === "no voter would be left" ? "add another server first" : REMEDIES[cause];
+}
 
 const REMEDIES: Readonly<Record<Cause, string>> = {
   leaderChanged: "try again when another server leads",
