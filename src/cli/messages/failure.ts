@@ -97,8 +97,13 @@ function refusalOf(error: unknown): Failure | undefined {
   const row = reasonRow(reason);
   const outcome = "outcome" in error && error.outcome === "unknown" ? "unknown" : row.outcome;
   const message = error.message === "" ? reason : error.message;
-  return { exit: row.exit, reason, message, remedy: REMEDIES[row.retry], outcome };
+  const remedy = UNKNOWN_CA.test(message) ? CHECK_CA : REMEDIES[row.retry];
+  return { exit: row.exit, reason, message, remedy, outcome };
 }
+
+/** grpc-js passes the error of a handshake on only as text. */
+const UNKNOWN_CA = /TLS handshake failed: (?:self.signed|unable to (?:get|verify))/;
+const CHECK_CA = "check that the file of --tls-ca has the CA of the servers' certificates";
 
 const REMEDIES = {
   never: undefined,

@@ -59,7 +59,9 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
       const message = "the certificate or its CA is not valid yet; wait, or check the clocks";
       return { cause: "expired", message };
     }
-    const message = `the certificate is not trusted (${code}); use one from this cluster's CA`;
+    const message =
+      `the certificate is not trusted (${code}); use one from this cluster's CA, ` +
+      "or add its CA to the CA file of the process that rejects it";
     return { cause: "untrusted", message };
   }
   const identity = identityInNames(certificate.subjectAltName);

@@ -213,6 +213,10 @@ function dialFailure(address: string, error: string): Pick<Finding, "cause" | "r
     const remedy = "check its certificate and its issuers, and the CA file and the clock here";
     return { cause: `${rejected.trim()} (${address})`, remedy };
   }
+  if (error.includes("the certificate is not trusted")) {
+    const remedy = "if the certificate is from this cluster's CA, add that CA to its tls.ca";
+    return { cause: `it does not trust the caller's certificate (${address})`, remedy };
+  }
   return { cause: `it does not answer (${address})` };
 }
 

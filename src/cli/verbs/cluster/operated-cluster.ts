@@ -259,7 +259,7 @@ class Later {
 
 /** The usual advice is to ask another server, but only the new one can tell of itself. */
 function noStatusFrom(refusal: Refusal): Error {
-  if (refusal.reason === "DENIED") return failureOf(refusal);
+  if (refusal.reason === "DENIED" || refusal.message.includes("TLS")) return failureOf(refusal);
   return new CliError({
     message: refusal.message.replace("; another server may answer", ""),
     remedy: "check that the new server runs, and give its `grpc` address, not `peer` or `http`",

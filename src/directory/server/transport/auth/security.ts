@@ -6,7 +6,7 @@
 
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
-import { issuerOf, periodOf } from "../../../../common/tls/chain.ts";
+import { isAnchored, issuerOf, periodOf } from "../../../../common/tls/chain.ts";
 import { identityText, type Role } from "../../../../common/tls/identity.ts";
 import { PLAIN_CALLER, type Presented } from "../../../../common/tls/presented.ts";
 import { readText, TlsError } from "../../../../common/tls/read-text.ts";
@@ -263,6 +263,12 @@ export class Security {
     if (expiryMs <= nowMs) {
       this.logger.error("certificateExpired", { ...fields, remedy: "replace the files" });
     } else this.logger.info("certificateLoaded", fields);
+    if (this.#logged.identity?.role === "peer" && !isAnchored(path, authorities)) {
+      this.logger.warn("ownAuthorityMissing", {
+        problem: "this server's certificate leads to no CA in tls.ca",
+        remedy: "keep its CA in tls.ca until every certificate has been replaced",
+      });
+    }
     if (startMs > nowMs) {
       const starts = new Date(startMs).toISOString();
       this.logger.warn("certificateNotYetValid", { starts, remedy: "wait, or check the clocks" });
