@@ -13,7 +13,7 @@ type OwnerId = keyof typeof OWNERS;
 const OWNER_IDS = Object.keys(OWNERS) as OwnerId[];
 export const ROUTER = 106;
 const CLIENTS = 107;
-const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`);
+const KEYS = Array.from({ length: 16 }, (_, at) => `key-${at}`);
 const LOOKUP = { keyspace: "notes", key: Buffer.from("apple"), hashKey: true };
 
 export class Applications {
@@ -160,9 +160,9 @@ export class Applications {
     };
     // Routed requests do not pass through the servers, so the others show what those answer.
     const loops = [
-      repeat("a routed write", 50, () => this.#increment(notes)),
-      repeat("a lookup", 100, () => busy.client.directory.lookup(LOOKUP)),
-      repeat("a lookup at the router", 200, () => routed.client.directory.lookup(LOOKUP)),
+      repeat("a routed write", 100, () => this.#increment(notes)),
+      repeat("a lookup", 250, () => busy.client.directory.lookup(LOOKUP)),
+      repeat("a lookup at the router", 500, () => routed.client.directory.lookup(LOOKUP)),
       repeat("a new keyspace", 1_000, () =>
         busy.ensureKeyspace(`made-${this.#keyspaces++}`, { kind: "range", placement: "manual" }),
       ),

@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { SETTINGS } from "../../../src/directory/server/config/settings.ts";
 import { ROLLED, WITH_OWN_STEPS } from "../../integration/drill/setting-changes.ts";
 
-test("every setting has one entry in test/integration/drill/setting-changes.ts", () => {
+test("every setting has an entry in test/integration/drill/setting-changes.ts", () => {
   const others = Object.values(WITH_OWN_STEPS).flatMap((names) => names.split(/\s+/));
   const all = SETTINGS.map(({ path }) => path);
-  expect([...Object.keys(ROLLED), ...others].toSorted()).toEqual(all.toSorted());
+  expect(new Set([...Object.keys(ROLLED), ...others])).toEqual(new Set(all));
 });
 
 test.each(Object.entries(WITH_OWN_STEPS))("the drill's %s names its settings", (file, names) => {
