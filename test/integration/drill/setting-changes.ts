@@ -3,7 +3,7 @@
 
 const MIB = 1_048_576;
 
-/** Each gets the first value in one rolling restart, the second in the next, and then its default. */
+/** Each gets the first value in one rolling restart, the second in the next, then its default. */
 export const ROLLED: Readonly<Record<string, readonly [unknown, unknown]>> = {
   "http.allowedHosts": [["cadastre.example"], ["*.example"]],
   "log.level": ["debug", "warn"],

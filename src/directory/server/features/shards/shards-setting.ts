@@ -1,4 +1,7 @@
-/** The warning for a `shards` setting that has no effect, because the cluster exists already. */
+/**
+ * The warning for a `shards` setting that has no effect, because the cluster exists already.
+ * It is no error, because a file with such a value has always started.
+ */
 
 import { type Duty, everyServer, type Work } from "../../groups/duty-runner.ts";
 import type { Serving } from "../serving.ts";
