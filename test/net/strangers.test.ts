@@ -25,7 +25,7 @@ function serverTwo(more = {}) {
     isAdmitted: () => true,
     isKnown: (peer) => peer <= 3,
     storeOf: (peer) => (peer <= 3 ? `ours ${peer}` : undefined),
-    onDisowned: (what) => void disowned.push(what),
+    onDisowned: (what: string) => void disowned.push(what),
     ...more,
   };
   return { standing, disowned };

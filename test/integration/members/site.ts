@@ -23,7 +23,13 @@ export function verbsAt(...places: Place[]) {
 }
 
 export async function statusAt(...places: Place[]) {
-  return JSON.parse((await verbsAt(...places).run("status -o json")).stdout);
+  return JSON.parse((await verbsAt(...places).run("status -o json")).stdout) as {
+    clusterId: string;
+    verdict: string;
+    problems: { cause: string }[];
+    servers: { address: string }[];
+    keyspaces: unknown[];
+  };
 }
 
 export async function isReady({ http }: Place): Promise<boolean> {
