@@ -68,12 +68,11 @@ export async function openNode<Node>(
   };
   const keyspaces = new KnownKeyspaces(host, records, { stopped, withCounts: hooks.isWorker });
   const observer = new NodeObserver(host, options.id, () => life.ranges.list());
-  const participants = new Participants({ ...hooks, observe: observer.change.bind(observer) });
   const life: RangeLife = new RangeLife({
     ...world,
     ...drainTimesOf(options),
     warn: hooks.warn,
-    participants,
+    participants: new Participants({ ...hooks, observe: observer.change.bind(observer) }),
     keyspaces,
     stopped,
     patienceMs: () => host.client.patienceMs,

@@ -118,16 +118,7 @@ export function statusJson(
     clusterId: cluster?.header.clusterId ?? null,
     productVersion: cluster?.productVersion ?? null,
     clusterVersion: cluster === undefined ? null : health.clusterVersion,
-    groups: health.groups.map((group) => ({
-      group: group.group,
-      leaderServerId: group.leaderServerId ?? null,
-      term: String(group.term),
-      commitIndex: String(group.commitIndex),
-      appliedIndex: String(group.appliedIndex),
-      replicas: group.replicas,
-      aliveReplicas: group.aliveReplicas,
-      quorum: group.quorum,
-    })),
+    groups: health.groups.map(groupJson),
     servers: health.servers.map((server) => ({
       serverId: server.serverId ?? null,
       address: server.address,
@@ -169,6 +160,19 @@ export function statusJson(
     rangesUntrusted:
       isKnown && !contents.unavailableGroups ? String(untrustedCount(contents.nodes)) : null,
     contentsError: isKnown ? (unavailableText(contents) ?? null) : contents,
+  };
+}
+
+function groupJson(group: GroupHealth): JsonValue {
+  return {
+    group: group.group,
+    leaderServerId: group.leaderServerId ?? null,
+    term: String(group.term),
+    commitIndex: String(group.commitIndex),
+    appliedIndex: String(group.appliedIndex),
+    replicas: group.replicas,
+    aliveReplicas: group.aliveReplicas,
+    quorum: group.quorum,
   };
 }
 

@@ -73,9 +73,8 @@ const OF_ANOTHER_CLUSTER: ReadonlySet<string> = new Set([
 ]);
 
 const JOIN_INSTEAD =
-  "to add this server to a running cluster, set cluster.join and cluster.id; for a new " +
-  "cluster, give every server the same cluster.name, cluster.id and cluster.servers; for a " +
-  "restore, restore every server from the same file with the same options";
+  "to join it, set cluster.join and cluster.id; for a new cluster, give all the same name, id " +
+  "and list; for a restore, restore every server from the same file with the same options";
 
 export class Participation {
   readonly #options: ParticipationOptions;
