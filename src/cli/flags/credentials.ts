@@ -10,8 +10,11 @@ import { CliError, usageError } from "../messages/failure.ts";
 import { numberOf, parseJson } from "../json-fields.ts";
 import { TLS_MODES } from "../../common/tls/mode.ts";
 
+/** A command may read its options several times. */
+const WARNED = new WeakSet<object>();
+
 /** Undefined if no credential option is given: the command then connects without TLS. */
-export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | undefined {
+export function tlsOptionsOf({ options, env, cwd, stderr }: CliContext): TlsOptions | undefined {
   const fileOf = (flag: string | undefined, variable: string): string | undefined => {
     const given = flag ?? variableOf(env, variable);
     if (given === undefined) return undefined;
@@ -32,8 +35,14 @@ export function tlsOptionsOf({ options, env, cwd }: CliContext): TlsOptions | un
     throw usageError(`${source} is not a TLS mode`, `give one of ${TLS_MODES.join(", ")}`);
   }
   if (ca !== undefined) return { ca, cert, key, tokenFile, mode };
-  if (cert === undefined && tokenFile === undefined) return undefined;
-  throw usageError("a certificate or token is only sent over TLS", "give --tls-ca too");
+  if (cert !== undefined || tokenFile !== undefined) {
+    throw usageError("a certificate or token is only sent over TLS", "give --tls-ca too");
+  }
+  if (mode !== undefined && !WARNED.has(stderr)) {
+    WARNED.add(stderr);
+    stderr.write("warning: TLS is off, because its mode has no effect without a certificate\n");
+  }
+  return undefined;
 }
 
 /** Throws a TlsError for a file that cannot be used, and exits 6 for an expired credential. */

@@ -14,7 +14,7 @@ interface ModeOptions {
 /** What a caller is told when it dials without TLS, and the port requires it. */
 export const TLS_REQUIRED: string =
   "this port requires TLS; give a CA file, and a certificate or a token, with a tls.mode other " +
-  "than accept, or run the port's process with tls.mode accept until all callers have TLS";
+  "than accept, and while TLS is being turned on, keep each tls.mode within one step of the others";
 
 /** What a caller is told when it dials with TLS, and the port has none. */
 export const TLS_ABSENT: string =

@@ -133,3 +133,25 @@ test("a member that has lost its disk is told so, although it derives another id
   }
   await verbsAt(...old).must("cluster remove 1");
 }, 180_000);
+
+test("a server does not move to a host that its certificate lacks", async () => {
+  const site = new Site();
+  const before = await placeFor(1);
+  const after = { ...before, peer: before.peer.replace("127.0.0.1", "127.0.0.9") };
+  await site.startAll([before]);
+  const created = await verbsAt(before).run("keyspace create kept --tls-mode require");
+  expect(created.stderr.match(/TLS is off/g)).toHaveLength(1);
+  await site.stop(1);
+  const dir = `${site.dir}/certs`;
+  await verbsAt().must("certs init --dir", dir);
+  await verbsAt().must("certs issue server-1 --role peer --host 127.0.0.1 --dir", dir);
+  site.flags = [
+    `--tls-ca=${dir}/ca.pem`,
+    `--tls-cert=${dir}/server-1.pem`,
+    `--tls-key=${dir}/server-1-key.pem`,
+  ];
+  const refused = site.start(1, [after]);
+  expect((await refused.ended).code).toBe(1);
+  expect(refused.stderr()).toContain("does not name 127.0.0.9; issue one with --host");
+  await site.start(1, [await placeFor(1)]).says("serverStarted");
+}, 180_000);

@@ -44,6 +44,7 @@ export class Site {
   readonly dir = freshFolder();
   readonly running = new Map<number, Running>();
   binary = BINARY;
+  flags: string[] = [];
 
   dataDir(id: number): string {
     return path.join(this.dir, `s${id}`);
@@ -53,7 +54,7 @@ export class Site {
     const file = path.join(this.dir, `s${id}.yaml`);
     const server = { id, dataDir: this.dataDir(id) };
     writeFileSync(file, JSON.stringify({ server, cluster: { name: "demo", servers, ...more } }));
-    const running = start(this.binary, ["serve", "--config", file]);
+    const running = start(this.binary, ["serve", "--config", file, ...this.flags]);
     this.running.set(id, running);
     return running;
   }

@@ -21,6 +21,10 @@ function nextStep(servers: readonly ServerHealth[]): string {
   if (servers.some(({ tls }) => tls?.certificateProblem)) {
     return "replace the rejected certificates before any process gets tls.mode prefer";
   }
+  const modes = new Set(servers.map(({ tls }) => tls?.mode));
+  if (modes.has("accept") && modes.has("require")) {
+    return "give tls.mode prefer to the servers with accept, which cannot dial those with require";
+  }
   if (servers.some(({ error }) => error !== undefined)) {
     return "wait until every server answers before the next change of tls.mode";
   }

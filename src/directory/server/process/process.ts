@@ -118,6 +118,7 @@ class ServerProcess implements RunningServer {
     this.#config = await withStoredId(this.#config, store);
     await recallServers(this.#servers, store, this.#serverList);
     this.#closers.push(() => this.#serverList.settled());
+    this.#security?.checkMoveFrom(this.#servers.own?.peerAddress);
     const participation = this.#participationOf(store);
     const peers = await this.#startPeers(
       standingOf(store, participation, this.#servers),

@@ -137,9 +137,10 @@ export class TakeOver {
       return (
         `range ${rangeId} was granted under epoch ${epoch}, but epoch ${highest} was used ` +
         "here before: the cluster has lost state, or this data belongs to another cluster; " +
-        "keep the data directory, and check it and the endpoints; after a restore or a trial of " +
-        `one, restore the cluster with a --generation above ${generation} (see ` +
-        "docs/reference/recovery.md#trial-restores); only if the cluster was created anew and " +
+        "keep the data directory, and check it and the endpoints; after a trial restore, see " +
+        "docs/reference/recovery.md#trial-restores; if this cluster was restored, restore it " +
+        `again with a --generation above ${generation}; ` +
+        "only if the cluster was created anew and " +
         "this data is not needed, start this node with an empty data directory"
       );
     }

@@ -16,7 +16,7 @@ import { Trust } from "../../../../common/tls/trust.ts";
 import type { SecuritySettings } from "../../config/security.ts";
 import { systemClock } from "../system.ts";
 import { TokenVerifier } from "./tokens.ts";
-import { acceptsPlain, modeOf } from "../../../../common/tls/mode.ts";
+import { acceptsPlain, dialsPlain, modeOf } from "../../../../common/tls/mode.ts";
 import type { TlsStatus } from "../../../../common/wire/rpcs/cluster/status.ts";
 import type { PlainMetrics } from "../../../admin/plain-metrics.ts";
 import { certificateProblem } from "./own-certificate.ts";
@@ -180,6 +180,16 @@ export class Security {
       })),
       certificateProblem: this.#certificateProblem() ?? "",
     };
+  }
+
+  /** Throws a TlsError if this server has left that peer address for one where it is rejected. */
+  checkMoveFrom(recorded: string | undefined): void {
+    const [now] = this.#addresses;
+    if (recorded === undefined || now === undefined || dialsPlain(this.#settings.tls)) return;
+    const problemAt = (address: string): string | undefined =>
+      certificateProblem(this.trust.files.current, [address], Date.now());
+    const problem = problemAt(recorded) === undefined ? problemAt(now) : undefined;
+    if (problem !== undefined) throw new TlsError(`cannot move from ${recorded}: ${problem}`);
   }
 
   /** With `require`, callers report a bad certificate themselves. */
