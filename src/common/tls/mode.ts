@@ -14,7 +14,8 @@ interface ModeOptions {
 /** What a caller is told when it dials without TLS, and the port requires it. */
 export const TLS_REQUIRED: string =
   "this port requires TLS; give a CA file, and a certificate or a token, with a tls.mode other " +
-  "than accept, and while TLS is being turned on, keep each tls.mode within one step of the others";
+  "than accept, or admit everybody to the port with tls.mode prefer (tls.mode accept if a peer " +
+  "has no TLS)";
 
 /** What a caller is told when it dials with TLS, and the port has none. */
 export const TLS_ABSENT: string =
