@@ -155,8 +155,8 @@ test("mistakes in a restore", LONG, async () => {
     const line = manualCommand("backup restore", { "server-1.yaml": CONFIG_FILE });
     return site.cadastre(server.machine, line + flags);
   };
-  await fails(restore(servers.get(1)), /Give another cluster\.id|move the directory away/);
-  await fails(restore(servers.get(1), " --old-cluster-dead"), /move the directory away/);
+  await fails(restore(servers.get(1)), /Give another cluster\.id|give another directory/);
+  await fails(restore(servers.get(1), " --old-cluster-dead"), /give another directory/);
   await untilStatus(/^healthy/);
   for (const server of servers.members) await servers.stop(server);
 
