@@ -4,8 +4,9 @@ import { isSameCluster } from "../../../common/wire/rpcs/common.ts";
 import { OTHER_CLUSTER, type ServerAnswer } from "../../../directory/verdict/cluster-health.ts";
 
 /**
- * Turns such answers into errors. With `keepsRivals`, an active server at an address that is no
- * member's stays, so that a verb which changes a cluster can refuse to choose between two.
+ * Turns such answers into errors. With `keepsRivals`, an active server stays, so that a verb which
+ * changes a cluster can refuse to choose between two. A sole server at a member's address is no
+ * rival: that member has lost its data.
  */
 export function withoutOtherClusters(
   answers: readonly ServerAnswer[],
@@ -22,8 +23,8 @@ export function withoutOtherClusters(
   return answers.map((answer) => {
     const { status } = answer;
     if (status === undefined || !differ(answer, ours)) return answer;
-    const isRival = active.includes(answer) && !(meant && displaces(answer, ours));
-    if (isRival && keepsRivals) return answer;
+    const isLostMember = status.servers.length === 1 && displaces(answer, ours);
+    if (keepsRivals && active.includes(answer) && !isLostMember) return answer;
     const why = status.abstention === undefined ? "" : `: ${status.abstention.details}`;
     const error = `${OTHER_CLUSTER}, ${status.clusterName} (${status.header.clusterId})${why}`;
     return { ...answer, status: undefined, error };
