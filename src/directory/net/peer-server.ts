@@ -246,7 +246,7 @@ export class PeerServer {
     if (isPast && context.standing.isRemoved(hello.from)) return removed(hello.from);
     if (refusal !== undefined) return refusal;
     if (!dials(hello.from, context.self)) {
-      if (!context.standing.isKnown(hello.from)) return notAdded(hello.from);
+      if (context.standing.isKnown?.(hello.from) === false) return notAdded(hello.from);
       const details = `wrong direction: server ${context.self} dials server ${hello.from}`;
       return { code: status.FAILED_PRECONDITION, reason: KNOCKED, details };
     }

@@ -25,15 +25,15 @@ export interface Standing {
   /** Of this server's store. */
   readonly storeUuid: string;
   /** Where this server is reached, by its configuration. */
-  readonly peerAddress: string | undefined;
+  readonly peerAddress?: string | undefined;
   /** Whether its cluster has recorded this store. */
-  readonly isAdmitted: () => boolean;
+  readonly isAdmitted?: () => boolean;
   /** Whether a peer is or was a member. A place in the configured list does not make it one. */
-  readonly isKnown: (peer: ServerId) => boolean;
+  readonly isKnown?: (peer: ServerId) => boolean;
   /** A peer has rejected this server's Hello. */
-  readonly onRefusal: (peer: ServerId, refusal: ToldRefusal) => void;
+  readonly onRefusal?: (peer: ServerId, refusal: ToldRefusal) => void;
   /** A peer's cluster expects another store under this server's id and address. */
-  readonly onDisplaced: (peer: ServerId) => void;
+  readonly onDisplaced?: (peer: ServerId) => void;
   /** Why this server takes no part, for good; undefined: it does, or may yet. */
   readonly distrust: () => string | undefined;
   /** This server joined a cluster that existed. */
@@ -81,11 +81,6 @@ export function volatileStanding(storeUuid: string): Standing {
   const stores = new Map<ServerId, string>();
   return {
     storeUuid,
-    peerAddress: undefined,
-    isAdmitted: () => false,
-    isKnown: () => true,
-    onRefusal: () => {},
-    onDisplaced: () => {},
     distrust: () => undefined,
     isJoined: false,
     recordOf: () => undefined,
@@ -155,7 +150,7 @@ export function refusalByStores(
   }
   const distrust = standing.distrust();
   if (distrust !== undefined) return distrusted(distrust);
-  if (!standing.isKnown(from)) return notAdded(from);
+  if (standing.isKnown?.(from) === false) return notAdded(from);
   const record = standing.recordOf(from);
   // Who joined is who the root names with this store; who is named as that did not come otherwise.
   if (isJoined !== (record?.isBorn === false)) return notAdded(from);
@@ -174,10 +169,10 @@ export function heedRefusal(
   { reason, details }: ToldRefusal,
   standing: Pick<Standing, "isAdmitted" | "onDisowned" | "onRefusal" | "onRemoved">,
 ): void {
-  standing.onRefusal(peer, { reason, details });
+  standing.onRefusal?.(peer, { reason, details });
   if (reason === REMOVED) standing.onRemoved();
   // Every member knows an admitted store. A peer that expects another is the one that is new.
-  if (reason !== OTHER_STORE || standing.isAdmitted()) return;
+  if (reason !== OTHER_STORE || standing.isAdmitted?.()) return;
   standing.onDisowned(`server ${peer} says: ${details}`);
 }
 

@@ -30,7 +30,7 @@ export function refusalOfStranger(
 export function noteIfDisplaced({ from, servers, to }: Hello, standing: Standing): void {
   const own = servers?.servers.find(({ serverId }) => serverId === to);
   if (!own?.storeUuid || own.storeUuid === standing.storeUuid) return;
-  if (isExpectedHere(own, standing)) standing.onDisplaced(from);
+  if (isExpectedHere(own, standing)) standing.onDisplaced?.(from);
 }
 
 /** Judges a call beside the stream. Releases before 0.5.0 do not name their store there. */
@@ -40,7 +40,7 @@ export function refusalOfCaller(
   connectedAt: string | undefined,
 ): Refusal | undefined {
   const { from, storeUuid, to } = ids;
-  if (!standing.isKnown(from)) return unknownPeer(from, to);
+  if (standing.isKnown?.(from) === false) return unknownPeer(from, to);
   if (storeUuid && (knownStore(from, standing) ?? storeUuid) !== storeUuid) return otherStore(from);
   return refusalOfCopy(ids, standing, connectedAt);
 }
@@ -54,9 +54,11 @@ function isContradicted(entry: ServerEntry, { from, to }: Hello, standing: Stand
   if (storeUuid === "") return false;
   if (serverId === to) {
     if (storeUuid === standing.storeUuid) return false;
-    return standing.isAdmitted() || !(standing.isJoined || isExpectedHere(entry, standing));
+    return (
+      standing.isAdmitted?.() === true || !(standing.isJoined || isExpectedHere(entry, standing))
+    );
   }
-  if (!isBorn || (serverId !== from && !standing.isAdmitted())) return false;
+  if (!isBorn || (serverId !== from && !standing.isAdmitted?.())) return false;
   return (knownStore(serverId, standing) ?? storeUuid) !== storeUuid;
 }
 

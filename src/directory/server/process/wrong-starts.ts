@@ -28,7 +28,7 @@ export function watchWrongStarts(
       standing.onRemembered(peer);
     },
     onRefusal: (peer, refusal) => {
-      standing.onRefusal(peer, refusal);
+      standing.onRefusal?.(peer, refusal);
       if (refusal.reason !== "runsElsewhere") return;
       // The server that is in service at its recorded address is the original.
       const own = standing.servers()?.servers.find(({ serverId }) => serverId === server.id);
@@ -38,7 +38,7 @@ export function watchWrongStarts(
     },
     onDisplaced: (peer) => {
       if (!isNew) return;
-      standing.onDisplaced(peer);
+      standing.onDisplaced?.(peer);
       // A sole founder needs nobody's consent, so it has founded a cluster by now.
       if (cluster.servers.length > 1 || clock.nowMs() - startedAtMs >= NEW_CLUSTER_MS) return;
       standing.onDisowned(`server ${peer} says: ${otherStore(server.id).details}`);
