@@ -153,7 +153,7 @@ export class Participation {
   onDisplaced(): void {
     if (this.#isAdmitted || this.#isDisplaced) return;
     this.#isDisplaced = true;
-    this.#options.logger.error("dataDirectoryMissing", { problem: DISPLACED.details });
+    this.#options.logger.warn("dataDirectoryMissing", { problem: DISPLACED.details });
   }
 
   onRefusal(peer: ServerId, { reason }: ToldRefusal): void {
