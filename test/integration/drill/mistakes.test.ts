@@ -82,7 +82,8 @@ test("mistakes in removing and replacing servers", LONG, async () => {
   await fails(servers.type("cluster replace 2 10.0.0.2:7400"), /cannot replace itself/);
 
   for (const group of [0, 1]) {
-    await servers.must(manualCommand("cluster transfer-leader", { 1: group, 3: 1 }));
+    const transfer = servers.must(manualCommand("cluster transfer-leader", { 1: group, 3: 1 }));
+    expect(await transfer.catch(String)).toMatch(/server 1 (already )?leads/);
   }
   await servers.stop(three);
   await fails(servers.type("cluster remove 2"), /unreachable: 3; bring servers back first/);
