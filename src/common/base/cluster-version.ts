@@ -8,7 +8,8 @@
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
- *   6  the ids of forgotten nodes, the problem of misplaced ranges, accepting a replaced store
+ *   6  the ids of forgotten nodes, the problem of misplaced ranges, accepting a replaced store,
+ *      Heartbeat, a registry of 25,000 nodes
  */
 
 export const FIRST_VERSION = 1;
@@ -17,6 +18,7 @@ export const MOVES_VERSION = 3;
 export const COPIES_VERSION = 4;
 export const GROWTH_VERSION = 5;
 export const NODE_NAMES_VERSION = 6;
+export const HEARTBEAT_VERSION = 6;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 

@@ -72,7 +72,7 @@ export class OwnerIndex<R extends Watched> {
 }
 
 /** May name a node twice, and nodes that own nothing. */
-function ownersIn<R extends Watched>(changes: RecordChanges<R>): Iterable<string> {
+export function ownersIn<R extends Watched>(changes: RecordChanges<R>): Iterable<string> {
   return (
     changes.nodeIds ??
     changes.ownerIds?.() ??

@@ -9,7 +9,7 @@ import { LABELS_MAX, SERVED_KEYSPACES_MAX } from "../limits.ts";
 import { type Codec, Flaw, mapped, optional, present, refined } from "../protobuf/codec.ts";
 import { list, message, numbers, partOf } from "../protobuf/messages.ts";
 import { bool, flag, string, text, uint64 } from "../protobuf/scalars.ts";
-import { type Loose, type Rpc, unary } from "../rpc.ts";
+import { type Loose, type Rpc, type Scope, unary } from "../rpc.ts";
 import {
   addresses,
   type Header,
@@ -80,7 +80,7 @@ export interface RegisterAnswer {
 }
 
 /** One spelling inside, lower case without dashes: two spellings are not two UUIDs. */
-const uuid: Codec<string> = refined(string, (wire) => {
+export const uuid: Codec<string> = refined(string, (wire) => {
   const value = wire.length > 64 ? "" : wire.replaceAll("-", "").toLowerCase();
   return /^[0-9a-f]{32}$/.test(value) ? value : new Flaw("must be 32 hex digits, dashes allowed");
 });
@@ -96,13 +96,19 @@ const ownAddresses = refined(addresses, (all) =>
   all.length === 0 ? new Flaw("has no address; clients need one") : all,
 );
 
-const zone: Codec<string> = mapped(
+export const zone: Codec<string> = mapped(
   optional(orNumber(name)),
   (given) => given ?? "",
   (value) => value,
 );
 
-const servedKeyspaces = optional(list(name, { max: SERVED_KEYSPACES_MAX }));
+export const servedKeyspaces: Codec<readonly string[] | undefined> = optional(
+  list(name, { max: SERVED_KEYSPACES_MAX }),
+);
+
+export function registrationScope(node: Pick<RegisterRequest, "nodeId" | "keyspaces">): Scope {
+  return { node: node.nodeId, keyspaces: node.keyspaces?.length ? node.keyspaces : "all" };
+}
 
 export const register: Rpc<
   "ownership",
@@ -111,10 +117,7 @@ export const register: Rpc<
   Loose<RegisterRequest, "requestId" | "start">
 > = unary("ownership", "Register", {
   role: "node",
-  scope: ({ nodeId, keyspaces }) => ({
-    node: nodeId,
-    keyspaces: keyspaces?.length ? keyspaces : "all",
-  }),
+  scope: registrationScope,
   retry: "requestId",
   group: "root",
   needs: (request) => {

@@ -4,7 +4,11 @@
  */
 
 import type { Incarnation } from "../../../common/base/brands.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
+import {
+  HEARTBEAT_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "../../../common/base/cluster-version.ts";
 import {
   bool,
   brandedUint,
@@ -115,7 +119,6 @@ const overridesOf = perState(() => stringMap<Overrides>());
 
 /** Of one node. It also limits the labels that are remembered as removed. */
 export const NODE_LABELS_MAX = 32;
-export const NODES_MAX = 10_000;
 /** Labels, keyspace names and key rules of all nodes. The count of nodes bounds the addresses. */
 export const REGISTRY_BYTES_MAX: number = 16 * 1024 * 1024;
 
@@ -288,9 +291,14 @@ export function registryBytesOf(state: RootState, nodeId: string): number {
   return storedBytes(state, nodeId) + overrideBytes(overridesOf(state).get(nodeId));
 }
 
+/** Every replica must refuse the same registrations, so the limit follows the cluster version. */
+export function nodesMax({ version }: Pick<RootState, "version">): number {
+  return version >= HEARTBEAT_VERSION ? 25_000 : 10_000;
+}
+
 /** A known node can always restart with what it had, even in a registry that is over its limits. */
 export function fitsRegistry(state: RootState, command: RegisterNode): boolean {
-  if (!state.nodes.has(command.nodeId) && state.nodes.size >= NODES_MAX) return false;
+  if (!state.nodes.has(command.nodeId) && state.nodes.size >= nodesMax(state)) return false;
   const growth = registrationBytes(command) - storedBytes(state, command.nodeId);
   return growth <= 0 || state.registryBytes + growth <= REGISTRY_BYTES_MAX;
 }

@@ -9,6 +9,7 @@ import type { AnyMethod, AnyStream, ApiServices } from "../../../common/wire/api
 import { byMethod, type NamedRow } from "../../../common/wire/methods.ts";
 import { refusal } from "../../../common/wire/refusal.ts";
 import type { GetStatusRequest } from "../../../common/wire/rpcs/cluster/status.ts";
+import type { OpenHeartbeat } from "../../../common/wire/streams/heartbeat.ts";
 import type { CallHost, Run } from "./call-host.ts";
 
 /** About how long a quick repair takes; clients go to another server at once anyway. */
@@ -52,6 +53,13 @@ export function inactiveServices(status: () => ClusterStatus, member: Member): A
       ? refuseWhileInactive(next, named, member)
       : endWhileInactive(next, member),
   );
+}
+
+export function inactiveHeartbeat({ abstention }: Member): OpenHeartbeat {
+  return () => ({
+    beat: () => Promise.resolve(failed(refuseAbstaining(abstention() ?? ADMITTED_NOW))),
+    close: () => {},
+  });
 }
 
 type Frame = Result<unknown, Refusal>;

@@ -79,7 +79,10 @@ export function toRangeRecord(state: ShardState, range: MachineRange): RangeReco
 }
 
 /** Where owners keep the data, the next one must have them as of the last accepted epoch. */
-function mustHoldEpoch(state: ShardState, { acceptedEpoch, keyspaceId }: MachineRange): Epoch {
+export function mustHoldEpoch(
+  state: ShardState,
+  { acceptedEpoch, keyspaceId }: MachineRange,
+): Epoch {
   const isLocal = termsOf(state, keyspaceId)?.dataKind === "local";
   return isLocal ? acceptedEpoch : (0 as Epoch);
 }

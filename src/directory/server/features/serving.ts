@@ -30,6 +30,8 @@ export interface Serving extends CallHost {
   readonly pace: PaceGauge;
   readonly vitals: Vitals;
   readonly logger: Logger;
+  /** The size of a page of Heartbeat. Simulations draw small ones. */
+  readonly heartbeatPartBytes?: number | undefined;
 }
 
 /** What a server knows of itself and of the others without its groups. */

@@ -348,6 +348,7 @@ class ServerProcess implements RunningServer {
   async #startGrpc(serving: Serving, health: HealthService): Promise<GrpcServer> {
     const grpc = await startGrpcServer({
       services: serving.services,
+      heartbeat: serving.heartbeat,
       proposalDelayMs: serving.proposalDelayMs,
       health,
       listen: this.#config.listen.grpc,

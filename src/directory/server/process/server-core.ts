@@ -11,6 +11,8 @@ import { SETTLE_ELECTIONS } from "../../replica/leader-spread.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
 import type { Abstention, ServerStatus } from "../../../common/wire/api.ts";
 import type { ApiServices } from "../../../common/wire/api-services.ts";
+import type { OpenHeartbeat } from "../../../common/wire/streams/heartbeat.ts";
+import { heartbeats } from "../features/heartbeat/stream.ts";
 import { composePipelines } from "../calls/pipeline.ts";
 import { BackupDuties, type BackupPorts } from "../features/backups/duties.ts";
 import { RecoveryFence } from "../features/backups/recovery-fence.ts";
@@ -58,6 +60,7 @@ export interface ServerCoreOptions extends Omit<
   readonly tls?: ClusterFacts["tls"];
   /** What one frame of a watch may weigh; simulations draw small ones. */
   readonly watchFrameBytesMax?: number;
+  readonly heartbeatPartBytes?: Serving["heartbeatPartBytes"];
   /** Aborted when the server drains. */
   readonly drain: AbortSignal;
   /** Whether leaders are spread over the servers now; by default always. */
@@ -70,6 +73,7 @@ export interface ServerCoreOptions extends Omit<
 
 export interface ServerCore extends ServerGroups {
   readonly services: ApiServices;
+  readonly heartbeat: OpenHeartbeat;
   readonly clusterFacts: ClusterFacts;
   readonly pace: PaceGauge;
   readonly vitals: Vitals;
@@ -120,6 +124,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     vitals,
     logger,
     abstention,
+    heartbeatPartBytes: options.heartbeatPartBytes,
     meters: [],
     routes: new RouteMemo(),
     errors: ERROR_TEXTS,
@@ -136,6 +141,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   return {
     ...measured,
     services: pipelines.fromClient,
+    heartbeat: heartbeats(serving, options),
     clusterFacts,
     onForward: (call) => {
       if (call.method !== undefined) return dispatch(serving, call);

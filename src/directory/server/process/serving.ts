@@ -15,7 +15,8 @@ import { StorageError } from "../../../common/disk/errors.ts";
 import type { OpenedLogStore } from "../../storage/log/log-store.ts";
 import type { ClusterStatus } from "../../../common/wire/api.ts";
 import type { ApiServices } from "../../../common/wire/api-services.ts";
-import { inactiveServices } from "../calls/abstention.ts";
+import type { OpenHeartbeat } from "../../../common/wire/streams/heartbeat.ts";
+import { inactiveHeartbeat, inactiveServices } from "../calls/abstention.ts";
 import { lacksQuorum } from "../groups/cluster-groups.ts";
 import { NOT_LEADER } from "../peers/dispatcher.ts";
 import { abstainingAdminPort, adminPort, type AdminPortOptions } from "./admin-port.ts";
@@ -27,6 +28,7 @@ import type { ClusterFacts } from "../features/serving.ts";
 
 export interface Serving {
   readonly services: ApiServices;
+  readonly heartbeat: OpenHeartbeat;
   readonly admin: AdminPort;
   /** How long the oldest unanswered proposal of any group has waited. */
   readonly proposalDelayMs: () => number;
@@ -47,6 +49,7 @@ export function servingGroups(
   const status = (): ClusterStatus => clusterStatus(core.groups, core.clusterFacts);
   return {
     services: core.services,
+    heartbeat: core.heartbeat,
     admin: adminPort({ ...options, core, status }),
     proposalDelayMs: () => {
       let longestMs = core.groups.root.queueDelayMs;
@@ -75,6 +78,7 @@ export function servingNothing(
   const status = (): ClusterStatus => abstainingStatus(clusterId, self, clusterFacts);
   return {
     services: inactiveServices(status, clusterFacts),
+    heartbeat: inactiveHeartbeat(clusterFacts),
     admin: abstainingAdminPort({ ...options, status }),
     proposalDelayMs: () => 0,
     onEnvelope: () => {},

@@ -267,7 +267,10 @@ function extensionsOf(session: Session, slot: RangeSlot): readonly Extension[] {
   return extensions.filter((extension) => countsFor(extension, slot));
 }
 
-function countsFor({ asOf, order }: Extension, { detachedOrder, status }: RangeSlot): boolean {
+export function countsFor(
+  { asOf, order }: Extension,
+  { detachedOrder, status }: RangeSlot,
+): boolean {
   return status.successor === undefined && asOf >= status.epoch && order > detachedOrder;
 }
 

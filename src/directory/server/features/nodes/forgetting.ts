@@ -12,7 +12,7 @@ import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, text } from "../../../../common/base/codec.ts";
 import {
   hasOperatorSetting,
-  NODES_MAX,
+  nodesMax,
   REGISTRY_BYTES_MAX,
   registryBytesOf,
 } from "../../../machine/root/nodes.ts";
@@ -129,7 +129,8 @@ class Forgetter {
     const chosen: Sighting[] = [];
     let bytes = rootState.registryBytes;
     for (const one of [...absent.filter(isDue), ...absent.filter((other) => !isDue(other))]) {
-      const hasRoom = freeShare(rootState.nodes.size - chosen.length, bytes) >= 2 * RESERVE_SHARE;
+      const hasRoom =
+        freeShare(rootState, rootState.nodes.size - chosen.length, bytes) >= 2 * RESERVE_SHARE;
       if (chosen.length === NODES_PER_ROUND || (!isDue(one) && (hasRoom || !needsRoom))) break;
       chosen.push(one);
       bytes -= registryBytesOf(rootState, one.nodeId);
@@ -161,13 +162,13 @@ class Forgetter {
   }
 }
 
-export function isFull({ nodes, registryBytes }: RootState): boolean {
-  return freeShare(nodes.size, registryBytes) < RESERVE_SHARE;
+export function isFull(root: RootState): boolean {
+  return freeShare(root, root.nodes.size, root.registryBytes) < RESERVE_SHARE;
 }
 
-function freeShare(nodeCount: number, bytes: number): number {
+function freeShare(root: RootState, nodeCount: number, bytes: number): number {
   return Math.min(
-    (NODES_MAX - nodeCount) / NODES_MAX,
+    (nodesMax(root) - nodeCount) / nodesMax(root),
     (REGISTRY_BYTES_MAX - bytes) / REGISTRY_BYTES_MAX,
   );
 }

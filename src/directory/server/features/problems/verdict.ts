@@ -7,7 +7,7 @@ import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { verdictOf } from "../../../../common/base/verdict.ts";
-import { NODES_MAX, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
+import { nodesMax, REGISTRY_BYTES_MAX } from "../../../machine/root/nodes.ts";
 import { nodeProfile, replicaCount, type RootState } from "../../../machine/root/state.ts";
 import {
   type ClusterHealth,
@@ -133,9 +133,9 @@ async function askShard(
 }
 
 /** Room is made ahead of time, so a registry is only full if no node can be forgotten now. */
-function registryFindings({ nodes, registryBytes }: RootState): Finding[] {
+function registryFindings({ nodes, registryBytes, version }: RootState): Finding[] {
   const hasBytes = registryBytes + REGISTRATION_BYTES <= REGISTRY_BYTES_MAX;
-  if (hasBytes && nodes.size < NODES_MAX) return [];
+  if (hasBytes && nodes.size < nodesMax({ version })) return [];
   const labels = hasBytes ? "" : " with too many labels";
   const cause = `it has ${nodes.size} nodes${labels}, and none can be forgotten now`;
   return [{ kind: "registryFull", subject: "nodes", cause }];

@@ -11,15 +11,25 @@ import {
   type AnyStream,
   type ApiServices,
   type CallContext,
+  type Caller,
   methodOf,
   type Unary,
 } from "../../../../common/wire/api-services.ts";
 import { DEADLINE_MS_DEFAULT } from "../../../../common/wire/limits.ts";
 import { byMethod } from "../../../../common/wire/methods.ts";
 import type { MethodRow, NamedRange } from "../../../../common/wire/rpc.ts";
+import { type Beat, HEARTBEAT } from "../../../../common/wire/streams/heartbeat.ts";
 import { systemClock } from "../system.ts";
 import { auditFields } from "./audit.ts";
-import { type Denied, deniedRefusal, needsRanges, requestDenial, scopeOf } from "./policy.ts";
+import {
+  type Denied,
+  deniedRefusal,
+  type MethodRule,
+  type Named,
+  needsRanges,
+  requestDenial,
+  scopeOf,
+} from "./policy.ts";
 import type { Security } from "./security.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 
@@ -35,6 +45,24 @@ export function guardedServices(services: ApiServices, security: Security): ApiS
       ? guard.unary(named.row, method)
       : guard.stream(named.row, method);
   });
+}
+
+/** Checks a beat as a registration is checked, so its token gives no further right. */
+export function denyBeat(security: Security, beat: Beat, caller: Caller | undefined): Checked {
+  if (caller === undefined) return deniedRefusal(NO_CALLER);
+  return judge(security, HEARTBEAT, caller, { ...HEARTBEAT.scope?.(beat), found: [] });
+}
+
+function judge(
+  security: Security,
+  rule: MethodRule & Pick<Row, "path">,
+  { identity, remote }: Caller,
+  named: Named,
+): Checked {
+  const denied = requestDenial(identity, rule, named);
+  if (denied === undefined) return undefined;
+  security.recordDenial({ identity: identityText(identity), remote, method: rule.path, ...denied });
+  return deniedRefusal(denied);
 }
 
 class Guard {
@@ -85,13 +113,8 @@ class Guard {
     if (caller === undefined) return deniedRefusal(NO_CALLER);
     const { identity } = caller;
     const scope = scopeOf(row, request);
-    const decide = (found: readonly Descriptor[], keyspaces = scope.keyspaces): Checked => {
-      const denied = requestDenial(identity, row, { ...scope, keyspaces, found });
-      if (denied === undefined) return undefined;
-      const who = { identity: identityText(identity), remote: caller.remote };
-      this.#security.recordDenial({ ...who, method: row.path, ...denied });
-      return deniedRefusal(denied);
-    };
+    const decide = (found: readonly Descriptor[], keyspaces = scope.keyspaces): Checked =>
+      judge(this.#security, row, caller, { ...scope, keyspaces, found });
     if (!needsRanges(identity, row)) return decide([]);
     if (scope.move !== undefined) {
       return this.#services.moves

@@ -4,6 +4,7 @@
  */
 
 import { assert } from "../../../../common/base/assert.ts";
+import { HEARTBEAT } from "../../../../common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../../../common/wire/streams/lookup-stream.ts";
 import { methodRows, METHODS, publicServices } from "../../../../common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../../common/wire/streams/mutation-stream.ts";
@@ -24,6 +25,7 @@ const STREAM_ROLES: readonly PathRule[] = [
   { path: LOOKUP_STREAM.path, role: METHODS.directory.lookupBatch.role },
   { path: WATCH_MANY.path, role: METHODS.directory.watch.role },
   { path: MUTATION_STREAM.path, role: MUTATION_STREAM.role },
+  { path: HEARTBEAT.path, role: HEARTBEAT.role },
   ...REFLECTION_PATHS.map((path) => ({ path, role: "reader" }) as const),
 ];
 

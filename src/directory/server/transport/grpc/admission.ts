@@ -25,6 +25,8 @@ export interface GrpcLimits {
   readonly lookupStreamsMax: number;
   /** Of Ownership.Mutate. Each of its calls takes a call's slot beside. */
   readonly mutationStreamsMax: number;
+  /** Of Ownership.Heartbeat. */
+  readonly heartbeatsMax: number;
   /** Of the health service. Apart from the others, so that probes work on a full server. */
   readonly healthWatchesMax: number;
   /** Streams of server reflection, each with one person or tool behind it. */
@@ -38,6 +40,7 @@ export const DEFAULT_LIMITS: GrpcLimits = {
   watchesPerConnectionMax: 4_096,
   lookupStreamsMax: 4_096,
   mutationStreamsMax: 16_384,
+  heartbeatsMax: 25_000,
   healthWatchesMax: 4_096,
   reflectionsMax: 32,
 };
@@ -64,6 +67,7 @@ const STREAM_LIMITS = {
   shardMapWatch: { what: "watches of the shard map", limit: "watchesMax" },
   lookupStream: { what: "streams of look-ups", limit: "lookupStreamsMax" },
   mutationStream: { what: "streams of mutations", limit: "mutationStreamsMax" },
+  heartbeat: { what: "heartbeat streams", limit: "heartbeatsMax" },
   healthWatch: { what: "health watches", limit: "healthWatchesMax" },
   reflection: { what: "reflection streams", limit: "reflectionsMax" },
 } as const;
@@ -102,6 +106,7 @@ export class Admission {
     shardMapWatch: 0,
     lookupStream: 0,
     mutationStream: 0,
+    heartbeat: 0,
     healthWatch: 0,
     reflection: 0,
   };

@@ -9,6 +9,7 @@ import { Injector } from "../../../net/connect/injector.ts";
 import { type Listener, BindError, listen } from "../../../net/connect/listener.ts";
 import { type ApiServices, methodOf } from "../../../../common/wire/api-services.ts";
 import { ANSWER_BYTES_MAX, REQUEST_BYTES_MAX } from "../../../../common/wire/limits.ts";
+import { HEARTBEAT, type OpenHeartbeat } from "../../../../common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../../../common/wire/streams/lookup-stream.ts";
 import { methodRows } from "../../../../common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../../../common/wire/streams/mutation-stream.ts";
@@ -16,7 +17,7 @@ import { refusal } from "../../../../common/wire/refusal.ts";
 import type { HealthApi } from "../../../../common/wire/standard/health.ts";
 import { WATCH_MANY } from "../../../../common/wire/streams/watch-many.ts";
 import { Gate } from "../auth/gate.ts";
-import { guardedServices } from "../auth/guarded-services.ts";
+import { denyBeat, guardedServices } from "../auth/guarded-services.ts";
 import { rulesByPath } from "../auth/rpc-roles.ts";
 import type { Security } from "../auth/security.ts";
 import { connectionCounts } from "../descriptor-limit.ts";
@@ -33,6 +34,7 @@ import type { Crowding } from "./crowding.ts";
 import { earlyRefusal } from "./early-refusal.ts";
 import { serveDirectly } from "./direct-unary.ts";
 import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
+import { heartbeatHandler } from "./streams/heartbeat-handler.ts";
 import { lookupStreamHandler } from "./streams/lookup-stream-handler.ts";
 import { mutationStreamHandler } from "./streams/mutation-stream-handler.ts";
 import type { UnaryMethod } from "./serve-call.ts";
@@ -48,6 +50,8 @@ import { watchManyHandler } from "./streams/watch-many-handler.ts";
 
 export interface GrpcServerOptions extends BugReports {
   readonly services: ApiServices;
+  /** A router has none. */
+  readonly heartbeat?: OpenHeartbeat;
   /** Its watches must have ended, or be about to end, when the server is closed. */
   readonly health: HealthApi;
   /** host:port; port 0 takes any free one. */
@@ -107,20 +111,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
   });
   const methods = addMethods(server, options, admission, streams);
-  const duplex = { service: options.services.directory, admission, reports: options, streams };
-  const bothWays = { requestStream: true, responseStream: true };
-  server.addService(
-    {
-      lookups: bytesMethod(LOOKUP_STREAM.path, bothWays),
-      watches: bytesMethod(WATCH_MANY.path, bothWays),
-      mutations: bytesMethod(MUTATION_STREAM.path, bothWays),
-    },
-    {
-      lookups: lookupStreamHandler(duplex),
-      watches: watchManyHandler(duplex),
-      mutations: mutationStreamHandler({ methods, admission, streams }),
-    },
-  );
+  addDuplexMethods(server, options, { methods, admission, streams });
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = new Injector(server);
   interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
@@ -151,6 +142,32 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
         connections.close(),
       )),
   };
+}
+
+function addDuplexMethods(
+  server: Server,
+  options: GrpcServerOptions,
+  shared: Parameters<typeof mutationStreamHandler>[0],
+): void {
+  const { heartbeat: open, security, services } = options;
+  const { admission, streams } = shared;
+  const duplex = { service: services.directory, admission, reports: options, streams };
+  const deny = security && denyBeat.bind(undefined, security);
+  const bothWays = { requestStream: true, responseStream: true };
+  server.addService(
+    {
+      lookups: bytesMethod(LOOKUP_STREAM.path, bothWays),
+      watches: bytesMethod(WATCH_MANY.path, bothWays),
+      mutations: bytesMethod(MUTATION_STREAM.path, bothWays),
+      heartbeat: bytesMethod(HEARTBEAT.path, bothWays),
+    },
+    {
+      lookups: lookupStreamHandler(duplex),
+      watches: watchManyHandler(duplex),
+      mutations: mutationStreamHandler(shared),
+      heartbeat: heartbeatHandler({ ...duplex, open, services, deny }),
+    },
+  );
 }
 
 type Listen = typeof listen;

@@ -1,0 +1,114 @@
+/**
+ * A Heartbeat node's dealings with the root: its token is checked against this cluster, and the node
+ * is registered and, at the end, drained.
+ */
+
+import type { Incarnation } from "../../../../common/base/brands.ts";
+import { HEARTBEAT_VERSION } from "../../../../common/base/cluster-version.ts";
+import type { Prng } from "../../../../common/base/prng.ts";
+import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import { isTrialCluster } from "../../../../common/base/trial-cluster.ts";
+import type { Owner, Refusal, RequestId } from "../../../../common/wire/api.ts";
+import type { ApiServices, CallContext } from "../../../../common/wire/api-services.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { isSameCluster } from "../../../../common/wire/rpcs/common.ts";
+import type { Beat, NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
+import { nodeProfile } from "../../../machine/root/state.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { refuseSuperseded } from "../../calls/refusals.ts";
+import { requireVersion } from "../../calls/versions.ts";
+import type { Answered } from "../../peers/methods.ts";
+import type { Serving } from "../serving.ts";
+import { decodeToken, type Token } from "./token.ts";
+
+/** All the processes of a node that states no data directory count as having the same one. */
+const NO_DATA_UUID = "0".repeat(32);
+
+export interface Agent {
+  readonly host: Serving;
+  readonly services: ApiServices;
+  readonly prng: Prng;
+}
+
+/** Returns the beat's token, or a new one for a process that has just started. */
+export async function readToken(agent: Agent, beat: Beat, context: CallContext): Answered<Token> {
+  const tooOld = await requireVersion(agent.host, "Heartbeat", context, HEARTBEAT_VERSION);
+  if (tooOld !== undefined) return failed({ ...tooOld, reason: "TRANSIENT" });
+  if (beat.token.length === 0) return await newToken(agent, beat.node, context);
+  const token = decodeToken(beat.token);
+  if (token?.nodeId === beat.node.nodeId) return inThisCluster(agent.host, token);
+  const cause = token === undefined ? "is damaged" : `belongs to storage node ${token.nodeId}`;
+  const message = `token ${cause}; send that of the last answer unchanged, and none at the start`;
+  return failed(refusal("INVALID", message, { field: "token" }));
+}
+
+function inThisCluster(host: Serving, token: Token): Result<Token, Refusal> {
+  const { generation } = host.rootState;
+  const own = { clusterId: host.clusterId, founderMark: host.founderMark() };
+  if (token.generation === generation && isSameCluster(token, own)) return ok(token);
+  if (token.generation === generation || token.clusterId !== own.clusterId) {
+    const message =
+      `this server is in cluster ${own.clusterId}, and the node has joined another one; check ` +
+      "the node's list of servers, and restart it";
+    return failed(refusal("CLUSTER_MISMATCH", message, { field: "token" }));
+  }
+  if (token.generation > generation) return failed(refuseSuperseded());
+  // A restore has ended every lease. The node begins again in each shard, under new lease names.
+  return ok({ ...token, ...own, generation, cursors: [] });
+}
+
+async function newToken(agent: Agent, node: NodeIdentity, context: CallContext): Answered<Token> {
+  const { host } = agent;
+  const { clusterId } = host;
+  if (isTrialCluster(clusterId) && node.mayJoinTrial !== true) {
+    const message =
+      `cluster ${clusterId} is a trial restore, whose epochs would fence the real cluster out; ` +
+      "check the list of servers, or give the node a copy of its data and set may_join_trial";
+    return failed(refusal("CLUSTER_MISMATCH", message, { field: "node.may_join_trial" }));
+  }
+  const unread = await readBarrier(host.root, context);
+  if (unread !== undefined) return failed(unread);
+  const { clientId, seenRevision } = newRequestId(agent);
+  const { generation } = host.rootState;
+  const cluster = { clusterId, founderMark: host.founderMark(), generation };
+  const unregistered = { incarnation: 0 as Incarnation, cursors: [] };
+  return ok({ ...cluster, nodeId: node.nodeId, clientId, seenRevision, ...unregistered });
+}
+
+/** The node has kept the token's request id, so a late copy of this call cannot replace it. */
+export async function register(
+  agent: Agent,
+  { node, token }: { readonly node: NodeIdentity; readonly token: Token },
+  context: CallContext,
+): Answered<Token> {
+  const { clientId, seenRevision } = token;
+  const requestId = { clientId, sequence: 1, seenRevision, acknowledgedBelow: 0 };
+  const { dataUuid = NO_DATA_UUID, mayJoinTrial: _, ...stated } = node;
+  const request = { ...stated, requestId, dataUuid, start: undefined, severalShards: true };
+  const registered = await agent.services.ownership.register(request, context);
+  if (registered.ok) return ok({ ...token, incarnation: registered.value.incarnation });
+  const { error } = registered;
+  if (error.reason === "EXPIRED_ID") return await newToken(agent, node, context);
+  const mayPass = error.reason === "NODE_ID_TAKEN" && error.retryAfterMs !== undefined;
+  return failed(mayPass ? { ...error, reason: "TRANSIENT" } : error);
+}
+
+/** Marks the node as leaving. Returns whether the drain is known to be over. */
+export async function drain(agent: Agent, owner: Owner, context: CallContext): Promise<boolean> {
+  const { describeNode, drainNode } = agent.services.ownership;
+  const { nodeId } = owner;
+  if (!nodeProfile(agent.host.rootState, nodeId).isLeaving) {
+    const begun = await drainNode({ ...owner, requestId: newRequestId(agent) }, context);
+    // The node's next process has registered, and is waiting for this one to stop.
+    if (!begun.ok) return begun.error.reason === "STALE_INCARNATION";
+  }
+  const described = await describeNode({ nodeId }, context);
+  return described.ok && described.value.rangesMovable === 0;
+}
+
+function newRequestId({ host, prng }: Agent): RequestId {
+  const seenRevision = host.rootState.revision;
+  const parts = [host.self, seenRevision, prng.nextUint32(), prng.nextUint32()];
+  const clientId = parts.map((part) => part.toString(36)).join(".");
+  return { clientId, sequence: 1, seenRevision, acknowledgedBelow: 0 };
+}

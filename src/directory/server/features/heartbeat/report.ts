@@ -1,0 +1,127 @@
+/**
+ * What a shard tells a node after a renewal, and its translation to the node's clock. Times in a
+ * report are the log time that was left at an entry no older than the renewal. That entry was
+ * stamped after the node read its clock, so law 10 applies to them as it does to a whole lease.
+ */
+
+import type { Epoch, GroupId } from "../../../../common/base/brands.ts";
+import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import {
+  byteString,
+  type Codec,
+  list,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../../common/base/codec.ts";
+import type { Span } from "../../../../common/base/span.ts";
+import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../../common/base/time/lease-timing.ts";
+import type { OwnedRange, RangeUpdate } from "../../../../common/wire/streams/heartbeat.ts";
+import type { RootState } from "../../../machine/root/state.ts";
+import { epochCodec } from "../../../machine/shard/types.ts";
+import { encodeTicket, type Ticket, ticketCodec, type View, viewCodec } from "./token.ts";
+
+export interface Report {
+  readonly view: View;
+  readonly spans: readonly ListedSpan[];
+  /** At least the size of the report in an answer. */
+  readonly bytes: number;
+  readonly leases: readonly { readonly keyspaceId: number; readonly leftMs: number }[];
+  readonly intervalMs: number;
+  readonly marginMs: number;
+}
+
+export interface ListedSpan extends Span {
+  readonly keyspaceId: number;
+  readonly keyspace: string;
+  readonly epochFloor: Epoch;
+  readonly ranges: readonly ListedRange[];
+}
+
+export interface ListedRange extends Span {
+  readonly epoch: Epoch;
+  readonly mustHoldEpoch: Epoch;
+  /** A range without a ticket is to be served. */
+  readonly ticket: Ticket | undefined;
+  /** A range without a time of its own is under its keyspace's lease. */
+  readonly leftMs: number | undefined;
+}
+
+const bounds = { startKey: byteString, endKey: optional(byteString) };
+
+const listedRange = struct<ListedRange>({
+  ...bounds,
+  epoch: epochCodec,
+  mustHoldEpoch: epochCodec,
+  ticket: optional(ticketCodec),
+  leftMs: optional(uint),
+});
+
+const listedSpan = struct<ListedSpan>({
+  ...bounds,
+  keyspaceId: uint,
+  keyspace: text,
+  epochFloor: epochCodec,
+  ranges: list(listedRange),
+});
+
+export const reportCodec: Codec<Report> = struct<Report>({
+  view: viewCodec,
+  spans: list(listedSpan),
+  bytes: uint,
+  leases: list(struct({ keyspaceId: uint, leftMs: uint })),
+  intervalMs: uint,
+  marginMs: uint,
+});
+
+export interface DatedReport {
+  readonly group: GroupId;
+  readonly report: Report;
+  /** From the beat that the renewal was proposed for, even if a later answer carries the report. */
+  readonly clockMs: number;
+}
+
+export interface AnswerDraft {
+  readonly updates: RangeUpdate[];
+  readonly leases: Record<string, number>;
+}
+
+export function addReport(draft: AnswerDraft, root: RootState, dated: DatedReport): void {
+  const { clockMs, group, report } = dated;
+  const leaseOf = (keyspaceId: number): string => `${group}.${keyspaceId}.${report.view.edition}`;
+  for (const { keyspaceId, leftMs } of report.leases)
+    draft.leases[leaseOf(keyspaceId)] = deadlineOf(clockMs, leftMs);
+  for (const { endKey, epochFloor, keyspace, keyspaceId, ranges, startKey } of report.spans) {
+    // News of a deleted keyspace must not replace the ranges of the next one with its name.
+    if ((root.keyspaceIds.get(keyspace) ?? 0) > keyspaceId) continue;
+    const settings = root.keyspaces.get(keyspaceId)?.settings;
+    const lease = leaseOf(keyspaceId);
+    const toOwned = ({ leftMs, ticket, ...range }: ListedRange): OwnedRange => ({
+      span: { startKey: range.startKey, endKey: range.endKey },
+      epoch: range.epoch,
+      order: orderOf(ticket),
+      ticket: ticket === undefined ? EMPTY_BYTES : encodeTicket(ticket),
+      lease: leftMs === undefined ? lease : "",
+      untilMs: deadlineOf(clockMs, leftMs ?? 0),
+      mustHoldEpoch: range.mustHoldEpoch,
+      epochFloor,
+    });
+    draft.updates.push({
+      keyspace,
+      span: { startKey, endKey },
+      ranges: settings === undefined ? [] : ranges.map(toOwned),
+      hashFunction: settings === undefined ? "" : (settings.hashFunction ?? "given"),
+    });
+  }
+}
+
+function orderOf(ticket: Ticket | undefined): OwnedRange["order"] {
+  if (ticket === undefined) return "serve";
+  return ticket.handOverRevision === 0 ? "take" : "release";
+}
+
+function deadlineOf(clockMs: number, leftMs: number): number {
+  const ownMs = Math.floor((leftMs * (1 - CLOCK_RATE_ERROR)) / (1 + CLOCK_RATE_ERROR)) - GUARD_MS;
+  return ownMs > 0 ? clockMs + ownMs : 0;
+}

@@ -1,0 +1,169 @@
+/**
+ * The tokens and tickets of Heartbeat. A token holds all that a server must know to act for a node,
+ * so any server can answer the next beat. Both come back as input. They are checksummed and not
+ * signed, because they can say nothing that the node could not say with the other calls.
+ *
+ * Running nodes keep them across upgrades. Every later release must read form 1, and may write
+ * another form only from a later cluster version.
+ */
+
+import type { GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";
+import { type Bytes, bytesEqual, concatBytes } from "../../../../common/base/bytes.ts";
+import {
+  bool,
+  brandedUint,
+  byteString,
+  type Codec,
+  decode,
+  encode,
+  list,
+  optional,
+  struct,
+  text,
+  uint,
+} from "../../../../common/base/codec.ts";
+import { crc32c } from "../../../../common/base/crc32c.ts";
+import { KEY_BYTES_MAX, NAME_CHARS_MAX, SHARDS_MAX } from "../../../../common/wire/limits.ts";
+import type { GivenUpRange } from "../../../machine/shard/grants/owner-reports.ts";
+import { epochCodec, revisionCodec } from "../../../machine/shard/types.ts";
+
+const FORM = 1;
+const CHECKSUM_BYTES = 4;
+const SEQUENCE_MAX = 2 ** 48;
+
+export interface Token {
+  readonly clusterId: string;
+  readonly founderMark: number | undefined;
+  readonly generation: number;
+  readonly nodeId: string;
+  /** Names the registration, so that a repeated beat registers once. */
+  readonly clientId: string;
+  readonly seenRevision: Revision;
+  /** This is 0 until the node has registered. */
+  readonly incarnation: Incarnation;
+  /** In ascending order of their groups. */
+  readonly cursors: readonly Cursor[];
+}
+
+/** Where the node stands with one shard. */
+export interface Cursor {
+  readonly group: GroupId;
+  /** The pair of the next renewal. A retry repeats it, and two clones differ one beat later. */
+  readonly sequence: number;
+  readonly nonce: number;
+  readonly lastNonce: number;
+  /** The least time that one of the node's leases has left when it is renewed. 0: it has none. */
+  readonly marginMs: number;
+  readonly view: View;
+}
+
+/** What the node has been told of its ranges in one shard. */
+export interface View {
+  /** The node knows every change up to here that took a range out of a lease of this edition. */
+  readonly revision: Revision;
+  /** Part of the name of each lease. Ranges that were listed in other editions are not extended. */
+  readonly edition: Revision;
+  /** A listing of all the node's ranges is under way, and continues here. */
+  readonly listing: Listing | undefined;
+}
+
+export interface Listing {
+  readonly keyspaceId: number;
+  readonly key: Bytes;
+  /** A change was withheld after the listing began, so another listing must follow. */
+  readonly mustRepeat: boolean;
+}
+
+/** An order to take a range, or to release it if `handOverRevision` is not 0. */
+export interface Ticket extends GivenUpRange {
+  readonly group: GroupId;
+}
+
+export const viewCodec: Codec<View> = struct<View>({
+  revision: revisionCodec,
+  edition: revisionCodec,
+  listing: optional(struct<Listing>({ keyspaceId: uint, key: byteString, mustRepeat: bool })),
+});
+
+export const cursorCodec: Codec<Cursor> = struct<Cursor>({
+  group: brandedUint<GroupId>(),
+  sequence: uint,
+  nonce: uint,
+  lastNonce: uint,
+  marginMs: uint,
+  view: viewCodec,
+});
+
+export const ticketCodec: Codec<Ticket> = struct<Ticket>({
+  group: brandedUint<GroupId>(),
+  rangeId: text,
+  epoch: epochCodec,
+  descriptorRevision: revisionCodec,
+  handOverRevision: revisionCodec,
+});
+
+const tokenCodec = struct<Token>({
+  clusterId: text,
+  founderMark: optional(uint),
+  generation: uint,
+  nodeId: text,
+  clientId: text,
+  seenRevision: revisionCodec,
+  incarnation: brandedUint<Incarnation>(),
+  cursors: list(cursorCodec),
+});
+
+/** Its pair is the same on every server, because the answer that adds a shard may be lost. */
+export function firstCursor(group: GroupId): Cursor {
+  const view = { revision: 0 as Revision, edition: 0 as Revision, listing: undefined };
+  return { group, sequence: 1, nonce: 0, lastNonce: 0, marginMs: 0, view };
+}
+
+export function encodeToken(token: Token): Bytes {
+  return seal(tokenCodec, token);
+}
+
+/** Returns undefined unless a server could have written the token. */
+export function decodeToken(bytes: Bytes): Token | undefined {
+  const token = unseal(tokenCodec, bytes);
+  if (token === undefined || token.cursors.length > SHARDS_MAX) return undefined;
+  const { clientId, clusterId, cursors, nodeId } = token;
+  const isValid = ({ group, sequence, view }: Cursor, at: number): boolean =>
+    group > (cursors[at - 1]?.group ?? 0) &&
+    group < 2 ** 32 &&
+    sequence > 0 &&
+    sequence < SEQUENCE_MAX &&
+    (view.listing?.key.length ?? 0) <= KEY_BYTES_MAX;
+  const hasNames = isName(clientId) && isName(nodeId) && clusterId.length <= NAME_CHARS_MAX;
+  return hasNames && cursors.every(isValid) ? token : undefined;
+}
+
+export function encodeTicket(ticket: Ticket): Bytes {
+  return seal(ticketCodec, ticket);
+}
+
+export function decodeTicket(bytes: Bytes): Ticket | undefined {
+  const ticket = unseal(ticketCodec, bytes);
+  return ticket !== undefined && isName(ticket.rangeId) && ticket.epoch > 0 ? ticket : undefined;
+}
+
+function isName(name: string): boolean {
+  return name.length <= NAME_CHARS_MAX && /^[\w.-]+$/.test(name);
+}
+
+function seal<T>(codec: Codec<T>, value: T): Bytes {
+  const body = encode(codec, value);
+  return concatBytes(headOf(body), body);
+}
+
+function unseal<T>(codec: Codec<T>, bytes: Bytes): T | undefined {
+  const body = bytes.subarray(1 + CHECKSUM_BYTES);
+  if (!bytesEqual(bytes.subarray(0, 1 + CHECKSUM_BYTES), headOf(body))) return undefined;
+  const value = decode(codec, body);
+  return value.ok ? value.value : undefined;
+}
+
+function headOf(body: Bytes): Bytes {
+  const sum = crc32c(body);
+  return Uint8Array.of(FORM, sum >>> 24, sum >>> 16, sum >>> 8, sum);
+}

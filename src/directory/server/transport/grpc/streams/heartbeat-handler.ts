@@ -1,0 +1,79 @@
+/**
+ * One Heartbeat stream on gRPC. It has one beat at a time, so its beats need no slots of their own,
+ * and client work can never crowd them out (law 36).
+ */
+
+import type { ServerDuplexStream } from "@grpc/grpc-js";
+import type { Refusal } from "../../../../../common/wire/api.ts";
+import type { ApiServices, Caller } from "../../../../../common/wire/api-services.ts";
+import { refusal } from "../../../../../common/wire/refusal.ts";
+import {
+  type Beat,
+  BELL,
+  HEARTBEAT,
+  type HeartbeatStream,
+  type OpenHeartbeat,
+} from "../../../../../common/wire/streams/heartbeat.ts";
+import type { Admission } from "../admission.ts";
+import { type BugReports, bugToRefusal } from "../bugs.ts";
+import { DuplexStream } from "./duplex-stream.ts";
+import type { OpenStream } from "./watch-handler.ts";
+
+export interface HeartbeatOptions {
+  /** A router has none. */
+  readonly open: OpenHeartbeat | undefined;
+  readonly services: ApiServices;
+  /** Checks a beat against the caller's credential. A server without TLS has no check. */
+  readonly deny: ((beat: Beat, caller: Caller | undefined) => Refusal | undefined) | undefined;
+  readonly admission: Admission;
+  readonly reports: BugReports;
+  readonly streams: Set<OpenStream>;
+}
+
+const NO_SERVER = refusal("DENIED", "this is a router, which serves only the map; ask a server");
+const TOO_EARLY = refusal(
+  "INVALID",
+  "a beat came before the last one's answer; send one at a time",
+);
+
+export function heartbeatHandler(
+  options: HeartbeatOptions,
+): (call: ServerDuplexStream<Buffer, Buffer>) => void {
+  const { admission, deny, open, reports, services, streams } = options;
+  return (call) => {
+    let node: HeartbeatStream | undefined;
+    const onOver = (): void => node?.close();
+    const admissionClass = "heartbeat";
+    const stream = DuplexStream.open(call, { admission, admissionClass, streams, onOver });
+    if (stream === undefined) return;
+    if (open === undefined) return stream.refuse(NO_SERVER);
+    const { meter } = stream;
+    const onBug = (bug: unknown): void => stream.refuse(bugToRefusal(bug, HEARTBEAT.path, reports));
+    const ring = (): void => stream.write(HEARTBEAT.encodeAnswer(BELL), ignore);
+    let [isBusy, isLast] = [false, false];
+    const serve = async (bytes: Buffer): Promise<void> => {
+      if (stream.isOver) return;
+      if (isBusy) return stream.refuse(TOO_EARLY);
+      const beat = HEARTBEAT.decodeRequest(bytes);
+      if (!beat.ok) return stream.refuse(beat.error);
+      const denied = deny?.(beat.value, meter.caller);
+      if (denied !== undefined) return stream.refuse(denied);
+      node ??= open({ caller: meter.caller, services, ring, onBug });
+      isBusy = true;
+      meter.keepRequest(bytes.length);
+      const answer = await node.beat(beat.value);
+      meter.keepRequest(-bytes.length);
+      isBusy = false;
+      if (!answer.ok) return stream.refuse(answer.error);
+      if (!stream.isOver) stream.write(HEARTBEAT.encodeAnswer(answer.value), ignore);
+      if (isLast) stream.finish();
+    };
+    call.on("data", (bytes: Buffer) => void serve(bytes).catch(onBug));
+    call.on("end", () => {
+      isLast = true;
+      if (!isBusy) stream.finish();
+    });
+  };
+}
+
+function ignore(): void {}
