@@ -28,11 +28,11 @@ import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { Bells } from "./bells.ts";
 import { type Agent, drain, readToken, register } from "./membership.ts";
-import { BATCH_TICKETS } from "./renewal.ts";
-import { addReport, type AnswerDraft } from "./report.ts";
-import { type RoundResult, runRound } from "./round.ts";
+import { addReport, type AnswerDraft, type Report } from "./report.ts";
+import { runRound } from "./round.ts";
+import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
 import { readTickets, type Tickets } from "./tickets.ts";
-import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
+import { encodeToken, firstCursor, type Token } from "./token.ts";
 
 /** A node without a lease waits this long for an answer, and no node waits longer. */
 const TIMEOUT_MS_MAX = 10_000;
@@ -40,8 +40,6 @@ const TIMEOUT_MS_MAX = 10_000;
 const ATTEMPTS = 3;
 /** Once one shard has answered, the others have this share of the node's timeout. */
 const STRAGGLER_SHARE = 1 / 8;
-const RETRY_MS = 250;
-const WAITING_RETRY_MS = 1_000;
 /** One more report and the token still fit into gRPC's default of 4 MiB. */
 const REPORTS_BYTES_MAX = 2 * 1024 * 1024;
 /** These errors end the node's process. Any other one concerns only a shard or this server. */
@@ -51,27 +49,6 @@ const FINAL: ReadonlySet<Reason> = new Set([
   "CLUSTER_MISMATCH",
   "NOT_FOUND",
 ]);
-
-interface StartedRound {
-  readonly clockMs: number;
-  readonly startMs: number;
-  readonly ticketCount: number;
-  result?: Result<RoundResult, Refusal>;
-}
-
-/** The stream's schedule for one shard. */
-interface ShardLane {
-  /** As in the last token. */
-  cursor: Cursor;
-  round: StartedRound | undefined;
-  dueMs: number;
-  intervalMs: number;
-  /** The node's ranges are known to have changed at this revision. */
-  changedAt: number;
-  /** When the first round began that has not succeeded. */
-  unansweredSinceMs: number;
-  isClosed: boolean;
-}
 
 export function heartbeats(
   host: Serving,
@@ -87,7 +64,7 @@ class NodeStream implements HeartbeatStream {
   readonly #call: HeartbeatCall;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
   /** In ascending order of their groups, so a split's parent comes before its child. */
-  #lanes: ShardLane[] = [];
+  #shards: ShardSchedule[] = [];
   #stopListening: (() => void) | undefined;
   #onResult: (() => void) | undefined;
   #mayRing = false;
@@ -112,19 +89,14 @@ class NodeStream implements HeartbeatStream {
     if (!token.ok) return token;
     if (token.value.incarnation === 0) return await this.#join(beat, token.value);
     const timeoutMs = this.#timeoutMs();
-    const stuck = this.#lanes.find(
-      ({ cursor, round, unansweredSinceMs }) =>
-        cursor.marginMs > 0 &&
-        round?.result?.ok !== true &&
-        host.clock.nowMs() - unansweredSinceMs > timeoutMs,
-    );
+    const stuck = this.#shards.find((shard) => shard.isStuck(host.clock.nowMs(), timeoutMs));
     if (stuck !== undefined) return failed(unanswered(stuck.cursor.group));
     if (beat.state !== "running") {
       this.#draining ??= this.#drain(token.value);
       // Released ranges must not be granted to this node again.
       if (beat.state === "stopped") await inTime(host.timers, timeoutMs / 4, this.#draining);
     }
-    this.#addLanes();
+    this.#addShards();
     await this.#awaitRounds(this.#startRounds(beat, token.value, tickets.value), timeoutMs);
     return this.#answer(beat, token.value);
   }
@@ -146,7 +118,7 @@ class NodeStream implements HeartbeatStream {
     const token = await readToken(this.#agent, beat, this.#context());
     if (!token.ok) return token;
     if (this.#isClosed) return failed(refusal("TRANSIENT", "the stream has ended"));
-    this.#lanes = token.value.cursors.map(newLane);
+    this.#shards = token.value.cursors.map((cursor) => new ShardSchedule(cursor));
     this.#isDrained = false;
     this.#stopListening?.();
     this.#stopListening = this.#bells.listen(beat.node.nodeId, this.#onChange.bind(this));
@@ -170,39 +142,39 @@ class NodeStream implements HeartbeatStream {
     this.#isDrained = isDrained;
   }
 
-  #addLanes(): void {
+  #addShards(): void {
     for (const group of this.#agent.host.rootState.cluster?.shardGroups ?? []) {
       this.#bells.follow(group);
-      if (this.#lanes.some(({ cursor }) => cursor.group === group)) continue;
-      this.#lanes.push(newLane(firstCursor(group)));
-      this.#lanes.sort((a, b) => a.cursor.group - b.cursor.group);
+      if (this.#shards.some(({ cursor }) => cursor.group === group)) continue;
+      this.#shards.push(new ShardSchedule(firstCursor(group)));
+      this.#shards.sort((a, b) => a.cursor.group - b.cursor.group);
     }
   }
 
   #startRounds(beat: Beat, { incarnation, nodeId }: Token, tickets: Tickets): StartedRound[] {
     const { host, services } = this.#agent;
+    const { clockMs } = beat;
     const [startMs, isStopped] = [host.clock.nowMs(), beat.state === "stopped"];
     const keyspaces = beat.node.keyspaces?.length ? beat.node.keyspaces : undefined;
     const [owner, ticketsMs] = [{ nodeId, incarnation }, this.#timeoutMs() / 4];
     const started: StartedRound[] = [];
-    for (const lane of this.#lanes) {
-      if (lane.round !== undefined || lane.isClosed) continue;
-      const { cursor, dueMs, intervalMs } = lane;
+    for (const shard of this.#shards) {
+      if (shard.round !== undefined || shard.isClosed) continue;
+      const { cursor, intervalMs } = shard;
       const done = tickets.done.filter(({ group }) => group === cursor.group);
       const refused = tickets.refused.filter(({ group }) => group === cursor.group);
       const ticketCount = done.length + refused.length;
-      const isUrgent = ticketCount > 0 || isStopped || hasNews(lane);
-      // Renewing early keeps the shards in step, so that they share their beats.
-      if (!isUrgent && dueMs - startMs > intervalMs / 2) continue;
-      const round: StartedRound = { clockMs: beat.clockMs, startMs, ticketCount };
-      started.push((lane.round = round));
-      lane.unansweredSinceMs = Math.min(lane.unansweredSinceMs, startMs);
+      const isUrgent = ticketCount > 0 || isStopped || shard.hasNews;
+      if (!isUrgent && !shard.isDue(startMs)) continue;
+      const round: StartedRound = { clockMs, startMs, ticketCount, result: undefined };
+      started.push(round);
+      shard.onStart(round);
       const mayWaitMs = isUrgent ? 0 : Math.floor(Math.min(intervalMs / 16, ticketsMs / 4));
       const work = { services, owner, cursor, keyspaces, mayWaitMs, isStopped, ticketsMs };
       runRound(host, { ...work, done, refused }, this.#context()).then((result) => {
         round.result = result;
         if (this.#onResult !== undefined) this.#onResult();
-        else if (lane.round === round) this.#ring();
+        else if (shard.round === round) this.#ring();
       }, this.#call.onBug);
     }
     return started;
@@ -219,7 +191,7 @@ class NodeStream implements HeartbeatStream {
       };
       this.#onResult = (): void => {
         if (started.every(({ result }) => result !== undefined)) end();
-        else if (this.#lanes.some(isWorking))
+        else if (this.#shards.some(({ isWorking }) => isWorking))
           cancelTimer ??= this.#agent.host.timers.after(timeoutMs * STRAGGLER_SHARE, end);
       };
       this.#onResult();
@@ -230,74 +202,63 @@ class NodeStream implements HeartbeatStream {
     const nowMs = this.#agent.host.clock.nowMs();
     const draft: AnswerDraft = { updates: [], leases: {} };
     let [bytes, notice] = [0, ""];
-    const worksAtAll = this.#lanes.some(isWorking);
-    for (const lane of this.#lanes) {
-      const { round } = lane;
+    const worksAtAll = this.#shards.some(({ isWorking }) => isWorking);
+    for (const shard of this.#shards) {
+      const { round } = shard;
       if (round?.result === undefined || bytes > REPORTS_BYTES_MAX) continue;
       const { result } = round;
-      lane.round = undefined;
+      shard.round = undefined;
       if (result.ok) {
-        this.#take(lane, round, result.value, draft);
-        if (result.value.kind === "report") bytes += result.value.report.bytes;
-        if (result.value.kind === "waiting") ({ notice } = result.value);
+        const { value } = result;
+        shard.onSuccess(round, value, this.#agent.prng.nextFraction());
+        if (value.kind === "waiting") ({ notice } = value);
+        if (value.kind !== "report") continue;
+        this.#take(shard, round, value.report, draft);
+        bytes += value.report.bytes;
         continue;
       }
       if (FINAL.has(result.error.reason)) return result;
       // This server may be cut off, and an answer would keep the node here.
       if (!worksAtAll) return failed({ ...result.error, reason: "TRANSIENT" });
-      [lane.dueMs, lane.changedAt, notice] = [nowMs + RETRY_MS, 0, result.error.message];
+      shard.onFailure(nowMs);
+      notice = result.error.message;
     }
     const timeoutMs = this.#timeoutMs();
     let dueMs = state === "running" ? Infinity : nowMs + RETRY_MS;
-    for (const lane of this.#lanes) dueMs = Math.min(dueMs, nextBeatMs(lane, nowMs, timeoutMs));
+    for (const shard of this.#shards) dueMs = Math.min(dueMs, shard.nextBeatMs(nowMs, timeoutMs));
     const nextMs = dueMs === Infinity ? RETRY_MS : Math.max(0, Math.ceil(dueMs - nowMs));
     this.#mayRing = nextMs > 0;
     return ok({
       bell: false,
-      token: this.#send({ ...token, cursors: this.#lanes.map(({ cursor }) => cursor) }),
+      token: this.#send({ ...token, cursors: this.#shards.map(({ cursor }) => cursor) }),
       nextMs,
       timeoutMs,
       updates: draft.updates,
       leases: draft.leases,
       drained: this.#isDrained,
-      closed: state === "stopped" && this.#lanes.every(({ isClosed }) => isClosed),
+      closed: state === "stopped" && this.#shards.every(({ isClosed }) => isClosed),
       notice,
     });
   }
 
-  #take(lane: ShardLane, round: StartedRound, result: RoundResult, draft: AnswerDraft): void {
+  #take(shard: ShardSchedule, round: StartedRound, report: Report, draft: AnswerDraft): void {
     const { host, prng } = this.#agent;
-    const { group, nonce: lastNonce, sequence, view: before } = lane.cursor;
-    lane.unansweredSinceMs = Infinity;
-    if (result.kind !== "report") {
-      lane.changedAt = 0;
-      lane.isClosed = result.kind === "closed";
-      lane.dueMs = result.kind === "waiting" ? round.startMs + WAITING_RETRY_MS : 0;
-      return;
-    }
+    const { group, nonce: lastNonce, sequence, view: before } = shard.cursor;
     // This shard may be the child of a split. A report that its parent read before the split could
     // still be on its way, and would bring back a range that the node has released since.
     if (before.revision === 0)
-      for (const other of this.#lanes) if (other.cursor.group < group) other.round = undefined;
-    const { report } = result;
-    const { intervalMs, marginMs, view } = report;
+      for (const other of this.#shards) if (other.cursor.group < group) other.round = undefined;
+    const { marginMs, view } = report;
     addReport(draft, host.rootState, { group, report, clockMs: round.clockMs });
     const nonce = prng.nextUint32();
-    lane.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, view };
-    lane.intervalMs = intervalMs;
-    // The jitter spreads out the nodes that joined together.
-    lane.dueMs = round.startMs + intervalMs * (0.9 + 0.07 * prng.nextFraction());
-    // Tickets that failed, or were too many for one round, are still on the node's list.
-    if (round.ticketCount > 0 && report.spans.length === 0) lane.dueMs = round.startMs + RETRY_MS;
-    else if (round.ticketCount >= BATCH_TICKETS) lane.dueMs = 0;
-    if (view.listing !== undefined) lane.dueMs = 0;
+    shard.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, view };
   }
 
   #onChange(group: GroupId, revision: Revision): void {
-    const lane = this.#lanes.find(({ cursor }) => cursor.group === group);
-    if (lane === undefined || lane.isClosed) return;
-    lane.changedAt = revision;
-    if (lane.round === undefined && hasNews(lane)) this.#ring();
+    const shard = this.#shards.find(({ cursor }) => cursor.group === group);
+    if (shard === undefined || shard.isClosed) return;
+    shard.changedAt = revision;
+    if (shard.round === undefined && shard.hasNews) this.#ring();
   }
 
   #ring(): void {
@@ -314,7 +275,7 @@ class NodeStream implements HeartbeatStream {
   /** In a cluster that is slow everywhere, another server would be no faster (law 43). */
   #timeoutMs(): number {
     let timeoutMs = TIMEOUT_MS_MAX;
-    for (const { cursor } of this.#lanes)
+    for (const { cursor } of this.#shards)
       if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
     return Math.ceil(timeoutMs + Math.min(timeoutMs, this.#agent.host.root.slackMs));
   }
@@ -324,26 +285,6 @@ class NodeStream implements HeartbeatStream {
     const isAbandoned = (): boolean => this.#isClosed;
     return countdown(this.#agent.host, { caller, timeoutMs: TIMEOUT_MS_MAX, isAbandoned });
   }
-}
-
-function newLane(cursor: Cursor): ShardLane {
-  const unscheduled = { dueMs: 0, intervalMs: 0, changedAt: 0, unansweredSinceMs: Infinity };
-  return { cursor, round: undefined, ...unscheduled, isClosed: false };
-}
-
-function hasNews({ changedAt, cursor: { view } }: ShardLane): boolean {
-  return changedAt > view.revision || view.listing !== undefined;
-}
-
-function isWorking({ round, unansweredSinceMs }: ShardLane): boolean {
-  return unansweredSinceMs === Infinity || round?.result?.ok === true;
-}
-
-function nextBeatMs(lane: ShardLane, nowMs: number, timeoutMs: number): number {
-  const { changedAt, cursor, dueMs, isClosed, round } = lane;
-  if (isClosed) return Infinity;
-  if (round === undefined) return changedAt > cursor.view.revision ? 0 : dueMs;
-  return round.result === undefined ? nowMs + timeoutMs / 2 : 0;
 }
 
 function unanswered(group: GroupId): Refusal {

@@ -1,0 +1,93 @@
+/**
+ * When a Heartbeat stream has its next round with one shard, and whether that shard answers. Nothing
+ * here bears on safety.
+ */
+
+import type { Result } from "../../../../common/base/result.ts";
+import type { Refusal } from "../../../../common/wire/api.ts";
+import { BATCH_TICKETS } from "./renewal.ts";
+import type { RoundResult } from "./round.ts";
+import type { Cursor } from "./token.ts";
+
+export const RETRY_MS = 250;
+const WAITING_RETRY_MS = 1_000;
+
+export interface StartedRound {
+  /** The node's clock in the beat that started the round. */
+  readonly clockMs: number;
+  readonly startMs: number;
+  readonly ticketCount: number;
+  result: Result<RoundResult, Refusal> | undefined;
+}
+
+export class ShardSchedule {
+  /** As in the last token. */
+  cursor: Cursor;
+  /** A round stays here until an answer has carried its result. */
+  round: StartedRound | undefined;
+  /** The node's ranges are known to have changed at this revision. */
+  changedAt = 0;
+  intervalMs = 0;
+  isClosed = false;
+  #dueMs = 0;
+  /** When the first round began that has not succeeded. */
+  #unansweredSinceMs = Infinity;
+
+  constructor(cursor: Cursor) {
+    this.cursor = cursor;
+  }
+
+  get hasNews(): boolean {
+    const { listing, revision } = this.cursor.view;
+    return this.changedAt > revision || listing !== undefined;
+  }
+
+  get isWorking(): boolean {
+    return this.#unansweredSinceMs === Infinity || this.round?.result?.ok === true;
+  }
+
+  /** Whether the node has leases in the shard that another server may be able to save. */
+  isStuck(nowMs: number, timeoutMs: number): boolean {
+    const isLate = nowMs - this.#unansweredSinceMs > timeoutMs;
+    return isLate && this.cursor.marginMs > 0 && !this.isWorking;
+  }
+
+  /** Renewing early keeps the shards in step, so that they share their beats. */
+  isDue(nowMs: number): boolean {
+    return this.#dueMs - nowMs <= this.intervalMs / 2;
+  }
+
+  nextBeatMs(nowMs: number, timeoutMs: number): number {
+    if (this.isClosed) return Infinity;
+    if (this.round !== undefined) return this.round.result ? 0 : nowMs + timeoutMs / 2;
+    return this.changedAt > this.cursor.view.revision ? 0 : this.#dueMs;
+  }
+
+  onStart(round: StartedRound): void {
+    this.round = round;
+    this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, round.startMs);
+  }
+
+  onFailure(nowMs: number): void {
+    this.#dueMs = nowMs + RETRY_MS;
+    this.changedAt = 0;
+  }
+
+  /** `jitter` is a random fraction. It spreads out the nodes that joined together. */
+  onSuccess({ startMs, ticketCount }: StartedRound, result: RoundResult, jitter: number): void {
+    this.#unansweredSinceMs = Infinity;
+    if (result.kind !== "report") {
+      this.changedAt = 0;
+      this.isClosed = result.kind === "closed";
+      this.#dueMs = result.kind === "waiting" ? startMs + WAITING_RETRY_MS : 0;
+      return;
+    }
+    const { intervalMs, spans, view } = result.report;
+    this.intervalMs = intervalMs;
+    this.#dueMs = startMs + intervalMs * (0.9 + 0.07 * jitter);
+    // Tickets that failed, or were too many for one round, are still on the node's list.
+    if (ticketCount > 0 && spans.length === 0) this.#dueMs = startMs + RETRY_MS;
+    else if (ticketCount > BATCH_TICKETS) this.#dueMs = 0;
+    if (view.listing !== undefined) this.#dueMs = 0;
+  }
+}
