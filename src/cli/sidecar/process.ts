@@ -4,8 +4,10 @@
  * elsewhere. At a stop the port stays open until the node has left.
  */
 
+import { lookup } from "node:dns/promises";
 import { type AdminServer, serveSurface } from "../../directory/admin/server.ts";
 import { onAbort } from "../../library/client/wait.ts";
+import { frontOf } from "../../library/proxy/listeners.ts";
 import type { ProxyListener } from "../../index.ts";
 import { LogLimit } from "../../directory/net/log-limit.ts";
 import type { Logger } from "../../directory/replica/ports.ts";
@@ -15,6 +17,7 @@ import { limitHttpConnections } from "../../directory/server/transport/connectio
 import { systemClock } from "../../directory/server/transport/system.ts";
 import { checkPort } from "./check-port.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
+import { type OwnerRouteOptions, withOwnerRoute } from "./owner-route.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
 import { acceptsPlain } from "../../common/tls/mode.ts";
@@ -53,7 +56,8 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
   let admin: Pick<AdminServer, "close"> | undefined;
   let failure: Error | undefined;
   try {
-    admin = await openAdmin(options, tls, () => ({
+    const front = () => listener && frontOf(listener.proxy);
+    admin = await openAdmin(options, tls, front, () => ({
       keyspace,
       stats: listener?.proxy.stats(),
       connectionCount: listener?.connectionCount ?? 0,
@@ -102,18 +106,27 @@ async function leave(backend: Backend): Promise<Error | undefined> {
 async function openAdmin(
   { allowedHosts, http, logger }: FrontOptions,
   tls: PortTls | undefined,
+  front: OwnerRouteOptions["front"],
   read: () => FrontFacts,
 ): Promise<Pick<AdminServer, "close"> | undefined> {
   if (http === undefined) return undefined;
-  const admin = await serveSurface(frontSurface(read), {
-    listen: splitAddress(http),
-    setting: "--http",
-    allowedHosts,
-    guard: tls?.guard,
-    onError: (error) => logger.error("adminRequestFailed", { error }),
-  });
+  const { host, port } = splitAddress(http);
+  const onError = (error: unknown): void => logger.error("adminRequestFailed", { error });
+  const hosts = allowedHosts && [...allowedHosts, host];
+  const guard = withOwnerRoute({ allowedHosts: hosts, front, onError }, tls?.guard);
+  const shared = { setting: "--http", allowedHosts, guard, onError };
+  const serveAt = (at: string): Promise<AdminServer> =>
+    serveSurface(frontSurface(read), { ...shared, listen: { host: at, port } });
+  const admin = await serveAt(host);
+  // Fastify listens at the further addresses of localhost only if it has made the server itself.
+  // One of them may be unusable, as ::1 is without IPv6.
+  const further = host === "localhost" && !tls ? (await lookup(host, { all: true })).slice(1) : [];
+  const others = await Promise.all(further.map((one) => serveAt(one.address).catch(() => [])));
   const endLimit = limitHttpConnections(admin.address, logger);
-  return { close: () => admin.close().finally(endLimit) };
+  const close = async (): Promise<void> => {
+    await Promise.all([admin, ...others.flat()].map((one) => one.close())).finally(endLimit);
+  };
+  return { close };
 }
 
 /** One warning for each port that accepts plain HTTP from beyond this machine (law 32). */

@@ -8,7 +8,7 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { type Bytes, compareBytes } from "../../common/base/bytes.ts";
-import { failed, type Result } from "../../common/base/result.ts";
+import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { ageIn, checkClaim, headersToClaim, isName } from "../claim.ts";
@@ -82,6 +82,16 @@ export class Front {
 
   keyOf(request: IncomingMessage): ReadKey {
     return this.#readKey(request, urlOf(request));
+  }
+
+  /**
+   * The node that the cached map names for a request with these headers and this URL, if it has a
+   * key and the key has an owner. There is no result while the map is being loaded.
+   */
+  ownerOf(request: IncomingMessage, url: string): Result<string | undefined, string> | undefined {
+    const [key, routes] = [this.#readKey(request, url), this.#dispatcher.routes()];
+    if (!key.ok) return key;
+    return routes && ok(key.value && routes.peek(key.value)?.nodeId);
   }
 
   /** For middleware. True: the application may have the request as it is now. */

@@ -19,6 +19,11 @@ export function openCallsOf(listener: ProxyListener): Front["calls"] | undefined
   return FRONTS.get(listener)?.calls;
 }
 
+/** For the `--http` port of a sidecar or gateway, which names the owners of keys. */
+export function frontOf(listener: ProxyListener): Front | undefined {
+  return FRONTS.get(listener);
+}
+
 export function proxyListener(front: Front, onAttach?: (server: Server) => void): ProxyListener {
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
     if (front.calls.isDraining) response.shouldKeepAlive = false;

@@ -97,6 +97,34 @@ test("probes and metrics have their own port, and callers cannot reach the hooks
   );
 });
 
+test("/v1/owner applies the key rule to the rest of its URL, and calls no service", async () => {
+  const { http, listen, service } = await setUp();
+  await get(dial(listen), "/t/k");
+  const ask = async (url: string): Promise<string> => {
+    const response = await get(dial(http), `/v1/owner${url}`);
+    return `${response.split(" ")[1]} ${/cadastre-(?:owner|reason): (\w+)/.exec(response)?.[1]}`;
+  };
+  for (const url of ["/t/k", "/t/100%25?x=%", "/t/k/%ff"]) expect(await ask(url)).toBe("200 a");
+  for (const url of ["/", "/static/t/k"]) expect(await ask(url)).toBe("200 undefined");
+  for (const url of ["/t/a%2Fb", "/t/a/../b", "/t/%zz", `/t/${"k".repeat(4_097)}`]) {
+    expect(await ask(url)).toBe("400 INVALID");
+  }
+  expect(await ask(`/t/k?${"x".repeat(17_000)}`)).toBe("431 undefined");
+  expect(service.heard).toEqual(["reset", "acquired", "/t/k"]);
+});
+
+test("/v1/owner checks the host name, and is unavailable without a map", async () => {
+  const [listen, http, stop] = [await freeAddress(), await freeAddress(), new AbortController()];
+  const limits = { maxConnections: 9, headerTimeoutMs: 60_000, keepAliveMs: 60_000, drainMs: 20 };
+  const options = { ...limits, listen, http, keyspace: "t", logger: console, signal: stop.signal };
+  const start = async (): Promise<undefined> => {
+    expect(await status(dial(http), "/v1/owner/t/k")).toBe(403);
+    expect((await fetch(`http://${http}/v1/owner/t/k`)).status).toBe(503);
+  };
+  expect.assertions(2);
+  await runFront({ ...options, allowedHosts: ["b"] }, { start });
+});
+
 test("the service hears nothing of a range of another keyspace", async () => {
   const { cadastre, http, listen, node, service } = await setUp();
   await get(dial(listen), "/t/k");
@@ -231,8 +259,13 @@ test.each([
     await pki.issue("reader/r?keyspace=other"),
     await pki.issue("reader/r?keyspace=t"),
   ];
-  for (const address of [listen, http]) {
-    const statuses = callers.map((tls) => status(dial(address, tls), "/metrics"));
+  await get(dial(listen, callers.at(-1)), "/t/k");
+  for (const [address, path] of [
+    [listen, "/metrics"],
+    [http, "/metrics"],
+    [http, "/v1/owner/t/k"],
+  ] as const) {
+    const statuses = callers.map((tls) => status(dial(address, tls), path));
     expect(await Promise.all(statuses)).toEqual(expected);
   }
   expect(await status(dial(http, { ca: pki.ca }), "/livez")).toBe(200);

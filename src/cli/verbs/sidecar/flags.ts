@@ -63,7 +63,11 @@ export function addPortFlags(command: Command): Command {
     .addOption(
       new Option("--listen-tls <mode>", tls).choices(["off", "optional", "required", "mutual"]),
     )
-    .option("--http <host:port>", "address for /livez, /readyz and /metrics", parseAddress)
+    .option(
+      "--http <host:port>",
+      "address for /livez, /readyz, /metrics and /v1/owner",
+      parseAddress,
+    )
     .option("--allowed-hosts <names>", "host names that --http answers to (default: any)")
     .option("--deadline <duration>", "longest wait for a key's owner (default: 20s)", parseTimeMs)
     .option("--max-waiting <n>", "requests that may wait for one owner (default: 4096)", parseCount)
