@@ -82,6 +82,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       integration/sidecar/verbs`,
   },
   {
+    sources: `deploy/haproxy deploy/nginx docs/build/routing-tier.md docs/examples/python-tier
+      src/library/proxy src/cli/sidecar src/directory/server/features/watch test/bench/sidecar`,
+    tests: "integration/routing-tier",
+  },
+  {
     sources: "src/cli/sidecar/child",
     tests: "integration/sidecar-child/tree integration/sidecar-child/wrappers",
   },

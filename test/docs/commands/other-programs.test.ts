@@ -17,6 +17,8 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/^helm /, "integration/deploy/helm"],
   [/(^|\|\| )(useradd|install|cp|systemctl) /, "integration/deploy/systemd"],
   [/^curl /, "integration/http/documented"],
+  [/^haproxy /, "integration/routing-tier/stock-proxies"],
+  [/^python3 tier\.py /, "integration/routing-tier/python-tier"],
   [/^grpcurl /, "integration/foreign/reflection"],
   [/\| psql /, "integration/postgres/documented"],
   [/^node .* test\/week\/main\.ts/, "week/week"],

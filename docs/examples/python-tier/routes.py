@@ -1,0 +1,103 @@
+"""A route cache for one hash keyspace. After `start`, `send` brings a request to its key's owner.
+
+docs/build/routing-tier.md has the commands, and explains the rules.
+"""
+import bisect, itertools, json, os, random, threading, time, uuid
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
+from urllib.parse import quote
+
+import grpc, xxhash
+from cadastre.v1.directory_pb2 import LookupRequest, LookupResponse, WatchFrame, WatchRequest
+
+ENDPOINTS = os.environ.get("CADASTRE_ENDPOINTS", "127.0.0.1:7400").split(",")
+OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 1000)]
+SERVERS = [grpc.insecure_channel(endpoint, OPTIONS) for endpoint in ENDPOINTS]
+STALE = {"NOT_OWNER", "STALE_EPOCH", "WRONG_NODE", "LOST_AUTHORITY", "UNTRUSTED"}
+BUSY = {"TRANSIENT", "OVERLOADED", "UNCERTAIN"}
+ranges, addresses, cluster_id = [], {}, ""  # Only the watch writes these.
+
+
+def position_of(key):
+    return (xxhash.xxh64_intdigest(key) ^ (1 << 63)).to_bytes(8, "big")  # The top bit is flipped.
+
+
+def apply(frames):
+    global ranges, cluster_id
+    by_id = {one.range_id: one for one in ranges}
+    for frame in frames:
+        if frame.snapshot.first:
+            by_id.clear()
+        changes = [change for one in frame.changes.revisions for change in one.changes]
+        by_id.update((one.descriptor.range_id, one.descriptor) for one in frame.snapshot.ranges)
+        for change in changes:
+            by_id.pop(change.before.descriptor.range_id, None)
+            if change.HasField("after"):
+                by_id[change.after.descriptor.range_id] = change.after.descriptor
+        for one in frame.addresses:
+            addresses[one.owner.node_id, one.owner.incarnation] = one.addresses
+    cluster_id = frames[-1].header.cluster_id
+    ranges = sorted(by_id.values(), key=lambda one: one.span.start_key)
+
+
+def watch(keyspace):
+    request = WatchRequest(keyspace=keyspace, with_addresses=True, several_shards=True)
+    for server in itertools.cycle(SERVERS):
+        stream = server.unary_stream("/cadastre.v1.Directory/Watch")(request.SerializeToString())
+        frames = []
+        try:
+            while True:
+                silence = threading.Timer(10, stream.cancel)  # A live server sends every 2 s.
+                silence.start()
+                frames.append(WatchFrame.FromString(next(stream)))
+                silence.cancel()
+                if frames[-1].resume_token:  # Frames without a token are only part of a change.
+                    apply(frames)
+                    request.resume_token, frames = frames[-1].resume_token, []
+        except (grpc.RpcError, StopIteration):
+            print("watch ended:", stream.details(), flush=True)
+            time.sleep(random.uniform(0.1, 0.5))
+
+
+def start(keyspace):
+    threading.Thread(target=watch, args=[keyspace], daemon=True).start()
+    while not ranges:
+        time.sleep(0.05)
+
+
+def route(position, refused_epoch):
+    """Returns the cached range and its owner's addresses, unless a node has refused that route."""
+    known = ranges
+    cached = known[bisect.bisect(known, position, key=lambda one: one.span.start_key) - 1]
+    if cached.epoch <= refused_epoch:
+        print("lookup:", position.hex(), flush=True)
+        call = random.choice(SERVERS).unary_unary("/cadastre.v1.Directory/Lookup")
+        with suppress(grpc.RpcError):
+            request = LookupRequest(keyspace=cached.keyspace, key=position).SerializeToString()
+            found = LookupResponse.FromString(call(request, timeout=1)).route
+            return found.descriptor, found.addresses
+    return cached, addresses.get((cached.owner.node_id, cached.owner.incarnation))
+
+
+def send(key, method, url, body):
+    operation, deadline, refused_epoch, pause = uuid.uuid4(), time.monotonic() + 20, -1, 0.02
+    while time.monotonic() < deadline:
+        to, at = route(position_of(key), refused_epoch)
+        claim = dict(cluster=cluster_id, keyspace=to.keyspace, key=quote(key, safe=""),
+                     node=to.owner.node_id, epoch=to.epoch, operation=operation)
+        headers = {f"cadastre-{name}": str(value) for name, value in claim.items()}
+        if at:  # Without an owner, or without its answer, we wait for the watch to name another.
+            with suppress(OSError, HTTPException, ValueError, LookupError, TypeError):
+                with closing(HTTPConnection(at[0], timeout=5)) as node:
+                    node.request(method, url, body, headers)
+                    response = node.getresponse()
+                    answer = response.read()
+                is_final = "cadastre-answered" in response.headers
+                reason = None if is_final else json.loads(answer)["error"]["reason"]
+                if reason in STALE:
+                    refused_epoch = to.epoch
+                elif reason not in BUSY:
+                    return response.status, answer
+        time.sleep(random.uniform(pause / 2, pause))
+        pause = min(2 * pause, 1)
+    return 504, b"no owner answered in time; a write may have been applied\n"
