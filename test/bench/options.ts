@@ -28,6 +28,7 @@ import { largeNode } from "./scale/large-node.ts";
 import { millionRanges } from "./scale/million-ranges.ts";
 import { rebalancePlan } from "./scale/rebalance-plan.ts";
 import { shards } from "./scale/shards.ts";
+import { proxyTier } from "./sidecar/proxy-tier.ts";
 import { sidecar } from "./sidecar/scenario.ts";
 import { serviceFailover } from "./sidecar/service-failover.ts";
 import { starts } from "./starts/scenario.ts";
@@ -57,6 +58,7 @@ export const SCENARIOS: readonly Scenario[] = [
   stampede,
   routedRequest,
   sidecar,
+  proxyTier,
   nodeFailover,
   serviceFailover,
   nodeDrain,

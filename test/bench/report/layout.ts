@@ -44,7 +44,7 @@ export const ALIASES: ReadonlySet<string> = new Set(["renewals-per-node"]);
 
 /** Each heading with the names of its scenarios. Other pages link to these headings. */
 export const TOPICS: Readonly<Record<string, RegExp>> = {
-  "Requests and routing": /^(route|sidecar|guard|stampede)/,
+  "Requests and routing": /^(route|sidecar|proxy|guard|stampede)/,
   Grants: /^grant/,
   "Lookups and watches": /^(lookup|watch)/,
   Overload: /^overload/,
