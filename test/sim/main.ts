@@ -13,6 +13,7 @@ import { commit } from "../kit/processes/child.ts";
 import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
+import { HEARTBEAT_COVERAGE } from "./heartbeats/coverage.ts";
 import { minimise } from "./runner/minimise.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./runner/options.ts";
 import { runSeed } from "./run-seed.ts";
@@ -30,6 +31,12 @@ const DATA_TIME_SHARE = 0.25;
 /** Likewise for gray failures. The default of 100 seeds then meets a good part of the scenarios. */
 const SEEDS_PER_GRAY_SEED = 5;
 const GRAY_TIME_SHARE = 0.2;
+const HEARTBEAT_TIME_SHARE = 0.1;
+/** What a run of a profile must have met, if it has enough seeds. */
+const DEMANDED: Readonly<Record<string, readonly string[]>> = {
+  data: [...MIXED_COVERAGE, ...APP_COVERAGE],
+  heartbeats: HEARTBEAT_COVERAGE,
+};
 const LOGS_PRINTED = 3;
 const PROGRESS_MS = 10_000;
 
@@ -98,13 +105,14 @@ async function main(options: SimOptions): Promise<number> {
   const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
   const seeds = passed + failed.length;
   if (options.jsonFile !== undefined) {
-    const [coverage, dataCoverage, grayCoverage] = tallies.map((tally) => tally.coverage);
-    const report = { seeds, passed, failed, coverage, dataCoverage, grayCoverage };
+    const [coverage, dataCoverage, grayCoverage, heartbeatCoverage] = tallies.map((tally) => tally.coverage);
+    const report = { seeds, passed, failed, coverage, dataCoverage, grayCoverage, heartbeatCoverage };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
   // It may take long, and is interrupted without loss: the report is written.
-  if (!options.isVerbose) for (const tally of tallies) await printMinimised(tally.failed, options);
+  if (!options.isVerbose && options.profile === undefined)
+    await printMinimised(tallies[0]?.failed ?? [], options);
   say(`${passed} of ${seeds} seeds passed`);
   return failed.length === 0 && isCovered ? 0 : 1;
 }
@@ -113,7 +121,7 @@ function partsOf(options: SimOptions): SimOptions[] {
   const { clocks, isVerbose, keep, minutes, mode, profile, seeds } = options;
   if (isVerbose || (profile ?? mode ?? clocks ?? keep) !== undefined) return [options];
   return [
-    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE) },
+    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE - HEARTBEAT_TIME_SHARE) },
     {
       ...options,
       profile: "data",
@@ -126,6 +134,12 @@ function partsOf(options: SimOptions): SimOptions[] {
       seeds: seeds && Math.ceil(seeds / SEEDS_PER_GRAY_SEED),
       minutes: minutes && minutes * GRAY_TIME_SHARE,
     },
+    {
+      ...options,
+      profile: "heartbeats",
+      seeds: seeds && Math.ceil(seeds / SEEDS_PER_DATA_SEED),
+      minutes: minutes && minutes * HEARTBEAT_TIME_SHARE,
+    },
   ];
 }
 
@@ -134,14 +148,15 @@ function reportCoverage(options: SimOptions, { coverage, seeds }: Tally): boolea
   const { profile } = options;
   const words = Object.entries(coverage).map(([what, count]) => `${what} ${count}`);
   say(`coverage: ${(profile ? words.toSorted((a, b) => a.localeCompare(b)) : words).join(", ")}`);
-  if (profile !== undefined && profile !== "data") return true;
+  const demanded = profile && DEMANDED[profile];
+  if (profile !== undefined && demanded === undefined) return true;
   const enough = profile ? COVERING_DATA_SEEDS : COVERING_SEEDS;
   if (seeds < enough) {
     say(`coverage is demanded from ${enough} seeds on`);
     return true;
   }
-  const lacking = profile
-    ? [...MIXED_COVERAGE, ...APP_COVERAGE].filter((what) => coverage[what] === undefined)
+  const lacking = demanded
+    ? demanded.filter((what) => coverage[what] === undefined)
     : missing({ ...newCoverage(), ...coverage }, options);
   if (lacking.length > 0) say(`never happened in ${seeds} seeds: ${lacking.join(", ")}`);
   return lacking.length === 0;

@@ -5,11 +5,14 @@
  */
 
 import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
+import { HEARTBEAT_VERSION } from "../../src/common/base/cluster-version.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import type { OwnerProcess } from "./actors/owner.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Coverage } from "./runner/coverage.ts";
+import { TABLE_IS_TRUE } from "./data/checks/properties.ts";
 import { Faults } from "./faults.ts";
+import { REST_WITHIN_MS } from "./heartbeats/nodes.ts";
 import { heal, type Healed } from "./properties/healing.ts";
 import { laggardsOf, ledByStalled, overgrown, unsettledGroups } from "./properties/convergence.ts";
 import { MembershipRun } from "./membership-run.ts";
@@ -118,12 +121,14 @@ class SeedSimulation {
       this.#startActors();
       await this.#world.runUntil(clock.nowMs() + FAULTY_MS);
       this.#heal();
+      await this.#demandTables();
       servedAfterMs = await this.#demandService();
       await this.#membership.demand();
       await this.#placement.demandRest();
       // What was recorded or withdrawn before shows for a lease at most.
       await this.#pass(this.#handOverMs());
       await this.#demandHandOver();
+      await this.#demandTables();
       await this.#demandConvergence();
       this.#world.checkEnd();
       must(clock.eventCount >= EVENTS_MIN, 0, `only ${clock.eventCount} events`);
@@ -140,7 +145,7 @@ class SeedSimulation {
       events: clock.eventCount,
       virtualMs: clock.nowMs(),
       servedAfterMs,
-      coverage: trace.coverage,
+      coverage: { ...trace.coverage, ...this.#world.heartbeatCoverage },
     };
   }
 
@@ -155,6 +160,7 @@ class SeedSimulation {
     }
     for (const node of nodes) this.#world.startOwner(node);
     this.#faults.start();
+    this.#world.heartbeats?.disturb();
     this.#reach("begun");
     this.#faults.planLast(0.8 * FAULTY_MS);
     this.#faults.planAbsence();
@@ -249,6 +255,7 @@ class SeedSimulation {
     for (const owner of this.#world.processes) owner.isRenewed = false;
     this.#healedAtRevision = shardOracle.revision;
     this.#healed = heal(this.#world, this.#faults, this.#shape, (owner) => this.#isLatest(owner));
+    this.#world.heartbeats?.heal();
     this.#membership.heal(this.#healed);
     this.#placement.heal(this.#healed);
     this.#reach("healed");
@@ -292,6 +299,19 @@ class SeedSimulation {
     must(isShrunk, 29, `too much is kept: ${excess.join("; ")}`);
   }
 
+  async #demandTables(): Promise<void> {
+    const { clock, heartbeats, rootState, shardOracle } = this.#world;
+    // The version is raised only when all servers answer, and some of them may never again.
+    if (heartbeats === undefined || rootState.version < HEARTBEAT_VERSION) return;
+    const endMs = clock.nowMs() + REST_WITHIN_MS;
+    for (;;) {
+      const wrong = heartbeats.complaint([shardOracle.shard.state]);
+      if (wrong === undefined) return;
+      must(clock.nowMs() < endMs, TABLE_IS_TRUE, `after a minute, ${wrong}`);
+      await this.#pass(50);
+    }
+  }
+
   async #demandService(): Promise<number> {
     const { clock } = this.#world;
     const startMs = clock.nowMs();
@@ -323,7 +343,9 @@ class SeedSimulation {
   }
 
   #unserved(): string[] {
-    const served = this.#world.served();
+    const served = new Set(this.#world.served().keys());
+    for (const process of this.#world.heartbeats?.processes ?? [])
+      for (const { name } of process.admitted()) served.add(name);
     return this.#world.samples.all.map(({ name }) => name).filter((name) => !served.has(name));
   }
 

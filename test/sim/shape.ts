@@ -13,6 +13,7 @@ import type { ChannelQuality } from "../../src/testing/faulty-channels.ts";
 import type { LinkQuality } from "../../src/testing/faulty-network.ts";
 import type { SnapshotQuality } from "../../src/testing/faulty-snapshots.ts";
 import type { DiskQuality } from "../../src/testing/virtual/virtual-disk.ts";
+import { PART_BYTES } from "./heartbeats/nodes.ts";
 
 export const MODES = ["safety", "liveness"] as const;
 /**
@@ -31,6 +32,7 @@ export interface Chosen {
   readonly clocks?: Clocks | undefined;
   /** Of the seed's troubles (troubles.ts) only these happen. */
   readonly keep?: readonly string[] | undefined;
+  readonly heartbeats?: boolean;
 }
 
 export const FAULTS = [
@@ -105,6 +107,8 @@ export interface Shape {
   readonly absentOwner?: boolean;
   /** Beside the manual keyspaces there are some that the cluster places (placement-run.ts). */
   readonly placement?: boolean;
+  /** Set if Heartbeat nodes run beside the library's. */
+  readonly heartbeats?: { readonly partBytes: number | undefined };
   readonly faultEveryMs: number;
   readonly faultLastsMs: number;
   /** Faults begin with the cluster, not after it has come up. */
@@ -134,6 +138,8 @@ export function drawShape(prng: Prng, chosen: Chosen = {}): Shape {
   const shape = drawFreely(prng, chosen);
   const chosenShape = prng.chance(BUSY_SHARE) ? madeBusy(prng, shape) : shape;
   const absentOwner = prng.chance(ABSENT_SHARE);
+  if (chosen.heartbeats === true)
+    return { ...chosenShape, absentOwner, heartbeats: { partBytes: prng.pick(PART_BYTES) } };
   return { ...chosenShape, absentOwner, placement: prng.chance(PLACEMENT_SHARE) };
 }
 

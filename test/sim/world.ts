@@ -7,6 +7,8 @@
 import type { Epoch, GroupId } from "../../src/common/base/brands.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import type { SeatEvent } from "../../src/library/fence/seat-events.ts";
+import type { RootMachine } from "../../src/directory/machine/root/machine.ts";
+import type { RootState } from "../../src/directory/machine/root/state.ts";
 import type { GrantItem, GrantOutcome } from "../../src/directory/machine/shard/grants/grants.ts";
 import { deadlineMs } from "../../src/directory/machine/shard/leases/leases.ts";
 import { isClosed } from "../../src/directory/machine/shard/ranges/ranges.ts";
@@ -39,6 +41,7 @@ import {
 } from "./checkers/p16-one-owner.ts";
 import { renewalJudge } from "./checkers/p18-renewals.ts";
 import { streamJudge } from "./checkers/p20-streams.ts";
+import { HEARTBEAT_IDS, HeartbeatNodes } from "./heartbeats/nodes.ts";
 import {
   ClusterProperties,
   type ClusterPropertiesOptions,
@@ -93,6 +96,8 @@ export class SimWorld {
   readonly readers: readonly Reader[];
   readonly router: Router;
   readonly watchers: readonly Watcher[];
+  readonly heartbeats: HeartbeatNodes | undefined;
+  readonly heartbeatCoverage: Record<string, number> = {};
   processes: OwnerProcess[] = [];
   /** Faults have ended. */
   isHealed = false;
@@ -175,6 +180,8 @@ export class SimWorld {
     const nodeIds = Array.from({ length: shape.nodes }, (_, at) => `n${at + 1}`);
     this.nodes = nodeIds.map((nodeId) => newNode(nodeId));
     const { servers, properties } = this;
+    this.heartbeats = shape.heartbeats && this.#newHeartbeats();
+    if (shape.heartbeats) nodeIds.push(...HEARTBEAT_IDS);
     // One that nobody has added yet leads nobody anywhere.
     const isPresent = ({ id, joins }: SimServer): boolean => {
       const record = properties.recordOf(id);
@@ -215,6 +222,10 @@ export class SimWorld {
 
   get shape(): Shape {
     return this.#options.shape;
+  }
+
+  get rootState(): RootState {
+    return (this.properties.rootOracle.machine as RootMachine).state;
   }
 
   /** Leases alone must exclude, and log time keep its pace. */
@@ -312,7 +323,7 @@ export class SimWorld {
     if (this.ownersAreBound) this.owners.onRan(owner);
   }
 
-  /** Keys that some guard admits now. */
+  /** Keys that the guard of some library node admits now. */
   served(): ReadonlyMap<string, OwnerProcess> {
     const served = new Map<string, OwnerProcess>();
     for (const process of this.processes) {
@@ -356,7 +367,7 @@ export class SimWorld {
   isAlive({ nodeId, incarnation }: Owner): boolean {
     // Nobody can tell a dead process from a copy that has not been heard of.
     if (this.hasCopies && !this.ownersAreBound) return false;
-    return this.processes.some(
+    return [...this.processes, ...(this.heartbeats?.processes ?? [])].some(
       ({ seat }) => seat?.nodeId === nodeId && seat.incarnation === incarnation,
     );
   }
@@ -376,6 +387,28 @@ export class SimWorld {
       // What one of two processes gives up is the other's, too.
       if (this.isCopied(process)) return false;
       return process.admitted().some((one) => one.rangeId === rangeId && one.epoch === epoch);
+    });
+  }
+
+  #newHeartbeats(): HeartbeatNodes {
+    const { clock, heartbeatCoverage: counts, onBug, samples, servers, shape, trace } = this;
+    return new HeartbeatNodes({
+      clock,
+      samples,
+      onBug,
+      prng: Prng.fromSeed(this.#options.seed * 23 + 7),
+      rates: shape.rates,
+      events: {
+        count: (what) => void (counts[what] = (counts[what] ?? 0) + 1),
+        say: (line) => trace.say(line),
+      },
+      serverIds: () => servers.ids,
+      serverAt: (id) => {
+        const { process } = servers.get(id);
+        return process?.core && { core: process.core, clock: process.clock };
+      },
+      root: () => this.rootState,
+      look: (process) => this.owners.onRan(process),
     });
   }
 

@@ -50,6 +50,7 @@ export function show(value: unknown): string {
     const text = Buffer.from(value).toString("latin1").replaceAll("_", "");
     return `'${text.replaceAll(/[^ -~]/g, ".").slice(0, 60)}'`;
   }
+  if (typeof value === "function") return "function";
   if (Array.isArray(value)) return `[${value.map(show).join(" ")}]`;
   if (typeof value !== "object" || value === null) return String(value);
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);

@@ -1,5 +1,6 @@
 /** One seed of the data simulation. A profile sizes the world, and chooses what happens in it. */
 
+import { heartbeatProfile } from "../heartbeats/profile.ts";
 import type { ProfileName } from "../runner/options.ts";
 import { SeedFailure } from "../runner/seed-failure.ts";
 import { appProfile } from "./apps/app-profile.ts";
@@ -21,6 +22,7 @@ const PROFILES: Readonly<Record<ProfileName, (seed: number) => Profile>> = {
   },
   "slow-nodes": slowProfile,
   fleet: fleetProfile,
+  heartbeats: heartbeatProfile,
   apps: appProfile,
   moves: moveProfile,
   splits: (seed) => splitProfile(seed, 3),

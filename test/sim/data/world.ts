@@ -49,6 +49,8 @@ export interface WorldOptions extends VirtualClusterOptions, DiskOptions, TraceO
   readonly limits?: MoverLimits;
   /** How long the run waits for any one thing. Default: two minutes. */
   readonly patienceMs?: number;
+  /** Draws the rate of the clock of a server's or a node's process. Default: 1. */
+  readonly rateOf?: () => number;
 }
 
 export interface Profile {
@@ -109,8 +111,8 @@ export class DataWorld {
       seed,
       peerDelayMs: 1,
       clockOf: (id, clock) => {
-        this.#serverClocks.set(id, new ProcessClock(clock));
-        return there(this.#serverClocks.get(id));
+        this.#serverClocks.set(id, new ProcessClock(clock, { rate: options.rateOf?.() ?? 1 }));
+        return this.clockOf(id);
       },
     });
     this.#clients = new VirtualClients(this.cluster);
@@ -126,6 +128,10 @@ export class DataWorld {
 
   get nodeIds(): string[] {
     return [...this.disks.keys()].filter((id) => !this.lostIds.has(id));
+  }
+
+  clockOf(id: ServerId): ProcessClock {
+    return there(this.#serverClocks.get(id));
   }
 
   diskOf(id: string): Disk {
@@ -159,7 +165,7 @@ export class DataWorld {
   async start(id: string): Promise<void> {
     const disk = this.disks.get(id) ?? new Disk(id, this, this.options);
     this.disks.set(id, disk);
-    const clock = new ProcessClock(this.cluster.clock);
+    const clock = new ProcessClock(this.cluster.clock, { rate: this.options.rateOf?.() ?? 1 });
     const process: NodeProcess = { id, clock, disk, node: undefined, resources: [] };
     this.processes.set(id, process);
     this.events.say(`node ${id} starts`);
@@ -219,7 +225,7 @@ export class DataWorld {
 
   strikeServer(id: ServerId, fault: "killed" | "frozen"): () => Promise<void> {
     this.events.say(`server ${id} is ${fault}`);
-    const clock = there(this.#serverClocks.get(id));
+    const clock = this.clockOf(id);
     if (fault === "killed") {
       this.cluster.crash(id);
       return async () => this.cluster.restart(id);
@@ -271,7 +277,7 @@ export class DataWorld {
     const channel = this.#clients.channel(address);
     const server = Number(/\d+/.exec(address)?.[0]) as ServerId;
     const reached = (): Promise<void> =>
-      inside(there(this.#serverClocks.get(server)), Promise.resolve());
+      inside(this.clockOf(server), Promise.resolve());
     const uncut = async <T>(frame: T): Promise<T> => {
       while (this.links.isCut(SERVERS, id)) await this.pass(100);
       return frame;

@@ -13,7 +13,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { register } from "node:module";
 
 /** Each is named after the profile of the data simulation that is run on its patches. */
-export const PROFILE_FOLDERS = ["data", "moves", "splits"] as const;
+export const PROFILE_FOLDERS = ["data", "moves", "splits", "heartbeats"] as const;
 
 export interface Mutant {
   readonly id: number;

@@ -17,8 +17,8 @@ process.exit();
 async function load(): Promise<(seed: number) => unknown> {
   if (simulation === "cores") return (await import("../raft/raft-simulation.ts")).runRaftSeed;
   if (simulation === "whole") return (await import("../run-seed.ts")).runSeed;
-  const { runDataSeed } = await import("../data/run-data-seed.ts");
-  return (seed) => runDataSeed(simulation, seed);
+  const { runChosen } = await import("../runner/workers.ts");
+  return (seed) => runChosen(seed, { profile: simulation });
 }
 
 async function findingOf(seed: number): Promise<Finding> {

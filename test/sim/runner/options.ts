@@ -9,8 +9,8 @@ import { isTrouble } from "../troubles.ts";
 export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
-  " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet]" +
-  " [--gray [--fault NAME] [--severity N]] [--trace TEXT,...] [--json FILE]";
+  " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
+  " | --heartbeats] [--gray [--fault NAME] [--severity N]] [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
 const PROFILE_NAMES = [
@@ -21,6 +21,7 @@ const PROFILE_NAMES = [
   "shard-moves",
   "slow-nodes",
   "fleet",
+  "heartbeats",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
 const FLAGS = [...PROFILE_NAMES, "gray"] as const;

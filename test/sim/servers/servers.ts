@@ -322,6 +322,7 @@ export class SimServers {
       spreadsLeaders: () => this.spreadsLeaders,
       history: shape.history,
       watchFrameBytesMax: shape.watchFrameBytesMax,
+      heartbeatPartBytes: shape.heartbeats?.partBytes,
       raftBounds: shape.raftBounds,
       slices: applyLine.slices,
     });

@@ -30,3 +30,6 @@ export const OTHERS_SERVED = 55;
 export const RANGES_GO_HOME = 56;
 export const FLEET_SETTLES = 57;
 export const SUSPECT_NAMED = 58;
+export const TABLE_IS_TRUE = 59;
+export const RIGHT_EXIT = 60;
+export const KEEPS_SERVING = 61;

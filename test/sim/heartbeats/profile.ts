@@ -1,0 +1,325 @@
+/**
+ * Heartbeat nodes beside library nodes in the world of the data simulation, where shards split, move
+ * and are restored. Each round has one such event amid hand-overs and faults, and must then come to
+ * rest. At the end, the nodes must keep serving while a shard or a server stays broken.
+ */
+
+import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { CLOCK_RATE_ERROR } from "../../../src/common/base/time/lease-timing.ts";
+import type { Forwarder } from "../../../src/directory/replica/ports.ts";
+import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
+import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { restore } from "../../backup/support.ts";
+import { there } from "../../there.ts";
+import { KEEPS_SERVING, TABLE_IS_TRUE } from "../data/checks/properties.ts";
+import { FAULT_MS, FAULTS } from "../data/faults.ts";
+import { BOUNDS, KEYS } from "../data/layout.ts";
+import { SERVERS } from "../data/links.ts";
+import { backUp, lookUp, moveShard, reshape } from "../data/operations.ts";
+import { rejectionOf } from "../data/rejection.ts";
+import type { DataWorld, Profile } from "../data/world.ts";
+import { must } from "../properties/must.ts";
+import { Guards } from "./guards.ts";
+import { HEARTBEAT_IDS, HeartbeatNodes, PART_BYTES, REST_WITHIN_MS } from "./nodes.ts";
+
+const [AUTO, MANUAL] = ["auto", "manual"];
+const LIBRARY_IDS = ["a", "b"];
+const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
+const ROUNDS = 4;
+const STEP_MS = 50;
+
+/** Holds back a report that another server has read, for as long as the promise is pending. */
+interface Reports {
+  hold?: (group: GroupId) => Promise<unknown> | undefined;
+}
+
+export function heartbeatProfile(seed: number): Profile {
+  const prng = Prng.fromSeed(seed * 7 + 1);
+  const [heartbeatPartBytes, most] = [prng.pick(PART_BYTES), prng.pick([4, 30, 100_000])];
+  const reports: Reports = {};
+  const create: typeof createServerCore = (options) => {
+    const forward: Forwarder["forward"] = async (to, call) => {
+      const answer = await options.forwarder.forward(to, call);
+      if (call.method?.endsWith("RenewForNode") === true) await reports.hold?.(call.group);
+      return answer;
+    };
+    return createServerCore({ ...options, heartbeatPartBytes, forwarder: { forward } });
+  };
+  return {
+    options: {
+      ...prng.pick([{ count: 3 }, { count: 5, shardReplicas: 3 }]),
+      history: { changesMax: most, revisionsMax: most },
+      rateOf: () => prng.pick(RATES),
+      coreOf: () => create,
+    },
+    run: (world) => new HeartbeatRun(world, reports).run(),
+  };
+}
+
+class HeartbeatRun {
+  readonly #world: DataWorld;
+  readonly #guards: Guards;
+  readonly #nodes: HeartbeatNodes;
+  readonly #leaseMs: number;
+  #held: { readonly group: GroupId; readonly until: Promise<unknown> } | undefined;
+  #isActive = false;
+
+  constructor(world: DataWorld, reports: Reports) {
+    const { cluster, events, pacer, prng } = world;
+    this.#world = world;
+    this.#leaseMs = prng.pick([3_000, 9_000]);
+    this.#guards = new Guards(world);
+    this.#nodes = new HeartbeatNodes({
+      clock: cluster.clock,
+      prng,
+      events,
+      samples: this.#guards.samples,
+      rates: RATES,
+      serverIds: () => cluster.ids,
+      serverAt: (id) =>
+        cluster.runningIds.includes(id)
+          ? { core: cluster.core(id), clock: world.clockOf(id) }
+          : undefined,
+      root: () => (cluster.runningIds.length > 0 ? cluster.root : undefined),
+      look: (process) => this.#guards.check([process]),
+      onBug: pacer.fail,
+    });
+    reports.hold = (group) => {
+      events.count("report from another server");
+      return this.#held?.group === group ? this.#held.until : undefined;
+    };
+  }
+
+  async run(): Promise<void> {
+    const { prng } = this.#world;
+    await this.#wait(this.#setUp());
+    this.#world.pacer.inBackground(this.#keepChecking());
+    await this.#rest();
+    await this.#wait(this.#splitWithLateReports());
+    await this.#rest();
+    const happenings = [
+      () => this.#split(prng.pick([AUTO, MANUAL]), prng.pick(BOUNDS)),
+      () => this.#splitWithLateReports(),
+      () => this.#moveShard(),
+      () => this.#restore(),
+    ];
+    for (let round = 0; round < ROUNDS; round++) {
+      await this.#wait(this.#amidFaults(prng.pick(happenings)));
+      await this.#rest();
+    }
+    await (prng.chance(0.5) ? this.#keepShardDown() : this.#keepServerCutOff());
+  }
+
+  async #setUp(): Promise<void> {
+    const world = this.#world;
+    const { cadastre } = world;
+    for (const keyspace of [AUTO, MANUAL]) {
+      const [placement, leaseMs] = [keyspace === MANUAL ? "manual" : "auto", this.#leaseMs] as const;
+      await cadastre.ensureKeyspace(keyspace, { kind: "range", data: "none", placement, leaseMs });
+      this.#guards.samples.add(keyspace, [...BOUNDS, ...KEYS]);
+      world.pacer.inBackground(world.map.watch(keyspace));
+      for (const key of BOUNDS) {
+        const range = await lookUp(world, keyspace, key);
+        const split = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
+        await rejectionOf(cadastre.client.ownership.splitRange(split));
+      }
+    }
+    await Promise.all(LIBRARY_IDS.map((id) => world.start(id)));
+    await cadastre.client.keyspaces.enableShards({});
+    for (const key of KEYS) await rejectionOf(this.#grant(MANUAL, key));
+  }
+
+  async #keepChecking(): Promise<void> {
+    for (;;) {
+      this.#guards.check([...this.#guards.ofLibrary, ...this.#nodes.processes]);
+      await this.#world.pass(STEP_MS);
+    }
+  }
+
+  async #amidFaults(happening: () => Promise<unknown>): Promise<void> {
+    const world = this.#world;
+    const { prng } = world;
+    const keyspace = (): string => prng.pick([AUTO, MANUAL, MANUAL]);
+    this.#isActive = true;
+    this.#nodes.disturb();
+    const actors = Promise.all([
+      this.#repeat(600, () => this.#grant(keyspace(), prng.pick([...KEYS, ...BOUNDS]))),
+      this.#repeat(600, () => this.#grantAndWithdraw(keyspace(), prng.pick(KEYS))),
+      this.#repeat(600, () => reshape(world, keyspace())),
+      this.#repeat(6_000, () => this.#grantAllOf(keyspace())),
+      this.#repeat(6_000, () => this.#fault(prng.pick(FAULT_MS))),
+    ]);
+    world.pacer.inBackground(actors);
+    await world.pass(world.between(500, 3_000));
+    await rejectionOf(happening());
+    await world.pass(world.between(500, 4_000));
+    this.#isActive = false;
+    this.#nodes.heal();
+    await actors;
+  }
+
+  async #repeat(pauseMsMax: number, act: () => Promise<unknown>): Promise<void> {
+    for (;;) {
+      await this.#world.pass(this.#world.between(0, pauseMsMax));
+      if (!this.#isActive) return;
+      await rejectionOf(act());
+    }
+  }
+
+  async #grant(keyspace: string, key: string, to?: string): Promise<void> {
+    const { cadastre, prng } = this.#world;
+    const range = await lookUp(this.#world, keyspace, key);
+    const nodeId = to ?? prng.pick([...HEARTBEAT_IDS, ...LIBRARY_IDS]);
+    const items = [{ ...expectedOf(range), nodeId, incarnation: undefined }];
+    const how = { onlyUnowned: false, handOver: to !== undefined || prng.chance(0.9) };
+    await cadastre.client.ownership.grant({ group: range.group, items, ...how });
+  }
+
+  /** More changes at once than a small report has room for. */
+  async #grantAllOf(keyspace: string): Promise<void> {
+    const to = this.#world.prng.pick(HEARTBEAT_IDS);
+    await Promise.all(KEYS.map((key) => rejectionOf(this.#grant(keyspace, key, to))));
+  }
+
+  async #grantAndWithdraw(keyspace: string, key: string): Promise<void> {
+    const { cadastre, prng } = this.#world;
+    await rejectionOf(this.#grant(keyspace, key));
+    await this.#world.pass(prng.pick([0, 10, 50, 400]));
+    const range = await lookUp(this.#world, keyspace, key);
+    await cadastre.client.ownership.withdrawSuccessor({ group: range.group, ...expectedOf(range) });
+  }
+
+  async #fault(ms: number): Promise<void> {
+    const world = this.#world;
+    const { cluster, events, map, prng } = world;
+    const ofLibrary = prng.pick(["kill", "pause", "leave", "one-way cut from servers"]);
+    const name = prng.pick([ofLibrary, "server fault", "shard down", "server cut off"]);
+    events.act(name, `for ${ms} ms`);
+    const common = FAULTS[name];
+    if (common !== undefined) return await common(world, prng.pick(LIBRARY_IDS), ms, "");
+    const group = world.between(1, map.shards.size + 1) as GroupId;
+    const undo = name === "shard down" ? this.#stall(group) : this.#cutOff(prng.pick(cluster.ids));
+    await world.pass(ms);
+    undo();
+  }
+
+  #stall(group: GroupId): () => void {
+    const { cluster } = this.#world;
+    for (const id of cluster.ids) cluster.stall(id, group);
+    return () => cluster.ids.forEach((id) => cluster.unstall(id, group));
+  }
+
+  #cutOff(id: ServerId): () => void {
+    this.#world.cluster.cutOff(id);
+    return () => this.#world.cluster.rejoin(id);
+  }
+
+  async #split(keyspace: string, key: string): Promise<void> {
+    const { cadastre, events, map, prng } = this.#world;
+    const { keyspaces } = cadastre.client;
+    const { group } = await keyspaces.splitShard({ keyspace, key: utf8ToBytes(key), enable: true });
+    for (let left = 1_000; !map.shards.get(group)?.origin; left--) {
+      if (left === 0) return;
+      await this.#world.pass(5);
+      map.check();
+    }
+    events.act("shard split");
+    if (this.#held !== undefined || prng.chance(0.5)) return;
+    // The parent goes on renewing while the child cannot.
+    const undo = this.#stall(group);
+    await this.#world.pass(this.#leaseMs / 2);
+    undo();
+  }
+
+  /** The parent's report on a range arrives only after the child has given that range away. */
+  async #splitWithLateReports(): Promise<void> {
+    const world = this.#world;
+    const at = world.between(0, BOUNDS.length - 1);
+    const { group } = await lookUp(world, MANUAL, there(BOUNDS[at]));
+    const keys = KEYS.slice(at + 1);
+    const race = async (): Promise<void> => {
+      await Promise.all(keys.map((key) => rejectionOf(reshape(world, MANUAL, key))));
+      await this.#split(MANUAL, there(BOUNDS[at]));
+      world.events.act("shard split with late reports");
+      await this.#grantAllOf(MANUAL);
+      await world.pass(world.between(200, 1_500));
+    };
+    this.#held = { group, until: rejectionOf(race()) };
+    await this.#held.until;
+    this.#held = undefined;
+  }
+
+  async #moveShard(): Promise<void> {
+    if (this.#world.cluster.ids.length === 3) return;
+    await moveShard(this.#world);
+    this.#world.events.act("shard move");
+  }
+
+  /** The servers are back at once, while the nodes still serve under their old leases. */
+  #restore(): Promise<void> {
+    const world = this.#world;
+    return world.inTurn(SERVERS, async () => {
+      const backup = await backUp(world);
+      if (backup === undefined) return;
+      await world.pass(world.between(0, 2_000));
+      if (world.prng.chance(0.3)) await rejectionOf(this.#split(MANUAL, world.prng.pick(BOUNDS)));
+      world.events.act("restore");
+      this.#guards.onRestore();
+      const waits = { ownersStopped: true, runningLeasesMs: this.#leaseMs };
+      await restore(world.cluster, backup, { generation: this.#guards.generation, ...waits });
+      await world.pass(this.#leaseMs);
+    });
+  }
+
+  async #keepShardDown(): Promise<void> {
+    const world = this.#world;
+    const down = world.prng.pick(this.#shards).group;
+    await this.#wait(world.pass(this.#leaseMs));
+    await this.#rest();
+    world.events.act("shard stays down", String(down));
+    this.#stall(down);
+    const endMs = world.nowMs + 2 * this.#leaseMs;
+    await world.pacer.until("the time has passed", STEP_MS, () => {
+      for (const { name, node } of this.#nodes.processes) {
+        const lapsed = node.ranges.find((range) => {
+          const isOfOther = range.lease !== "" && !range.lease.startsWith(`${down}.`);
+          return isOfOther && !node.serves(range);
+        });
+        must(!lapsed, KEEPS_SERVING, `${name} loses lease ${lapsed?.lease} as shard ${down} is down`);
+      }
+      return world.nowMs >= endMs;
+    });
+  }
+
+  async #keepServerCutOff(): Promise<void> {
+    const { events, prng } = this.#world;
+    const { server } = prng.pick(this.#nodes.processes);
+    events.act("server stays cut off", String(server));
+    this.#cutOff(server as ServerId);
+    await this.#wait(this.#world.pass(this.#leaseMs));
+    await this.#rest(KEEPS_SERVING);
+  }
+
+  get #shards() {
+    const { cluster, map } = this.#world;
+    return (cluster.root.cluster?.shardGroups ?? []).flatMap((one) => map.shards.get(one) ?? []);
+  }
+
+  #rest(property: number = TABLE_IS_TRUE): Promise<void> {
+    const world = this.#world;
+    const endMs = world.nowMs + REST_WITHIN_MS;
+    world.events.say("the nodes must come to rest");
+    return world.pacer.untilNo(STEP_MS, () => {
+      const isPlaced = world.map.rangesOf(AUTO).every(({ owner }) => owner !== undefined);
+      const wrong = this.#nodes.complaint(this.#shards) ?? (isPlaced ? undefined : "a range has no owner");
+      must(wrong === undefined || world.nowMs < endMs, property, `after a minute, ${wrong}`);
+      return wrong;
+    });
+  }
+
+  #wait(work: Promise<void>): Promise<void> {
+    return this.#world.pacer.wait(work, "the operator's calls end", STEP_MS);
+  }
+}
