@@ -6,6 +6,7 @@
 import type { Client } from "../../src/library/client/client.ts";
 import { CoordinationError } from "../../src/library/client/errors.ts";
 import type { RangeEpoch, AcceptRequest } from "../../src/common/wire/api.ts";
+import type { ApiServices } from "../../src/common/wire/api-services.ts";
 import { firstStatesOf, judgeBlackBox } from "../history/black-box.ts";
 import { judge, type Operation, type Witness } from "../history/judge.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
@@ -15,6 +16,8 @@ import { wireRecordOf } from "./properties/wire-records.ts";
 
 export class Operations {
   readonly #noted: (Operation | undefined)[] = [];
+  /** A repeated ticket is the same operation. */
+  readonly #tickets = new Set<string>();
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
@@ -82,6 +85,31 @@ export class Operations {
         }
       };
     }
+  }
+
+  /** Writes down what a server asks for a Heartbeat node, which is never told the outcome. */
+  listenToServer(services: ApiServices): ApiServices {
+    const note = (kind: "accept" | "release", { owner: { nodeId }, ranges }: AcceptRequest) => {
+      const call = { client: nodeId, nodeId, kind, startedAt: this.#nowMs(), endedAt: Infinity };
+      for (const { descriptorRevision, epoch, rangeId } of ranges) {
+        const name = `${kind} ${rangeId} ${epoch} ${descriptorRevision}`;
+        if (this.#tickets.has(name)) continue;
+        this.#tickets.add(name);
+        this.note({ ...call, rangeId, epoch, descriptorRevision, outcome: { kind: "unknown" } });
+      }
+    };
+    const ownership: ApiServices["ownership"] = {
+      ...services.ownership,
+      accept: (request, context) => {
+        note("accept", request);
+        return services.ownership.accept(request, context);
+      },
+      release: (request, context) => {
+        note("release", request);
+        return services.ownership.release(request, context);
+      },
+    };
+    return { ...services, ownership };
   }
 
   /** Throws when what was told does not fit what the log did, or fits no order at all. */

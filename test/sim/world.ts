@@ -407,6 +407,7 @@ export class SimWorld {
         const { process } = servers.get(id);
         return process?.core && { core: process.core, clock: process.clock };
       },
+      tap: (services) => this.operations.listenToServer(services),
       root: () => this.rootState,
       look: (process) => this.owners.onRan(process),
     });

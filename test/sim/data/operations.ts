@@ -58,14 +58,15 @@ export async function reshape(
   world: DataWorld,
   keyspace: string,
   key = world.prng.pick(KEYS.slice(1)),
+  atOnce = false,
 ): Promise<void> {
   const left = await lookUp(world, keyspace, BOUNDS[KEYS.indexOf(key) - 1] ?? "a");
   const right = await lookUp(world, keyspace, key);
   const { ownership } = world.cadastre.client;
   const { group } = left;
   await (left.rangeId === right.rangeId
-    ? ownership.splitRange({ group, range: expectedOf(left), splitKey: utf8ToBytes(key) })
-    : ownership.mergeRanges({ group, left: expectedOf(left), right: expectedOf(right) }));
+    ? ownership.splitRange({ group, atOnce, range: expectedOf(left), splitKey: utf8ToBytes(key) })
+    : ownership.mergeRanges({ group, atOnce, left: expectedOf(left), right: expectedOf(right) }));
 }
 
 export async function moveShard({ cadastre, cluster, prng }: DataWorld): Promise<void> {

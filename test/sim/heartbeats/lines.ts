@@ -25,6 +25,8 @@ export interface LineWorld {
   readonly serverIds: () => readonly ServerId[];
   /** The server's present process, if it has one. */
   readonly serverAt: (id: ServerId) => { core: ServerCore; clock: ProcessClock } | undefined;
+  /** Wraps the services that a server calls for a node. */
+  readonly tap?: (services: ServerCore["services"]) => ServerCore["services"];
   readonly onBug: (error: unknown) => void;
 }
 
@@ -48,7 +50,7 @@ export class Lines {
     const { heartbeat, services } = server.core;
     const isUp = (): boolean => serverAt(id)?.core === server.core;
     const ring = (): void => back(() => listener.onMessage(BELL));
-    const stream = heartbeat({ services, ring, onBug });
+    const stream = heartbeat({ services: this.#world.tap?.(services) ?? services, ring, onBug });
     let isDropped = false;
     const serve = async (request: Buffer): Promise<void> => {
       if (!isUp()) return;

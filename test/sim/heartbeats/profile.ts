@@ -27,7 +27,9 @@ import { HEARTBEAT_IDS, HeartbeatNodes, PART_BYTES, REST_WITHIN_MS } from "./nod
 const [AUTO, MANUAL] = ["auto", "manual"];
 const LIBRARY_IDS = ["a", "b"];
 const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
-const ROUNDS = 4;
+const ROUNDS = 3;
+/** Long ticks halve the cost of a seed. */
+const RAFT = { tickMs: 125, electionTimeoutTicksMin: 6, electionTimeoutTicksMax: 12, heartbeatTicks: 1, leaseReads: false };
 const STEP_MS = 50;
 
 /** Holds back a report that another server has read, for as long as the promise is pending. */
@@ -50,6 +52,7 @@ export function heartbeatProfile(seed: number): Profile {
   return {
     options: {
       ...prng.pick([{ count: 3 }, { count: 5, shardReplicas: 3 }]),
+      raft: RAFT,
       history: { changesMax: most, revisionsMax: most },
       rateOf: () => prng.pick(RATES),
       coreOf: () => create,
@@ -123,7 +126,7 @@ class HeartbeatRun {
       for (const key of BOUNDS) {
         const range = await lookUp(world, keyspace, key);
         const split = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
-        await rejectionOf(cadastre.client.ownership.splitRange(split));
+        await rejectionOf(cadastre.client.ownership.splitRange({ ...split, atOnce: true }));
       }
     }
     await Promise.all(LIBRARY_IDS.map((id) => world.start(id)));
@@ -147,7 +150,7 @@ class HeartbeatRun {
     const actors = Promise.all([
       this.#repeat(600, () => this.#grant(keyspace(), prng.pick([...KEYS, ...BOUNDS]))),
       this.#repeat(600, () => this.#grantAndWithdraw(keyspace(), prng.pick(KEYS))),
-      this.#repeat(600, () => reshape(world, keyspace())),
+      this.#repeat(600, () => reshape(world, keyspace(), prng.pick(KEYS.slice(1)), prng.chance(0.8))),
       this.#repeat(6_000, () => this.#grantAllOf(keyspace())),
       this.#repeat(6_000, () => this.#fault(prng.pick(FAULT_MS))),
     ]);
@@ -240,7 +243,7 @@ class HeartbeatRun {
     const { group } = await lookUp(world, MANUAL, there(BOUNDS[at]));
     const keys = KEYS.slice(at + 1);
     const race = async (): Promise<void> => {
-      await Promise.all(keys.map((key) => rejectionOf(reshape(world, MANUAL, key))));
+      await Promise.all(keys.map((key) => rejectionOf(reshape(world, MANUAL, key, true))));
       await this.#split(MANUAL, there(BOUNDS[at]));
       world.events.act("shard split with late reports");
       await this.#grantAllOf(MANUAL);

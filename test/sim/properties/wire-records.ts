@@ -36,7 +36,7 @@ export function wireRecordOf(range: MachineRange, keyspace: string, group: Group
 /** As it was recorded: what else it tells changes with the time. */
 export function asRecorded(range: RangeRecord): RangeRecord {
   const { epochFloor: _, ...rest } = range;
-  return { ...rest, overlapMs: 0, mustHoldEpoch: 0 as Epoch };
+  return { ...rest, overlapMs: 0, mustHoldEpoch: 0 as Epoch, untrustedNodeId: undefined };
 }
 
 export function machineRecordOf(range: RangeRecord, keyspaceId: number): MachineRange {
