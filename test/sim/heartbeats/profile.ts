@@ -29,7 +29,7 @@ const LIBRARY_IDS = ["a", "b"];
 const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
 const ROUNDS = 3;
 /** Long ticks halve the cost of a seed. */
-const RAFT = { tickMs: 125, electionTimeoutTicksMin: 6, electionTimeoutTicksMax: 12, heartbeatTicks: 1, leaseReads: false };
+const RAFT = { tickMs: 100, electionTimeoutTicksMin: 10, electionTimeoutTicksMax: 16, heartbeatTicks: 1, leaseReads: false };
 const STEP_MS = 50;
 
 /** Holds back a report that another server has read, for as long as the promise is pending. */

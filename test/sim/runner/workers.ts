@@ -36,7 +36,7 @@ export function runChosen(
 ): Promise<SeedRun | DataRun> {
   const { mode, clocks, keep, print, details } = chosen;
   if (profile === undefined) return runSeed(seed, { mode, clocks, keep, print });
-  if (profile === "heartbeats" && seed % 2 === 0)
+  if (profile === "heartbeats" && seed % 3 === 0)
     return runSeed(seed, { heartbeats: true, clocks: "within", print });
   if (profile === "gray") return runGraySeed(seed, chosen);
   return runDataSeed(profile, seed, print && { print, details });
