@@ -100,7 +100,7 @@ class HeartbeatRun {
     await this.#wait(this.#setUp());
     this.#world.pacer.inBackground(this.#keepChecking());
     await this.#rest();
-    await this.#wait(this.#splitWithLateReports());
+    await this.#wait(rejectionOf(this.#splitWithLateReports()));
     await this.#rest();
     const happenings = [
       () => this.#split(prng.pick([AUTO, MANUAL]), prng.pick(BOUNDS)),
@@ -223,11 +223,7 @@ class HeartbeatRun {
     const { cadastre, events, map, prng } = this.#world;
     const { keyspaces } = cadastre.client;
     const { group } = await keyspaces.splitShard({ keyspace, key: utf8ToBytes(key), enable: true });
-    for (let left = 1_000; !map.shards.get(group)?.origin; left--) {
-      if (left === 0) return;
-      await this.#world.pass(5);
-      map.check();
-    }
+    if (!(await this.#soon(() => map.shards.get(group)?.origin !== undefined))) return;
     events.act("shard split");
     if (this.#held !== undefined || prng.chance(0.5)) return;
     // The parent goes on renewing while the child cannot.
@@ -236,18 +232,29 @@ class HeartbeatRun {
     undo();
   }
 
-  /** The parent's report on a range arrives only after the child has given that range away. */
+  /** A report that the parent has read before its split arrives after the child's first one. */
   async #splitWithLateReports(): Promise<void> {
     const world = this.#world;
+    const { cadastre, cluster, prng } = world;
     const at = world.between(0, BOUNDS.length - 1);
-    const { group } = await lookUp(world, MANUAL, there(BOUNDS[at]));
-    const keys = KEYS.slice(at + 1);
+    const [bound, key] = [there(BOUNDS[at]), there(KEYS[at + 1])];
+    if (cluster.ids.length === 3) return await this.#split(MANUAL, bound);
+    const { group } = await lookUp(world, MANUAL, bound);
+    const process = prng.pick(this.#nodes.processes);
+    const serverIds = cluster.ids.filter((id) => id !== process.server).slice(0, 3);
+    await rejectionOf(cadastre.client.keyspaces.moveShard({ group, serverIds }));
+    await rejectionOf(this.#grant(MANUAL, key, process.machine.nodeId));
+    await this.#soon(() => !cluster.holders(group).some((id) => id === process.server));
+    await world.pass(1_500);
+    const heard = () => process.token?.cursors.filter(({ view }) => view.revision > 0).length;
     const race = async (): Promise<void> => {
-      await Promise.all(keys.map((key) => rejectionOf(reshape(world, MANUAL, key, true))));
-      await this.#split(MANUAL, there(BOUNDS[at]));
-      world.events.act("shard split with late reports");
-      await this.#grantAllOf(MANUAL);
-      await world.pass(world.between(200, 1_500));
+      const before = heard();
+      await reshape(world, MANUAL, key, true);
+      await this.#split(MANUAL, bound);
+      await this.#grant(MANUAL, key, prng.pick(LIBRARY_IDS));
+      if (await this.#soon(() => heard() !== before))
+        world.events.act("shard split with late reports");
+      await world.pass(world.between(0, 200));
     };
     this.#held = { group, until: rejectionOf(race()) };
     await this.#held.until;
@@ -322,7 +329,13 @@ class HeartbeatRun {
     });
   }
 
-  #wait(work: Promise<void>): Promise<void> {
+  /** Waits a few seconds at most, because a fault may keep it from happening. */
+  async #soon(hasHappened: () => boolean): Promise<boolean> {
+    for (let left = 500; left > 0 && !hasHappened(); left--) await this.#world.pass(10);
+    return hasHappened();
+  }
+
+  #wait(work: Promise<unknown>): Promise<unknown> {
     return this.#world.pacer.wait(work, "the operator's calls end", STEP_MS);
   }
 }
