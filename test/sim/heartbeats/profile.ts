@@ -239,6 +239,8 @@ class HeartbeatRun {
     const at = world.between(0, BOUNDS.length - 1);
     const [bound, key] = [there(BOUNDS[at]), there(KEYS[at + 1])];
     if (cluster.ids.length === 3) return await this.#split(MANUAL, bound);
+    // A server answers without the parent only if another shard works.
+    if (this.#shards.length === 1) await this.#split(AUTO, bound);
     const { group } = await lookUp(world, MANUAL, bound);
     const process = prng.pick(this.#nodes.processes);
     const serverIds = cluster.ids.filter((id) => id !== process.server).slice(0, 3);
@@ -249,8 +251,8 @@ class HeartbeatRun {
     const heard = () => process.token?.cursors.filter(({ view }) => view.revision > 0).length;
     const race = async (): Promise<void> => {
       const before = heard();
-      await reshape(world, MANUAL, key, true);
-      await this.#split(MANUAL, bound);
+      const change = world.pass(500).then(() => reshape(world, MANUAL, key, true));
+      await Promise.all([rejectionOf(change), this.#split(MANUAL, bound)]);
       await this.#grant(MANUAL, key, prng.pick(LIBRARY_IDS));
       if (await this.#soon(() => heard() !== before))
         world.events.act("shard split with late reports");
