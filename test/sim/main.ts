@@ -105,8 +105,18 @@ async function main(options: SimOptions): Promise<number> {
   const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
   const seeds = passed + failed.length;
   if (options.jsonFile !== undefined) {
-    const [coverage, dataCoverage, grayCoverage, heartbeatCoverage] = tallies.map((tally) => tally.coverage);
-    const report = { seeds, passed, failed, coverage, dataCoverage, grayCoverage, heartbeatCoverage };
+    const [coverage, dataCoverage, grayCoverage, heartbeatCoverage] = tallies.map(
+      (tally) => tally.coverage,
+    );
+    const report = {
+      seeds,
+      passed,
+      failed,
+      coverage,
+      dataCoverage,
+      grayCoverage,
+      heartbeatCoverage,
+    };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
   for (const { seed, what } of failed) say(`seed ${seed}: ${what}`);
@@ -121,7 +131,10 @@ function partsOf(options: SimOptions): SimOptions[] {
   const { clocks, isVerbose, keep, minutes, mode, profile, seeds } = options;
   if (isVerbose || (profile ?? mode ?? clocks ?? keep) !== undefined) return [options];
   return [
-    { ...options, minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE - HEARTBEAT_TIME_SHARE) },
+    {
+      ...options,
+      minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE - HEARTBEAT_TIME_SHARE),
+    },
     {
       ...options,
       profile: "data",

@@ -276,8 +276,7 @@ export class DataWorld {
   #channel(id: string, address: string, clock: ProcessClock): ServerChannel {
     const channel = this.#clients.channel(address);
     const server = Number(/\d+/.exec(address)?.[0]) as ServerId;
-    const reached = (): Promise<void> =>
-      inside(this.clockOf(server), Promise.resolve());
+    const reached = (): Promise<void> => inside(this.clockOf(server), Promise.resolve());
     const uncut = async <T>(frame: T): Promise<T> => {
       while (this.links.isCut(SERVERS, id)) await this.pass(100);
       return frame;

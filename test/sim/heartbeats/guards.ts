@@ -9,7 +9,12 @@ import { deadlineMs } from "../../../src/directory/machine/shard/leases/leases.t
 import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { type Owner, sameOwner } from "../../../src/directory/machine/shard/types.ts";
 import { SampleKeys } from "../actors/keyspaces.ts";
-import { type Admitted, type Guarding, OneOwnerChecker, type ServiceView } from "../checkers/p16-one-owner.ts";
+import {
+  type Admitted,
+  type Guarding,
+  OneOwnerChecker,
+  type ServiceView,
+} from "../checkers/p16-one-owner.ts";
 import type { DataWorld, NodeProcess } from "../data/world.ts";
 
 type Guard = Guarding & { readonly seat: Owner | undefined };

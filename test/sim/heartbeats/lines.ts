@@ -75,7 +75,10 @@ export class Lines {
         if (!this.#befalls("beat", "repeated")) return;
         clock.after(prng.pick(LATE_MS), () => {
           const close = (): void => copy.close();
-          const copy = this.dial(nodeId, prng.pick(serverIds()), { onMessage: close, onEnd: close });
+          const copy = this.dial(nodeId, prng.pick(serverIds()), {
+            onMessage: close,
+            onEnd: close,
+          });
           if (this.noise !== undefined) copy.send(beat);
         });
       },

@@ -11,7 +11,12 @@ import type { Owner } from "../../../src/directory/machine/shard/types.ts";
 import { decodeToken, type Token } from "../../../src/directory/server/features/heartbeat/token.ts";
 import type { EpochMap } from "../../../src/library/fence/epochs/epoch-map.ts";
 import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
-import { HeartbeatNode, type HeldRange, type Line, type LineEvents } from "../../kit/heartbeat-node.ts";
+import {
+  HeartbeatNode,
+  type HeldRange,
+  type Line,
+  type LineEvents,
+} from "../../kit/heartbeat-node.ts";
 import { there } from "../../there.ts";
 import type { SampleKeys } from "../actors/keyspaces.ts";
 import type { Admitted, Guarding } from "../checkers/p16-one-owner.ts";

@@ -29,7 +29,13 @@ const LIBRARY_IDS = ["a", "b"];
 const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
 const ROUNDS = 3;
 /** Long ticks halve the cost of a seed. */
-const RAFT = { tickMs: 100, electionTimeoutTicksMin: 10, electionTimeoutTicksMax: 16, heartbeatTicks: 1, leaseReads: false };
+const RAFT = {
+  tickMs: 100,
+  electionTimeoutTicksMin: 10,
+  electionTimeoutTicksMax: 16,
+  heartbeatTicks: 1,
+  leaseReads: false,
+};
 const STEP_MS = 50;
 
 /** Holds back a report that another server has read, for as long as the promise is pending. */
@@ -51,7 +57,7 @@ export function heartbeatProfile(seed: number): Profile {
   };
   return {
     options: {
-      ...prng.pick([{ count: 3 }, { count: 5, shardReplicas: 3 }]),
+      ...(seed % 3 === 2 && { count: 5, shardReplicas: 3 }),
       raft: RAFT,
       history: { changesMax: most, revisionsMax: most },
       rateOf: () => prng.pick(RATES),
@@ -119,7 +125,10 @@ class HeartbeatRun {
     const world = this.#world;
     const { cadastre } = world;
     for (const keyspace of [AUTO, MANUAL]) {
-      const [placement, leaseMs] = [keyspace === MANUAL ? "manual" : "auto", this.#leaseMs] as const;
+      const [placement, leaseMs] = [
+        keyspace === MANUAL ? "manual" : "auto",
+        this.#leaseMs,
+      ] as const;
       await cadastre.ensureKeyspace(keyspace, { kind: "range", data: "none", placement, leaseMs });
       this.#guards.samples.add(keyspace, [...BOUNDS, ...KEYS]);
       world.pacer.inBackground(world.map.watch(keyspace));
@@ -150,7 +159,9 @@ class HeartbeatRun {
     const actors = Promise.all([
       this.#repeat(600, () => this.#grant(keyspace(), prng.pick([...KEYS, ...BOUNDS]))),
       this.#repeat(600, () => this.#grantAndWithdraw(keyspace(), prng.pick(KEYS))),
-      this.#repeat(600, () => reshape(world, keyspace(), prng.pick(KEYS.slice(1)), prng.chance(0.8))),
+      this.#repeat(600, () =>
+        reshape(world, keyspace(), prng.pick(KEYS.slice(1)), prng.chance(0.8)),
+      ),
       this.#repeat(6_000, () => this.#grantAllOf(keyspace())),
       this.#repeat(6_000, () => this.#fault(prng.pick(FAULT_MS))),
     ]);
@@ -254,9 +265,12 @@ class HeartbeatRun {
       const change = world.pass(500).then(() => reshape(world, MANUAL, key, true));
       await Promise.all([rejectionOf(change), this.#split(MANUAL, bound)]);
       await this.#grant(MANUAL, key, prng.pick(LIBRARY_IDS));
-      if (await this.#soon(() => heard() !== before))
+      if (
+        await this.#soon(
+          () => heard() !== before && !process.node.rangeOf(MANUAL, utf8ToBytes(key)),
+        )
+      )
         world.events.act("shard split with late reports");
-      await world.pass(world.between(0, 200));
     };
     this.#held = { group, until: rejectionOf(race()) };
     await this.#held.until;
@@ -299,7 +313,11 @@ class HeartbeatRun {
           const isOfOther = range.lease !== "" && !range.lease.startsWith(`${down}.`);
           return isOfOther && !node.serves(range);
         });
-        must(!lapsed, KEEPS_SERVING, `${name} loses lease ${lapsed?.lease} as shard ${down} is down`);
+        must(
+          !lapsed,
+          KEEPS_SERVING,
+          `${name} loses lease ${lapsed?.lease} as shard ${down} is down`,
+        );
       }
       return world.nowMs >= endMs;
     });
@@ -325,7 +343,8 @@ class HeartbeatRun {
     world.events.say("the nodes must come to rest");
     return world.pacer.untilNo(STEP_MS, () => {
       const isPlaced = world.map.rangesOf(AUTO).every(({ owner }) => owner !== undefined);
-      const wrong = this.#nodes.complaint(this.#shards) ?? (isPlaced ? undefined : "a range has no owner");
+      const wrong =
+        this.#nodes.complaint(this.#shards) ?? (isPlaced ? undefined : "a range has no owner");
       must(wrong === undefined || world.nowMs < endMs, property, `after a minute, ${wrong}`);
       return wrong;
     });
