@@ -13,7 +13,6 @@ import type { ChannelQuality } from "../../src/testing/faulty-channels.ts";
 import type { LinkQuality } from "../../src/testing/faulty-network.ts";
 import type { SnapshotQuality } from "../../src/testing/faulty-snapshots.ts";
 import type { DiskQuality } from "../../src/testing/virtual/virtual-disk.ts";
-import { PART_BYTES } from "./heartbeats/nodes.ts";
 
 export const MODES = ["safety", "liveness"] as const;
 /**
@@ -69,6 +68,9 @@ export const FAULTS = [
 ] as const;
 /** What leases alone can't stand, and fencing must: only where owners are not bound. */
 export const UNBOUND_FAULTS = ["suspension", "rateChange", "clockJump"] as const;
+
+/** Heartbeat reports with room for one range, for a few, or for all. */
+export const PART_BYTES = [100, 250, 600, undefined];
 
 const BUSY_SHARE = 0.3;
 const ABSENT_SHARE = 0.15;

@@ -14,8 +14,6 @@ import { Lines } from "./lines.ts";
 import { HeartbeatProcess, type Machine, type ProcessWorld } from "./process.ts";
 
 export const HEARTBEAT_IDS = ["h1", "h2", "h3"];
-/** Reports with room for one range, for a few, or for all. */
-export const PART_BYTES = [100, 250, 600, undefined];
 /** A node's timeout, a dead process's session and a clone's leases may follow each other. */
 export const REST_WITHIN_MS = 60_000;
 const FAULTS = ["killed", "frozen", "cut off", "cloned", "replaced", "leaving", "stopped"] as const;

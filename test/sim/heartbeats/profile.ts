@@ -17,12 +17,13 @@ import { KEEPS_SERVING, TABLE_IS_TRUE } from "../data/checks/properties.ts";
 import { FAULT_MS, FAULTS } from "../data/faults.ts";
 import { BOUNDS, KEYS } from "../data/layout.ts";
 import { SERVERS } from "../data/links.ts";
-import { backUp, lookUp, moveShard, reshape } from "../data/operations.ts";
+import { backUp, insist, lookUp, moveShard, reshape } from "../data/operations.ts";
 import { rejectionOf } from "../data/rejection.ts";
 import type { DataWorld, Profile } from "../data/world.ts";
 import { must } from "../properties/must.ts";
+import { PART_BYTES } from "../shape.ts";
 import { Guards } from "./guards.ts";
-import { HEARTBEAT_IDS, HeartbeatNodes, PART_BYTES, REST_WITHIN_MS } from "./nodes.ts";
+import { HEARTBEAT_IDS, HeartbeatNodes, REST_WITHIN_MS } from "./nodes.ts";
 
 const [AUTO, MANUAL] = ["auto", "manual"];
 const LIBRARY_IDS = ["a", "b"];
@@ -78,7 +79,8 @@ class HeartbeatRun {
   constructor(world: DataWorld, reports: Reports) {
     const { cluster, events, pacer, prng } = world;
     this.#world = world;
-    this.#leaseMs = prng.pick([3_000, 9_000]);
+    // With a short lease, a node leaves its server before a report can be late enough.
+    this.#leaseMs = prng.pick([cluster.ids.length > 3 ? 12_000 : 3_000, 9_000]);
     this.#guards = new Guards(world);
     this.#nodes = new HeartbeatNodes({
       clock: cluster.clock,
@@ -106,7 +108,7 @@ class HeartbeatRun {
     await this.#wait(this.#setUp());
     this.#world.pacer.inBackground(this.#keepChecking());
     await this.#rest();
-    await this.#wait(rejectionOf(this.#splitWithLateReports()));
+    await this.#wait(this.#attempt(this.#splitWithLateReports()));
     await this.#rest();
     const happenings = [
       () => this.#split(prng.pick([AUTO, MANUAL]), prng.pick(BOUNDS)),
@@ -132,11 +134,12 @@ class HeartbeatRun {
       await cadastre.ensureKeyspace(keyspace, { kind: "range", data: "none", placement, leaseMs });
       this.#guards.samples.add(keyspace, [...BOUNDS, ...KEYS]);
       world.pacer.inBackground(world.map.watch(keyspace));
-      for (const key of BOUNDS) {
+      const splitAt = async (key: string): Promise<void> => {
         const range = await lookUp(world, keyspace, key);
         const split = { group: range.group, range: expectedOf(range), splitKey: utf8ToBytes(key) };
-        await rejectionOf(cadastre.client.ownership.splitRange({ ...split, atOnce: true }));
-      }
+        await cadastre.client.ownership.splitRange({ ...split, atOnce: true });
+      };
+      for (const key of BOUNDS) await insist(world, () => splitAt(key));
     }
     await Promise.all(LIBRARY_IDS.map((id) => world.start(id)));
     await cadastre.client.keyspaces.enableShards({});
@@ -167,7 +170,7 @@ class HeartbeatRun {
     ]);
     world.pacer.inBackground(actors);
     await world.pass(world.between(500, 3_000));
-    await rejectionOf(happening());
+    await this.#attempt(happening());
     await world.pass(world.between(500, 4_000));
     this.#isActive = false;
     this.#nodes.heal();
@@ -259,17 +262,12 @@ class HeartbeatRun {
     await rejectionOf(this.#grant(MANUAL, key, process.machine.nodeId));
     await this.#soon(() => !cluster.holders(group).some((id) => id === process.server));
     await world.pass(1_500);
-    const heard = () => process.token?.cursors.filter(({ view }) => view.revision > 0).length;
     const race = async (): Promise<void> => {
-      const before = heard();
       const change = world.pass(500).then(() => reshape(world, MANUAL, key, true));
       await Promise.all([rejectionOf(change), this.#split(MANUAL, bound)]);
-      await this.#grant(MANUAL, key, prng.pick(LIBRARY_IDS));
-      if (
-        await this.#soon(
-          () => heard() !== before && !process.node.rangeOf(MANUAL, utf8ToBytes(key)),
-        )
-      )
+      const to = prng.pick(LIBRARY_IDS);
+      await this.#grant(MANUAL, bound, to);
+      if (await this.#soon(() => world.map.rangeOf(MANUAL, bound)?.owner?.nodeId === to))
         world.events.act("shard split with late reports");
     };
     this.#held = { group, until: rejectionOf(race()) };
@@ -348,6 +346,11 @@ class HeartbeatRun {
       must(wrong === undefined || world.nowMs < endMs, property, `after a minute, ${wrong}`);
       return wrong;
     });
+  }
+
+  async #attempt(happening: Promise<unknown>): Promise<void> {
+    const rejection = await rejectionOf(happening);
+    if (rejection !== undefined) this.#world.events.say(`rejected: ${rejection.message}`);
   }
 
   /** Waits a few seconds at most, because a fault may keep it from happening. */
