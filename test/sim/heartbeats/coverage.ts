@@ -1,4 +1,4 @@
-/** What the simulation of Heartbeat nodes counts. A long run fails if one of these never happens. */
+/** What the simulation of Heartbeat nodes counts. A long run fails if one never happens. */
 
 export const HEARTBEAT_COVERAGE = [
   "beat lost",

@@ -1,7 +1,7 @@
 /**
  * Property 16 for both kinds of node over several shards: one guard admits a key, and it stops
- * before the lease in the log ends. A Heartbeat node is checked after each answer, and all nodes are
- * checked at short intervals.
+ * before the lease in the log ends. A Heartbeat node is checked after each answer, and all nodes
+ * are checked at short intervals.
  */
 
 import { type GroupId, REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";

@@ -2,8 +2,8 @@
  * One process of a Heartbeat node, on a clock of its own. Every key that it serves counts as having
  * a running request, which ends only with the range's release or deadline.
  *
- * A clone gets no requests and gives nothing up, because the cluster cannot tell whose word it hears
- * until the two have diverged (law 13).
+ * A clone gets no requests and gives nothing up, because the cluster cannot tell whose word it
+ * hears until the two have diverged (law 13).
  */
 
 import type { BeatAnswer } from "../../../src/common/wire/streams/heartbeat.ts";

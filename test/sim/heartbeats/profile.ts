@@ -1,5 +1,5 @@
 /**
- * Heartbeat nodes beside library nodes in the world of the data simulation, where shards split, move
+ * Heartbeat nodes beside library nodes in the data simulation's world, where shards split, move
  * and are restored. Each round has one such event amid hand-overs and faults, and must then come to
  * rest. At the end, the nodes must keep serving while a shard or a server stays broken.
  */
