@@ -116,7 +116,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: "README.md docs src/cli test/docs",
     tests: `integration/tour integration/cli/manual integration/http/documented
-      integration/foreign/python-node docs/commands/simulations`,
+      docs/commands/simulations`,
+  },
+  {
+    sources: "docs/build docs/examples proto src/directory/server/features/heartbeat",
+    tests: "integration/foreign/python-node integration/foreign/go-node",
   },
   {
     sources: `package.json .ci docs/build src/index.ts src/library src/cli/cadastre.cjs

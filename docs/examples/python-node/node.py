@@ -1,67 +1,89 @@
-"""A key-value storage node that uses only Cadastre's gRPC API. It serves GET and PUT over HTTP.
+"""A key-value storage node that uses only Cadastre's Heartbeat. It serves GET and PUT over HTTP.
 
     python3 node.py ID PORT KEYSPACE
 
-It needs Linux, grpcio and protobuf, and the file cadastre.binpb in the working directory.
-docs/build/other-languages.md has the commands, and explains the protocol.
+docs/build/other-languages.md says what it needs, and explains the protocol.
 """
 
 import contextlib
 import json
 import os
 import signal
+import sqlite3
+import ssl
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from urllib.parse import unquote_to_bytes
 
-from cluster import Cluster, Rejected
-from leases import LEAVE_S, Node, contains, now
-from store import StaleEpoch, Store, Unavailable
+import grpc
+from heartbeat import Node, pb
+from ranges import position_of
+from store import StaleEpoch, Store
 
-RANGE, SHARED_DATA = 1, 2
 VALUE_BYTES_MAX = 1 << 20
 STATUSES = {"INVALID": 400, "TRANSIENT": 503, "UNCERTAIN": 503}
+STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
 
 
-def admit(headers, key, epoch):
-    """Returns the lease under which the request may run."""
-    node_id = node.owner["node_id"]
-    meant = headers.get("cadastre-cluster", cluster.id), headers.get("cadastre-node", node_id)
-    if meant != (cluster.id, node_id):
-        raise Rejected("WRONG_NODE", f"this is node {node_id} of cluster {cluster.id}")
-    lease = next((one for one in node.leases() if contains(one.range.span, key)), None)
-    if lease is None or node.is_stopped or headers["cadastre-keyspace"] != node.keyspace:
-        raise Rejected("NOT_OWNER", "this node does not own the key")
-    if epoch < lease.range.epoch:
-        raise Rejected("STALE_EPOCH", f"stale epoch {epoch}, current is {lease.range.epoch}")
-    if epoch > lease.range.epoch or lease.hand_over or not (lease.is_accepted and lease.deadline):
-        raise Rejected("TRANSIENT", "the range is changing hands")
-    if now() >= lease.deadline:
-        raise Rejected("LOST_AUTHORITY", "the lease has ended")
-    return lease
+class Rejected(Exception):
+    """Its arguments are a reason of errors.proto and a message."""
+
+
+@contextlib.contextmanager
+def guard(position, epoch):
+    """Rule 4: checks a request before and after its work."""
+    with node.lock:
+        held = node.ranges.find(position)
+        if held is None or node.state == pb.NODE_STOPPED:
+            raise Rejected("NOT_OWNER", "this node does not own the key")
+        if epoch < held.epoch:
+            raise Rejected("STALE_EPOCH", f"the range has epoch {held.epoch}")
+        if epoch > held.epoch or held.order != pb.ORDER_SERVE:
+            raise Rejected("TRANSIENT", "the range is changing hands")
+        if not node.ranges.is_leased(held):
+            raise Rejected("LOST_AUTHORITY", "the lease has ended")
+        node.running.append(position)
+    try:
+        yield held
+    finally:
+        with node.lock:
+            node.running.remove(position)
+            held = node.ranges.find(position)
+            is_held = held and held.epoch == epoch and node.ranges.is_leased(held)
+            if held in node.outcomes or node.state == pb.NODE_STOPPED:
+                node.hurry()
+    if not is_held:
+        raise Rejected("UNCERTAIN", "the lease ended while the request was running")
 
 
 def serve(headers, value):
     epoch = headers.get("cadastre-epoch", "")
-    if "cadastre-key" not in headers or not epoch.isdecimal():
+    if "cadastre-key" not in headers or not epoch.isdecimal() or len(epoch) > 20:
         raise Rejected("INVALID", "send cadastre-keyspace, cadastre-key and cadastre-epoch")
+    if headers.get("cadastre-node", node_id) != node_id:
+        raise Rejected("WRONG_NODE", f"this is node {node_id}")
+    if headers["cadastre-keyspace"] != keyspace:
+        raise Rejected("NOT_OWNER", f"this node serves keyspace {keyspace}")
     key = unquote_to_bytes(headers["cadastre-key"])
-    with node.lock:
-        lease = admit(headers, key, int(epoch))
-        try:
-            found = node.store.access(lease.record, key, value, headers["cadastre-operation"])
-        except StaleEpoch as error:
-            raise Rejected("STALE_EPOCH", str(error)) from None
-        except Unavailable as error:
-            raise Rejected("UNCERTAIN", str(error)) from None
-        # No renewal can be applied under the lock, so this also shows that there was no gap.
-        if now() >= lease.deadline:
-            raise Rejected("UNCERTAIN", "the lease ended while the request was running")
-        return found
+    position = position_of(key)
+    try:
+        with guard(position, int(epoch)) as held:
+            return node.store.access(held, position, key, value, headers["cadastre-operation"])
+    except StaleEpoch as error:
+        raise Rejected("STALE_EPOCH", str(error)) from None
+    except sqlite3.Error as error:
+        raise Rejected("UNCERTAIN", f"the store has failed: {error}") from None
 
 
 class Handler(BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm, timeout = "HTTP/1.1", True, 60
+
+    def handle(self):
+        with contextlib.suppress(OSError):  # The client has left, or has failed the TLS handshake.
+            super().handle()
+
     def do_GET(self):
         self.answer(None)
 
@@ -77,54 +99,60 @@ class Handler(BaseHTTPRequestHandler):
         try:
             found = serve(self.headers, value)
         except Rejected as error:
-            body = json.dumps({"error": {"reason": error.reason, "message": str(error)}}).encode()
-            self.send_response(STATUSES.get(error.reason, 409))
+            reason, message = error.args
+            body = json.dumps({"error": {"reason": reason, "message": message}}).encode()
+            self.send_response(STATUSES.get(reason, 409))
         else:
             body = found or b""
             self.send_response(404 if found is None else 200)
             self.send_header("cadastre-answered", "1")
-            self.send_header("served-by", node.owner["node_id"])
+            self.send_header("served-by", node_id)
         self.send_header("content-length", str(len(body)))
-        with contextlib.suppress(ConnectionError):  # The client may have given this attempt up.
-            self.end_headers()
-            self.wfile.write(body)
+        self.end_headers()
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass
+
+
+def dial(address):
+    options = [("grpc.enable_http_proxy", 0)]
+    if not ca:
+        return grpc.insecure_channel(address, options)
+    pems = (Path(file).read_bytes() for file in (ca, cert_key, cert))
+    return grpc.secure_channel(address, grpc.ssl_channel_credentials(*pems), options)
+
+
+def stop_on_signals():
+    """Rule 6: drains for up to 20 s, and stops for up to 5 s. Another signal skips a wait."""
+    signal.sigwait(STOP_SIGNALS)
+    for state, seconds in (pb.NODE_LEAVING, 20), (pb.NODE_STOPPED, 5):
+        node.hurry(state)
+        signal.sigtimedwait(STOP_SIGNALS, seconds)
+    print("the node could not release its ranges, so their leases will expire", file=sys.stderr)
+    os._exit(1)
 
 
 if len(sys.argv) != 4:
     sys.exit("usage: python3 node.py ID PORT KEYSPACE")
 node_id, port, keyspace = sys.argv[1:]
 endpoints = os.environ.get("CADASTRE_ENDPOINTS") or "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420"
-STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
-signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
-leaving = threading.Event()
-
-
-def stop_on_signals():
-    """The first signal starts the hand-over. The second ends the process, as does an early one."""
-    signal.sigwait(STOP_SIGNALS)
-    if "node" in globals():
-        leaving.set()
-        signal.sigwait(STOP_SIGNALS)
-    os._exit(1)
-
-
-threading.Thread(target=stop_on_signals, daemon=True).start()
+ca, cert, cert_key = (os.environ.get(f"CADASTRE_TLS_{name}") for name in ("CA", "CERT", "KEY"))
 ThreadingHTTPServer.request_queue_size = 128
-server = ThreadingHTTPServer(("127.0.0.1", int(port)), Handler)
-try:
-    cluster = Cluster(endpoints.split(","), "cadastre.binpb")
-    listed = cluster.call("Keyspaces", "ListKeyspaces", names=[keyspace], skip_counts=True)
-    if [(one.kind, one.data_kind) for one in listed.keyspaces] != [(RANGE, SHARED_DATA)]:
-        sys.exit(f"this node needs a keyspace {keyspace} with --kind range and --data shared")
-    store = Store("values.sqlite", node_id)
-    node = Node(cluster, store, node_id, f"127.0.0.1:{port}", keyspace)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    print(f"node {node_id} is up", flush=True)
-    leaving.wait()
-    signal.alarm(LEAVE_S + 5)  # Without the cluster, this ends the process, and its leases expire.
-    node.leave()
-except Rejected as error:
-    sys.exit(f"storage node stopped: {error}")
+server, address = ThreadingHTTPServer(("127.0.0.1", int(port)), Handler), f"127.0.0.1:{port}"
+if ca or cert or cert_key:
+    if not (ca and cert and cert_key):
+        sys.exit("set all of CADASTRE_TLS_CA, CADASTRE_TLS_CERT and CADASTRE_TLS_KEY, or none")
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=ca)
+    tls.load_cert_chain(cert, cert_key)
+    tls.verify_mode = ssl.CERT_REQUIRED
+    tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # The CA may be an intermediate.
+    server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    address = f"https:{address}"
+identity = pb.NodeIdentity(node_id=node_id, addresses=[address], keyspaces=[keyspace])
+node = Node(identity, Store(f"{keyspace}.sqlite"))
+signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+for work in stop_on_signals, server.serve_forever:
+    threading.Thread(target=work, daemon=True).start()
+print(f"node {node_id} listens on {address}", flush=True)
+node.run(endpoints.split(","), dial)

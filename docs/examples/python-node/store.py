@@ -1,90 +1,85 @@
-"""A store that all nodes share, and that rejects older epochs.
+"""A store that all nodes of a keyspace share, and that rejects older epochs.
 
 It is one SQLite file, so a node that freezes within a transaction blocks the others until it ends.
 """
 
-import secrets
+import logging
 import sqlite3
+import threading
+import time
 from contextlib import contextmanager
 
 SCHEMA = """
-CREATE TABLE IF NOT EXISTS nodes (id TEXT PRIMARY KEY, data_uuid TEXT);
-CREATE TABLE IF NOT EXISTS marks (
-  keyspace TEXT, start_key BLOB, end_key BLOB, epoch INTEGER,
-  PRIMARY KEY (keyspace, start_key, end_key));
-CREATE TABLE IF NOT EXISTS entries (
-  keyspace TEXT, epoch_floor INTEGER, key BLOB, value BLOB,
-  PRIMARY KEY (keyspace, epoch_floor, key));
+-- A mark is the highest epoch of the positions from its start to the next mark.
+CREATE TABLE IF NOT EXISTS marks (start BLOB PRIMARY KEY, epoch INTEGER);
+INSERT OR IGNORE INTO marks VALUES (x'', 0);
+CREATE TABLE IF NOT EXISTS entries (floor INTEGER, key BLOB, value BLOB, PRIMARY KEY (floor, key));
 CREATE TABLE IF NOT EXISTS operations (
-  keyspace TEXT, epoch_floor INTEGER, key BLOB, id TEXT, at TEXT DEFAULT CURRENT_TIMESTAMP,
-  PRIMARY KEY (keyspace, epoch_floor, key, id));
+  floor INTEGER, key BLOB, id TEXT, at TEXT DEFAULT CURRENT_TIMESTAMP,
+  PRIMARY KEY (floor, key, id));
 CREATE INDEX IF NOT EXISTS operations_by_time ON operations (at);
 """
-READ_UUID = "SELECT data_uuid FROM nodes WHERE id = ?"
-RAISE_MARK = """INSERT INTO marks VALUES (:keyspace, :start, :end, :epoch)
-  ON CONFLICT DO UPDATE SET epoch = max(epoch, excluded.epoch)"""
-READ_MARK = """SELECT max(epoch) FROM marks
-  WHERE keyspace = :keyspace AND start_key <= :key AND (end_key = x'' OR :key < end_key)"""
-HAS_HIGHER_MARK = """SELECT count(*) FROM marks WHERE keyspace = :keyspace AND epoch > :epoch
-  AND (:end = x'' OR start_key < :end) AND (end_key = x'' OR :start < end_key)"""
-GET = """SELECT value FROM entries
-  WHERE keyspace = :keyspace AND epoch_floor = :floor AND key = :key"""
-RECORD = """INSERT OR IGNORE INTO operations (keyspace, epoch_floor, key, id)
-  VALUES (:keyspace, :floor, :key, :operation)"""
+MARK_AT = "SELECT epoch FROM marks WHERE start <= ?1 ORDER BY start DESC LIMIT 1"
+SPLIT_MARK = f"INSERT OR IGNORE INTO marks VALUES (?1, ({MARK_AT}))"
+READ_MARKS = "SELECT min(epoch), max(epoch) FROM marks WHERE start >= ? AND start < ?"
+RAISE_MARKS = "UPDATE marks SET epoch = ? WHERE start >= ? AND start < ?"
+RECORD = "INSERT OR IGNORE INTO operations (floor, key, id) VALUES (?, ?, ?)"
 FORGET = "DELETE FROM operations WHERE at < datetime('now', '-1 day')"
-PUT = "REPLACE INTO entries VALUES (:keyspace, :floor, :key, :value)"
+GET = "SELECT value FROM entries WHERE floor = ? AND key = ?"
+PUT = "REPLACE INTO entries VALUES (?, ?, ?)"
 
 
 class StaleEpoch(Exception):
     pass
 
 
-class Unavailable(Exception):
-    pass
-
-
 class Store:
-    def __init__(self, path, node_id):
-        self._db = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+    def __init__(self, path):
+        self._lock = threading.Lock()
+        self._db = sqlite3.connect(path, timeout=60, isolation_level=None, check_same_thread=False)
         self._db.executescript(SCHEMA)
-        new = secrets.token_hex(16)
-        self._db.execute("INSERT OR IGNORE INTO nodes VALUES (?, ?)", (node_id, new))
-        [(self.data_uuid,)] = self._db.execute(READ_UUID, (node_id,))
-        # Renewals wait for the node's lock while the store is busy, so it gives up quickly.
-        self._db.execute("PRAGMA busy_timeout = 100")
 
-    def raise_marks(self, ranges):
-        """Fences the earlier owners of these ranges. Returns, for each, if it has a later one."""
-        marks = [
-            dict(keyspace=it.keyspace, start=it.span.start_key, end=it.span.end_key, epoch=it.epoch)
-            for it in ranges
-        ]
-        with self._transaction():
-            self._db.executemany(RAISE_MARK, marks)
-            return [self._db.execute(HAS_HIGHER_MARK, mark).fetchone()[0] > 0 for mark in marks]
+    def take_later(self, ranges, finish):
+        """Fences the ranges' earlier owners in one transaction, and then calls finish for each."""
+        threading.Thread(target=self._take_all, args=(ranges, finish), daemon=True).start()
 
-    def access(self, record, key, value, operation):
+    def _take_all(self, ranges, finish):
+        while True:
+            try:
+                with self._transaction():
+                    outcomes = [self._take(held) for held in ranges]
+                break
+            except sqlite3.Error as error:
+                logging.warning("the store has failed: %s", error)
+                time.sleep(1)
+        for held, outcome in zip(ranges, outcomes):
+            finish(held, outcome)
+
+    def _take(self, held):
+        self._db.executemany(SPLIT_MARK, [(held.start,), (held.end,)])
+        [(low, high)] = self._db.execute(READ_MARKS, (held.start, held.end))
+        if high > held.epoch or low < held.must_hold_epoch:
+            logging.warning("refused epoch %d: the store has %d to %d", held.epoch, low, high)
+            return "refused"
+        self._db.execute(RAISE_MARKS, (held.epoch, held.start, held.end))
+        return "done"
+
+    def access(self, held, position, key, value, operation):
         """Writes the value if there is one, and returns what the key holds, or None."""
-        keyspace, epoch = record.descriptor.keyspace, record.descriptor.epoch
-        row = {"keyspace": keyspace, "floor": record.epoch_floor, "key": key, "value": value}
+        row = (held.epoch_floor, key)
         with self._transaction():
-            [(mark,)] = self._db.execute(READ_MARK, row)
-            if mark > epoch:
-                raise StaleEpoch(f"stale epoch {epoch}, current is {mark}")
+            [(mark,)] = self._db.execute(MARK_AT, (position,))
+            if mark > held.epoch:
+                raise StaleEpoch(f"the store has epoch {mark}")
             if value is not None:
                 self._db.execute(FORGET)
                 # A late repeat would otherwise undo the writes that have followed it.
-                row["operation"] = operation
-                if not operation or self._db.execute(RECORD, row).rowcount:
-                    self._db.execute(PUT, row)
+                if not operation or self._db.execute(RECORD, (*row, operation)).rowcount:
+                    self._db.execute(PUT, (*row, value))
             return next((found for (found,) in self._db.execute(GET, row).fetchall()), None)
 
     @contextmanager
     def _transaction(self):
-        try:
+        with self._lock, self._db:
             self._db.execute("BEGIN IMMEDIATE")
-            with self._db:
-                yield
-        except sqlite3.OperationalError as error:
-            self._db.rollback()
-            raise Unavailable(f"the store has failed: {error}") from None
+            yield

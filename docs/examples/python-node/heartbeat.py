@@ -1,0 +1,116 @@
+"""The node's side of Ownership.Heartbeat. The numbered rules are those of heartbeat.proto."""
+
+import itertools
+import logging
+import queue
+import random
+import sys
+import threading
+import time
+
+import grpc
+from cadastre.v1 import heartbeat_pb2 as pb
+from ranges import Ranges, now_ms
+
+FINAL = "INVALID_ARGUMENT PERMISSION_DENIED FAILED_PRECONDITION NOT_FOUND ALREADY_EXISTS".split()
+TICKETS_MAX = 10_000
+
+
+class Node:
+    def __init__(self, identity, store):
+        self.identity, self.store = identity, store
+        self.lock = threading.Condition()  # It guards all below, and is never held during I/O.
+        self.ranges, self.state = Ranges(), pb.NODE_RUNNING
+        self.running = []  # The position of each running request.
+        self.outcomes = {}  # Maps a range to "done" or "refused", until an update replaces it.
+        self.token, self.timeout_ms, self.has_news, self.logged = b"", 10_000, False, {}
+
+    def run(self, servers, dial):
+        """Rule 1: beats at one server after another, and returns when the node has left."""
+        for server in itertools.cycle(random.sample(servers, len(servers))):
+            beats, inbox = queue.SimpleQueue(), queue.SimpleQueue()
+            with dial(server) as channel:
+                call = channel.stream_stream("/cadastre.v1.Ownership/Heartbeat")
+                stream = call(iter(beats.get, None))
+                threading.Thread(target=self._read, args=(stream, inbox), daemon=True).start()
+                try:
+                    while answer := self._exchange(beats, inbox):
+                        self._log(server, answer.notice)
+                        if answer.closed:
+                            return
+                        with self.lock:
+                            self._apply(answer)
+                            pause = answer.next_ms / 1000
+                            self.lock.wait_for(lambda: self.has_news or inbox.qsize(), pause)
+                    self._log(server, f"{stream.code().name}: {stream.details()}")
+                    if stream.code().name in FINAL:
+                        sys.exit(1)
+                except queue.Empty:
+                    self._log(server, "no answer in time")
+                finally:
+                    beats.put(None)
+            time.sleep(0.1)
+
+    def hurry(self, state=pb.NODE_RUNNING):
+        """Asks for a beat now. Rule 6: the state only moves forward."""
+        with self.lock:
+            self.state, self.has_news = max(self.state, state), True
+            self.lock.notify()
+
+    def _read(self, stream, inbox):
+        message = True
+        while message:
+            try:
+                message = pb.HeartbeatResponse.FromString(next(stream))
+            except (grpc.RpcError, StopIteration):
+                message = None
+            with self.lock:
+                inbox.put(message)
+                self.lock.notify()
+
+    def _exchange(self, beats, inbox):
+        """Sends a beat. Returns its answer, or None if the stream has ended."""
+        beat = pb.HeartbeatRequest(node=self.identity, token=self.token, clock_ms=now_ms())
+        with self.lock:
+            self.has_news = False
+            # Rules 5 and 6: a release and a stop wait for the running requests.
+            beat.state = min(self.state, pb.NODE_LEAVING) if self.running else self.state
+            busy = set(map(self.ranges.find, self.running))
+            for held, outcome in itertools.islice(self.outcomes.items(), TICKETS_MAX):
+                if held.order == pb.ORDER_TAKE or held not in busy:
+                    getattr(beat, outcome).append(held.ticket)
+        beats.put(beat.SerializeToString())
+        while (message := inbox.get(timeout=self.timeout_ms / 1000)) and message.bell:
+            pass
+        return message
+
+    def _apply(self, answer):
+        """Rule 2: the caller holds the lock, so no request sees half of an answer."""
+        self.token, self.timeout_ms, to_take = answer.token, answer.timeout_ms, []
+        self.ranges.leases.update(answer.leases)
+        for update in answer.updates:
+            if update.keyspace not in self.identity.keyspaces:
+                continue
+            dropped, added = self.ranges.replace(update)
+            for held in dropped:
+                self.outcomes.pop(held, None)
+            for held in added:
+                if held.order == pb.ORDER_TAKE:
+                    to_take.append(held)
+                elif held.order == pb.ORDER_RELEASE:
+                    self._finish(held, "done")
+        if to_take:  # Rule 3: the store works in the background, so it cannot delay a beat.
+            self.store.take_later(to_take, self._finish)
+        if answer.drained and self.state == pb.NODE_LEAVING:
+            self.hurry(pb.NODE_STOPPED)
+
+    def _finish(self, held, outcome):
+        with self.lock:
+            if self.ranges.find(held.start) is held:
+                self.outcomes[held] = outcome
+                self.hurry()
+
+    def _log(self, server, line):
+        if line and line != self.logged.get(server):
+            logging.warning("%s: %s", server, line)
+        self.logged[server] = line
