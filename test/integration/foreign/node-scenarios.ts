@@ -57,13 +57,17 @@ async function survivesFaults(command: Command): Promise<void> {
   await site.ownersAre("n1", "n2");
   await keepsServing();
   const client = path.join(ROOT, "docs/examples/python-node/client.mjs");
-  const printed = await outputOf(start(client, ["apple", "red"], { env: { CADASTRE_ENDPOINTS: cluster.endpoints.join() } }));
+  const printed = await outputOf(
+    start(client, ["apple", "red"], { env: { CADASTRE_ENDPOINTS: cluster.endpoints.join() } }),
+  );
   expect(printed).toMatch(/^200 red from n[12]\n/);
   const expiries = async (): Promise<number> => {
     const tokens = [-8n, -7n, -4n, 1n, 3n].map((eighths) => `${eighths << 60n}`);
     const words = ["--timeout", "30s", "--"];
     const line = "range history --keyspace fruit --token -o json";
-    const pages = await Promise.all(tokens.map((at) => cluster.inProcessVerbs.must(line, ...words, at)));
+    const pages = await Promise.all(
+      tokens.map((at) => cluster.inProcessVerbs.must(line, ...words, at)),
+    );
     return pages.join().match(/"cause": ?"expired"/g)?.length ?? 0;
   };
 
@@ -181,12 +185,14 @@ async function sortsErrors(command: Command): Promise<void> {
   expect(n1.stderr().match(/unimplemented/gi)).toHaveLength(1);
 
   // A second process of the node logs the server's notice while the first has its leases.
-  await (await site.start("n1")).says("session");
+  await (await site.start("n1")).says("still holds leases");
 
   const misnamed = await site.start("no/id");
   expect((await misnamed.ended).code).toBe(1);
   expect(misnamed.stderr()).toMatch(/invalid_?argument/i);
-  await site.verbs.must("keyspace create slots --kind hash --hash-function crc16-redis --data shared --placement auto");
+  await site.verbs.must(
+    "keyspace create slots --kind hash --hash-function crc16-redis --data shared --placement auto",
+  );
   const n2 = await site.start("n2", {}, "slots");
   await n2.says("keyspace slots uses crc16-redis");
   expect((await n2.ended).code).toBe(1);

@@ -72,6 +72,7 @@ export class Site {
     const [[port = 0], [program, ...args]] = [await freePorts(1), this.#command];
     const env = { CADASTRE_ENDPOINTS: this.verbs.endpoints.join(), ...more };
     const node = startProgram(program, [...args, id, `${port}`, keyspace], { cwd: this.#cwd, env });
+    onTestFinished(async () => void (await node.stop("SIGKILL")));
     await node.says("listens on");
     return { ...node, port };
   }
@@ -106,7 +107,10 @@ export class Site {
 db = sqlite3.connect("fruit.sqlite", timeout=60)
 db.executescript(sys.argv[1])
 input("executed")`;
-    const shell = startProgram("python3", ["-c", program, text], { cwd: this.#cwd, hasInput: true });
+    const shell = startProgram("python3", ["-c", program, text], {
+      cwd: this.#cwd,
+      hasInput: true,
+    });
     await shell.says("executed");
     return shell;
   }
