@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { type Release, RELEASES } from "../kit/processes/builds.ts";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
+import { heartbeatFleet } from "./fleet/heartbeats.ts";
 import { idle } from "./fleet/idle.ts";
 import { fleet } from "./fleet/scenario.ts";
 import { deploy } from "./outages/deploy.ts";
@@ -46,6 +47,7 @@ export const SCENARIOS: readonly Scenario[] = [
   shards,
   largeNode,
   fleet,
+  heartbeatFleet,
   idle,
   watchFanout,
   failover,

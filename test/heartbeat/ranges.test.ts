@@ -155,7 +155,9 @@ test("a crashed node's next process says what it waits for, and then inherits", 
   (await rig.owner("a", ALL)).kill();
   const next = rig.launch("a");
   await rig.pass(LEASE_MS, () => expect(next.ranges).toEqual([]));
-  expect(rig.traffic.at(-1)?.answer.notice).toMatch(/an earlier process .* still holds leases/);
+  expect(rig.traffic.at(-1)?.answer.notice).toMatch(
+    /an earlier process .* still holds leases.* expire$/,
+  );
   await rig.pass(LEASE_MS);
   expect([startsOf(next), next.streamCount]).toEqual([ALL, 1]);
 });
@@ -169,7 +171,7 @@ test("a deleted keyspace's late news leaves the next one of its name alone", asy
   await rig.grant("g", "a", { keyspace: "twice" });
   await rig.pass(300);
   isDeaf = true;
-  const deletion = { requestId: freshId(), keyspace: "twice" };
+  const deletion = { requestId: freshId(), keyspace: "twice", force: true };
   await rig.answer(rig.at().keyspaces.deleteKeyspace(deletion, WAIT));
   await rig.until(() => !rig.root.keyspaceIds.has("twice"));
   await rig.addKeyspace({ name: "twice", shard: SHARD });

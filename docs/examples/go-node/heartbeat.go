@@ -95,6 +95,7 @@ func (n *node) nextBeat() *pb.HeartbeatRequest {
 func (n *node) apply(answer *pb.HeartbeatResponse) {
 	n.Lock()
 	defer n.Unlock()
+	n.clusterID.Store(answer.ClusterId)
 	n.token, n.timeout = answer.Token, time.Duration(answer.TimeoutMs)*time.Millisecond
 	for lease, untilMs := range answer.Leases {
 		n.ranges.leases[lease] = untilMs

@@ -16,6 +16,7 @@ import (
 	"os/signal"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,12 +26,13 @@ import (
 )
 
 type node struct {
-	identity *pb.NodeIdentity
-	store    store
-	news     chan struct{}
-	token    []byte
-	timeout  time.Duration
-	logged   map[string]string
+	clusterID atomic.Value
+	identity  *pb.NodeIdentity
+	store     store
+	news      chan struct{}
+	token     []byte
+	timeout   time.Duration
+	logged    map[string]string
 
 	sync.Mutex // It guards all below, and is never held during I/O.
 	state      pb.NodeState

@@ -69,6 +69,8 @@ func (n *node) serve(w http.ResponseWriter, call *http.Request) ([]byte, *reject
 		return nil, &rejection{400, "INVALID", "use GET or PUT"}
 	case header("cadastre-node") != "" && header("cadastre-node") != n.identity.NodeId:
 		return nil, &rejection{409, "WRONG_NODE", "this is node " + n.identity.NodeId}
+	case header("cadastre-cluster") != "" && n.clusterID.Load() != header("cadastre-cluster"):
+		return nil, &rejection{409, "WRONG_NODE", "this node has not joined that cluster"}
 	case header("cadastre-keyspace") != n.identity.Keyspaces[0]:
 		return nil, &rejection{409, "NOT_OWNER", "this node serves another keyspace"}
 	}

@@ -18,7 +18,7 @@ TICKETS_MAX = 10_000
 
 class Node:
     def __init__(self, identity, store):
-        self.identity, self.store = identity, store
+        self.identity, self.store, self.cluster_id = identity, store, ""
         self.lock = threading.Condition()  # It guards all below, and is never held during I/O.
         self.ranges, self.state = Ranges(), pb.NODE_RUNNING
         self.running = []  # The position of each running request.
@@ -87,6 +87,7 @@ class Node:
     def _apply(self, answer):
         """Rule 2: the caller holds the lock, so no request sees half of an answer."""
         self.token, self.timeout_ms, to_take = answer.token, answer.timeout_ms, []
+        self.cluster_id = answer.cluster_id
         self.ranges.leases.update(answer.leases)
         for update in answer.updates:
             if update.keyspace not in self.identity.keyspaces:

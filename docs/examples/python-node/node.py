@@ -64,6 +64,8 @@ def serve(headers, value):
         raise Rejected("INVALID", "send cadastre-keyspace, cadastre-key and cadastre-epoch")
     if headers.get("cadastre-node", node_id) != node_id:
         raise Rejected("WRONG_NODE", f"this is node {node_id}")
+    if headers.get("cadastre-cluster", node.cluster_id) != node.cluster_id:
+        raise Rejected("WRONG_NODE", "this node has not joined that cluster")
     if headers["cadastre-keyspace"] != keyspace:
         raise Rejected("NOT_OWNER", f"this node serves keyspace {keyspace}")
     key = unquote_to_bytes(headers["cadastre-key"])

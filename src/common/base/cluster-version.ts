@@ -8,8 +8,7 @@
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
- *   6  the ids of forgotten nodes, the problem of misplaced ranges, accepting a replaced store,
- *      Heartbeat, a registry of 25,000 nodes
+ *   6  ids of forgotten nodes, misplaced ranges, accepting a new store, Heartbeat, 25,000 nodes
  */
 
 export const FIRST_VERSION = 1;

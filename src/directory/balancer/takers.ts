@@ -9,6 +9,8 @@ import type { ViewSource } from "./view.ts";
 
 /** So many nodes may be taking over ranges at once. */
 export const TAKERS_MAX = 16;
+/** Plans get rarer as a fleet grows, so each must reach more nodes of a very large one. */
+const SESSIONS_PER_TAKER = 100;
 /** A node that takes longer to confirm a grant may be dead, and holds up no other. */
 const TAKING_MS_MAX = 5_000;
 /** A cluster can serve this many nodes that are all granted something at once. */
@@ -28,10 +30,11 @@ export function hasLargeOutage({ nodes }: ClusterView, keyspace: KeyspaceView): 
 export class Takers {
   readonly #earlierIds = new Set<string>();
   readonly #plannedIds = new Set<string>();
+  #countMax = TAKERS_MAX;
 
   /** How many more nodes this plan may reach. */
   get room(): number {
-    return TAKERS_MAX - this.#earlierIds.size - this.#plannedIds.size;
+    return this.#countMax - this.#earlierIds.size - this.#plannedIds.size;
   }
 
   get hasPlanned(): boolean {
@@ -40,6 +43,7 @@ export class Takers {
 
   /** The steps of the last plan have been applied or have failed. */
   beginPlan({ nowMs, observations, shard }: ViewSource): void {
+    this.#countMax = Math.max(TAKERS_MAX, Math.floor(shard.sessions.size / SESSIONS_PER_TAKER));
     for (const nodeId of this.#plannedIds) this.#earlierIds.add(nodeId);
     this.#plannedIds.clear();
     for (const nodeId of this.#earlierIds) {

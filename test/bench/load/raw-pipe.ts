@@ -13,7 +13,7 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { firstHeaderBlock, headerBlockWith, laterHeaderBlock, statusIn } from "./raw-headers.ts";
 import type { Done, Pipe } from "./pipe.ts";
 
-const FRAME = {
+export const FRAME = {
   data: 0,
   headers: 1,
   rstStream: 3,
@@ -22,7 +22,7 @@ const FRAME = {
   goAway: 7,
   windowUpdate: 8,
 } as const;
-const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8 } as const;
+export const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8 } as const;
 const SETTING = {
   headerTableSize: 1,
   enablePush: 2,
@@ -38,9 +38,9 @@ const SWEEP_MS = 20;
 /** Assumed until the server's settings arrive. */
 const STREAMS_AT_FIRST = 100;
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const FRAME_HEADER_BYTES = 9;
+export const FRAME_HEADER_BYTES = 9;
 /** Of every message on a gRPC stream: a flag and the length. */
-const MESSAGE_HEADER_BYTES = 5;
+export const MESSAGE_HEADER_BYTES = 5;
 /** A request must fit the smallest frame that every receiver takes. */
 const REQUEST_BYTES_MAX = 16 * 1024 - MESSAGE_HEADER_BYTES;
 const DEFAULT_WINDOW_BYTES = 65_535;
@@ -117,14 +117,7 @@ class RawPipe implements Pipe {
     socket.on("data", (chunk) => this.#receive(chunk));
     socket.on("error", (error) => this.#break(error));
     socket.on("close", () => this.#break(new Error("the server has closed the connection")));
-    this.#write(Buffer.from(PREFACE));
-    const settings = Buffer.alloc(18);
-    settings.writeUInt16BE(SETTING.headerTableSize, 0);
-    settings.writeUInt16BE(SETTING.enablePush, 6);
-    settings.writeUInt16BE(SETTING.initialWindowSize, 12);
-    settings.writeUInt32BE(WINDOW_BYTES_MAX, 14);
-    this.#write(frame(FRAME.settings, 0, 0, settings));
-    this.#write(windowUpdate(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES));
+    this.#write(opening());
   }
 
   get isBroken(): boolean {
@@ -291,12 +284,26 @@ class RawPipe implements Pipe {
   }
 }
 
+/** What a client sends first on a connection. */
+export function opening(): Buffer {
+  const settings = Buffer.alloc(18);
+  settings.writeUInt16BE(SETTING.headerTableSize, 0);
+  settings.writeUInt16BE(SETTING.enablePush, 6);
+  settings.writeUInt16BE(SETTING.initialWindowSize, 12);
+  settings.writeUInt32BE(WINDOW_BYTES_MAX, 14);
+  return Buffer.concat([
+    Buffer.from(PREFACE),
+    frame(FRAME.settings, 0, 0, settings),
+    windowUpdate(WINDOW_BYTES_MAX - DEFAULT_WINDOW_BYTES),
+  ]);
+}
+
 function statusError(status: number | undefined, trailers: Buffer): Error {
   const known = status === undefined ? undefined : STATUS_ERRORS[status];
   return known ?? new Error(`trailers without a status: ${trailers.toString("hex")}`);
 }
 
-function frame(type: number, flags: number, streamId: number, payload: Buffer): Buffer {
+export function frame(type: number, flags: number, streamId: number, payload: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length);
   bytes.writeUIntBE(payload.length, 0, 3);
   bytes[3] = type;

@@ -52,7 +52,7 @@ export const TOPICS: Readonly<Record<string, RegExp>> = {
   "Failover and hand-overs": /^(failover|gray-|node-|service-|deploy|move-)/,
   Leases: /^(renewals|mass-expiry)/,
   "Replicated data": /^(replicated|rolling-restart)/,
-  "Large maps": /^(million-ranges|large-node|shards|fleet)/,
+  "Large maps": /^(million-ranges|large-node|shards|fleet|heartbeat-fleet)/,
   Balancing: /^(re)?balance/,
   "Starting and idling": /^(start|idle)/,
 };

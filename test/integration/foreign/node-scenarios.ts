@@ -130,6 +130,7 @@ async function checksRequests(command: Command): Promise<void> {
   expect(await ask(n2, "abc", epoch)).toBe("NOT_OWNER");
   expect(await ask(n1, "abc", epoch, { "cadastre-keyspace": "other" })).toBe("NOT_OWNER");
   expect(await ask(n1, "abc", epoch, { "cadastre-node": "n2" })).toBe("WRONG_NODE");
+  expect(await ask(n1, "abc", epoch, { "cadastre-cluster": "other" })).toBe("WRONG_NODE");
   expect(await ask(n1, "abc", -1)).toBe("INVALID");
 
   // An owner that neither node has heard of raises the mark of "abc".

@@ -69,6 +69,7 @@ export interface BeatAnswer {
   readonly drained: boolean;
   readonly closed: boolean;
   readonly notice: string;
+  readonly clusterId: string;
 }
 
 export const BELL: BeatAnswer = {
@@ -81,6 +82,7 @@ export const BELL: BeatAnswer = {
   drained: false,
   closed: false,
   notice: "",
+  clusterId: "",
 };
 
 /** The server's end of one stream. */
@@ -155,6 +157,7 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
       drained: bool,
       closed: bool,
       notice: string,
+      clusterId: string,
     }),
   },
 );

@@ -137,16 +137,12 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     ...leaderSpreader(measured, options, servers, pace).duties,
     slowLeaderDuty(groups, pace),
   );
-  const onCommand = forwardedHandler(groups, renewals);
   return {
     ...measured,
     services: pipelines.fromClient,
     heartbeat: heartbeats(serving, options),
     clusterFacts,
-    onForward: (call) => {
-      if (call.method !== undefined) return dispatch(serving, call);
-      return takesPart() ? onCommand(call) : Promise.resolve(NOT_LEADER);
-    },
+    onForward: forwardsTo(serving),
     tick: () => {
       // Also of a server that was removed: calls under way wait for their answer.
       host.tick(measured.tick(takesPart()));
@@ -159,6 +155,14 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     safetyMetrics: () => backups.metrics(),
     rpcMetrics: () => serving.meters.flatMap((read) => read() ?? []),
     renewalCounts: () => sumCounts([...renewals.values()]),
+  };
+}
+
+function forwardsTo(serving: Serving): ServerCore["onForward"] {
+  const onCommand = forwardedHandler(serving, serving.renewals);
+  return (call) => {
+    if (call.method !== undefined) return dispatch(serving, call);
+    return serving.abstention() === undefined ? onCommand(call) : Promise.resolve(NOT_LEADER);
   };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Tells Heartbeat streams when their nodes' ranges have changed. One loop follows each shard for all
- * the streams of this server, by a long poll if the shard is elsewhere. A bell is only a hint: the
- * node's next beat finds any change that no bell announced.
+ * Tells Heartbeat streams when their nodes' ranges have changed. One loop follows each shard for
+ * all the streams of this server, by a long poll if the shard is elsewhere. A bell is only a hint:
+ * the node's next beat finds any change that no bell announced.
  */
 
 import type { GroupId, Revision } from "../../../../common/base/brands.ts";

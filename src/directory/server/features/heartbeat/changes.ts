@@ -1,7 +1,7 @@
 /**
- * Finds the spans in which a node's ranges have changed, from a shard's history. A change to a range
- * that may be under one of the node's leases is urgent: the node must hear of it in any answer that
- * extends the lease (law 48). Other changes may wait.
+ * Finds the spans in which a node's ranges have changed, from a shard's history. A change to a
+ * range that may be under one of the node's leases is urgent: the node must hear of it in any
+ * answer that extends the lease (law 48). Other changes may wait.
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";

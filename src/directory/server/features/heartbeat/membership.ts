@@ -1,6 +1,6 @@
 /**
- * A Heartbeat node's dealings with the root: its token is checked against this cluster, and the node
- * is registered and, at the end, drained.
+ * A Heartbeat node's dealings with the root: its token is checked against this cluster, and the
+ * node is registered and, at the end, drained.
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";

@@ -1,7 +1,7 @@
 /**
- * Reads a node's report from a shard's state, at or after the node's renewal. It keeps the invariant
- * of law 48: once the node has applied the report, the renewal has extended every range that the
- * node keeps under one of the reported leases.
+ * Reads a node's report from a shard's state, at or after the node's renewal. It keeps the
+ * invariant of law 48: once the node has applied the report, the renewal has extended every range
+ * that the node keeps under one of the reported leases.
  *
  * A report has the changes since the node's view. If that cannot be done, the leases get new names,
  * and the node's ranges are listed again page by page. Until its page comes, a range keeps the last

@@ -55,7 +55,9 @@ export async function runRound(
     if (isStopped) return ok({ kind: "closed" });
     const opened = await services.ownership.openSession(session, context);
     if (opened.ok) continue;
-    const { message: notice, reason } = opened.error;
+    const { message, reason } = opened.error;
+    // A node logs each new notice, so the countdown is left out.
+    const notice = message.replace(/ \(at most [^)]*\)$/, "");
     return WAITS.has(reason) ? ok({ kind: "waiting", notice }) : opened;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * When a Heartbeat stream has its next round with one shard, and whether that shard answers. Nothing
- * here bears on safety.
+ * When a Heartbeat stream has its next round with one shard, and whether that shard answers.
+ * Nothing here bears on safety.
  */
 
 import type { Result } from "../../../../common/base/result.ts";

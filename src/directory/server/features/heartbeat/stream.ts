@@ -131,7 +131,15 @@ class NodeStream implements HeartbeatStream {
     if (!next.ok) return next;
     const ending = { drained: state !== "running", closed: state === "stopped" };
     const pace = { nextMs: state === "running" ? 0 : RETRY_MS, timeoutMs: TIMEOUT_MS_MAX };
-    return ok({ ...BELL, bell: false, token: this.#send(next.value), ...pace, ...ending });
+    const { clusterId } = token;
+    return ok({
+      ...BELL,
+      bell: false,
+      clusterId,
+      token: this.#send(next.value),
+      ...pace,
+      ...ending,
+    });
   }
 
   async #drain({ incarnation, nodeId }: Token): Promise<void> {
@@ -238,6 +246,7 @@ class NodeStream implements HeartbeatStream {
       drained: this.#isDrained,
       closed: state === "stopped" && this.#shards.every(({ isClosed }) => isClosed),
       notice,
+      clusterId: token.clusterId,
     });
   }
 
