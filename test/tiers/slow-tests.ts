@@ -120,7 +120,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   },
   {
     sources: "docs/build docs/examples proto src/directory/server/features/heartbeat",
-    tests: "integration/foreign/python-node integration/foreign/go-node",
+    tests: "integration/foreign/python-node integration/foreign/go-node heartbeat/large-node",
   },
   {
     sources: `package.json .ci docs/build src/index.ts src/library src/cli/cadastre.cjs

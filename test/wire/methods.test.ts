@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { methodRows, publicServices } from "../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
@@ -14,6 +15,7 @@ test("every method of the proto files is in the table, once, and nothing else is
   const paths = LOADED.map((method) => method.path).toSorted((a, b) => (a < b ? -1 : 1));
   const rows = [
     LOOKUP_STREAM,
+    HEARTBEAT,
     WATCH_MANY,
     MUTATION_STREAM,
     ...methodRows().map(({ row }) => row),

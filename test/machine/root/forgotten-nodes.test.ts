@@ -63,3 +63,17 @@ test("the oldest id makes room, but only beyond the limit", () => {
   root.apply(unused("a"));
   expect([ids().length, ids().includes("oldest"), ids()[0]]).toEqual([10_000, false, "a"]);
 });
+
+test.each([
+  [5, 10_000],
+  [6, 25_000],
+])("the registry of cluster version %i holds %i nodes", (version, count) => {
+  const { root } = rootAt(version);
+  root.register("first");
+  const { nodes } = root.machine.state;
+  for (let at = 2; at < count; at++)
+    nodes.set(`n${at}`, { ...root.node("first"), nodeId: `n${at}` });
+  root.register("last");
+  root.register("beyond");
+  expect([nodes.size, nodes.has("last"), nodes.has("beyond")]).toEqual([count, true, false]);
+});

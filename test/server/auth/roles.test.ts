@@ -29,6 +29,8 @@ import {
 } from "../../../src/common/wire/api-services.ts";
 import { byMethod, methodRows, type NamedRow } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
+import { HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
+import { beatOf } from "../../heartbeat/rig.ts";
 import { recordingLogger } from "../../integration/net/support.ts";
 import { httpsGet } from "../../kit/processes/https.ts";
 import { there } from "../../there.ts";
@@ -55,6 +57,7 @@ const reports = { logger, onFatal: (error: Error) => expect.fail(error.message) 
 const guard = httpGuard(security);
 const grpc = await startGrpcServer({
   services,
+  heartbeat: () => ({ beat: () => Promise.resolve(SERVED), close: () => {} }),
   health: new HealthService({ services: [], isReady: () => true, drain: new Drain(drain.signal) }),
   listen: "127.0.0.1:0",
   security,
@@ -298,4 +301,25 @@ test("denials and changes are logged with the identity, and no line holds a secr
   expect(text).toMatch(/"audit".{0,40}"identity":"admin\/a".{0,60}Ownership\/Grant"/);
   expect(text).not.toMatch(/"audit".{0,120}Ownership\/Renew"/);
   expect(text).not.toMatch(/eyJ|PRIVATE KEY/);
+});
+
+test.each([
+  ["a", ["own"], status.ALREADY_EXISTS],
+  ["b", ["own"], status.PERMISSION_DENIED],
+  ["a", ["own", "other"], status.PERMISSION_DENIED],
+  ["a", [], status.PERMISSION_DENIED],
+])("node a of one keyspace beats as %s of %j, and gets status %i", async (id, keyspaces, code) => {
+  const token = await pki.token({ sub: "a", cadastre_role: "node", cadastre_keyspaces: ["own"] });
+  const session = connect(`https://${grpc.address}`, {
+    ca: readFileSync(pki.ca),
+    checkServerIdentity: () => undefined,
+  });
+  onTestFinished(() => void setImmediate(() => session.destroy()));
+  const beat = HEARTBEAT.encodeRequest(beatOf(id, { node: { ...beatOf(id).node, keyspaces } }));
+  const headers = { "content-type": "application/grpc", authorization: `Bearer ${token}` };
+  const stream = session
+    .request({ ":method": "POST", ":path": HEARTBEAT.path, ...headers })
+    .end(Buffer.concat([Buffer.of(0, 0, 0, 0, beat.length), beat]));
+  const [response] = (await once(stream, "response")) as [IncomingHttpHeaders];
+  expect(response["grpc-status"]).toBe(String(code));
 });

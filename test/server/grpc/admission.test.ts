@@ -12,6 +12,7 @@ const LIMITS = {
   inFlightReserved: 2,
   lookupStreamsMax: 2,
   mutationStreamsMax: 2,
+  heartbeatsMax: 2,
   watchesMax: 1,
   watchesPerConnectionMax: 1,
   healthWatchesMax: 1,

@@ -23,11 +23,27 @@ import { decodeToken, type Token } from "./token.ts";
 
 /** All the processes of a node that states no data directory count as having the same one. */
 const NO_DATA_UUID = "0".repeat(32);
+const JOIN_GAP_MS = 15;
+const JOIN_BURST = 100;
+const JOIN_WAIT_MS_MAX = 120_000;
 
 export interface Agent {
   readonly host: Serving;
   readonly services: ApiServices;
   readonly prng: Prng;
+  readonly joins: JoinQueue;
+}
+
+/** Gives new nodes their turns to register, so that a crowd of them delays no renewal (law 36). */
+export class JoinQueue {
+  #lastTurnMs = -Infinity;
+
+  /** Returns how long the next node should wait. */
+  takeTurn(nowMs: number): number {
+    const turnMs = Math.max(this.#lastTurnMs + JOIN_GAP_MS, nowMs - JOIN_BURST * JOIN_GAP_MS);
+    this.#lastTurnMs = Math.min(turnMs, nowMs + JOIN_WAIT_MS_MAX);
+    return Math.max(0, Math.ceil(this.#lastTurnMs - nowMs));
+  }
 }
 
 /** Returns the beat's token, or a new one for a process that has just started. */

@@ -91,7 +91,9 @@ async function renewHere(
     // The report is read after the renewal, so the node need not have seen this revision.
     const asOf = Math.max(shard.state.revision, view.revision) as Revision;
     const call = { timeoutMs: context.timeoutMs, isForwarded: false, mayWaitMs };
-    const outcome = await batcher.renew([{ ...owner, asOf, except: [], pair, known }], call);
+    const { incarnation, nodeId } = owner;
+    const renewal = { nodeId, incarnation, asOf, except: [], pair, known };
+    const outcome = await batcher.renew([renewal], call);
     if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
     const kind = outcome.answers[0]?.kind;
     if (kind === "noSession") return ok({ kind });

@@ -36,6 +36,7 @@ import type { Listing, View } from "./token.ts";
 export const PART_BYTES: number = 640 * 1024;
 /** What a span, a range or a lease takes in an answer at most, beside its keys. */
 const ITEM_BYTES = 100;
+const LARGE_FLEET_SESSIONS = 1_000;
 const FIRST_PAGE: Listing = { keyspaceId: 0, key: EMPTY_BYTES, mustRepeat: false };
 
 export interface ReportSource {
@@ -82,7 +83,7 @@ export class Reporter {
       intervalMs = Math.min(intervalMs, terms.renewIntervalMs);
       marginMs = Math.min(marginMs, terms.leaseDurationMs - terms.renewIntervalMs);
     }
-    if (leases.length === 0) [intervalMs, marginMs] = [Math.floor(BASE_DURATION_MS / 3), 0];
+    if (leases.length === 0) [intervalMs, marginMs] = [emptyIntervalMs(state), 0];
     const view = { revision: state.revision, edition, listing };
     const bytes = this.#bytes + ITEM_BYTES * leases.length;
     return { view, spans: this.#spans, bytes, leases, intervalMs, marginMs };
@@ -185,6 +186,14 @@ export class Reporter {
   #leftMs(deadlineMs: number): number {
     return Math.max(0, Math.floor(deadlineMs - this.#source.state.timeMs));
   }
+}
+
+/**
+ * A session without a lease only shows that its node is alive. In a large fleet it is renewed less
+ * often, but often enough that the planner does not take the node for silent.
+ */
+function emptyIntervalMs({ sessions }: ShardState): number {
+  return Math.floor(BASE_DURATION_MS * (sessions.size > LARGE_FLEET_SESSIONS ? 0.6 : 1 / 3));
 }
 
 function bytesOf({ endKey, startKey }: Span): number {

@@ -27,7 +27,7 @@ import { countdown, inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { Bells } from "./bells.ts";
-import { type Agent, drain, readToken, register } from "./membership.ts";
+import { type Agent, drain, JoinQueue, readToken, register } from "./membership.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
@@ -55,7 +55,8 @@ export function heartbeats(
   options: { readonly seed: number; readonly drain: AbortSignal },
 ): OpenHeartbeat {
   const [bells, prng] = [new Bells(host, options.drain), Prng.fromSeed(options.seed ^ host.self)];
-  return (call) => new NodeStream({ host, prng, services: call.services }, bells, call);
+  const joins = new JoinQueue();
+  return (call) => new NodeStream({ host, prng, joins, services: call.services }, bells, call);
 }
 
 class NodeStream implements HeartbeatStream {
@@ -130,7 +131,9 @@ class NodeStream implements HeartbeatStream {
     const next = isDue ? await register(this.#agent, { node, token }, this.#context()) : ok(token);
     if (!next.ok) return next;
     const ending = { drained: state !== "running", closed: state === "stopped" };
-    const pace = { nextMs: state === "running" ? 0 : RETRY_MS, timeoutMs: TIMEOUT_MS_MAX };
+    const { host, joins } = this.#agent;
+    const waitMs = given.length === 0 ? joins.takeTurn(host.clock.nowMs()) : 0;
+    const pace = { nextMs: state === "running" ? waitMs : RETRY_MS, timeoutMs: TIMEOUT_MS_MAX };
     const { clusterId } = token;
     return ok({
       ...BELL,
@@ -178,8 +181,18 @@ class NodeStream implements HeartbeatStream {
       started.push(round);
       shard.onStart(round);
       const mayWaitMs = isUrgent ? 0 : Math.floor(Math.min(intervalMs / 16, ticketsMs / 4));
-      const work = { services, owner, cursor, keyspaces, mayWaitMs, isStopped, ticketsMs };
-      runRound(host, { ...work, done, refused }, this.#context()).then((result) => {
+      const work = {
+        services,
+        owner,
+        cursor,
+        keyspaces,
+        mayWaitMs,
+        isStopped,
+        ticketsMs,
+        done,
+        refused,
+      };
+      runRound(host, work, this.#context()).then((result) => {
         round.result = result;
         if (this.#onResult !== undefined) this.#onResult();
         else if (shard.round === round) this.#ring();

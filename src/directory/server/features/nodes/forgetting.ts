@@ -35,6 +35,8 @@ const RESERVE_SHARE = 0.01;
 const LOOK_EVERY_MS = 1_000;
 /** Between two rounds, unless the first left work to do. A round reads the shards' ranges. */
 const PAUSE_MS = 10_000;
+/** A larger registry is read once a second, and not after every registration. */
+const LARGE_REGISTRY_NODES = 2_000;
 const NODES_PER_ROUND = 500;
 
 const NEEDED_NODES = shardQuery("NeededNodes", struct({}), optional(list(text)), (source) => {
@@ -72,6 +74,7 @@ class Forgetter {
   #nextUrgentRoundMs = -Infinity;
   /** Sessions may have been unable to open since the last round. */
   #wasUnavailable = false;
+  #nextLookMs = -Infinity;
 
   constructor(groups: Serving) {
     this.#groups = groups;
@@ -81,6 +84,8 @@ class Forgetter {
   look(): Work {
     const { clock, root, rootState, shards } = this.#groups;
     const nowMs = clock.nowMs();
+    if (nowMs < this.#nextLookMs && !isFull(rootState)) return undefined;
+    if (rootState.nodes.size > LARGE_REGISTRY_NODES) this.#nextLookMs = nowMs + 1_000;
     if (rootState.revision !== this.#readRevision) this.#readRegistry(nowMs);
     for (const { state } of shards.values()) this.#note(state.sessions.keys(), nowMs);
     const isCurrent = nowMs - (root.replica.currentAtMs ?? nowMs) < PAUSE_MS;

@@ -34,6 +34,8 @@ import { RootContact } from "./root-contact.ts";
 const UPKEEP_EVERY_MS = 200;
 /** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
 const NODES_PER_MS = 10;
+/** Every round visits every session. Beyond this many, all rounds are spaced out in that way. */
+const UNSPACED_SESSIONS_MAX = 2_000;
 
 export class PlacementController {
   readonly shard: ShardGroup;
@@ -59,6 +61,7 @@ export class PlacementController {
   /** The stamp at which the shard was last found to know all that it needs of the registry. */
   #syncedStamp: number | undefined;
   #round = 0;
+  #restsUntilMs = -Infinity;
 
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
     this.#groups = groups;
@@ -101,6 +104,9 @@ export class PlacementController {
   runRound(schedule: Schedule): Work {
     const { history, state } = this.shard;
     this.#schedule = schedule;
+    const [nowMs, { size }] = [this.#groups.clock.nowMs(), state.sessions];
+    if (nowMs < this.#restsUntilMs) return void schedule.dueIn(this.#restsUntilMs - nowMs);
+    if (size > UNSPACED_SESSIONS_MAX) this.#restsUntilMs = nowMs + size / NODES_PER_MS;
     this.noteRevision();
     this.#observe(this.source());
     if (!this.#contact.check(this.#groups.clock.nowMs())) {
