@@ -136,6 +136,14 @@ test("a shard split interrupts nothing, and each half gets a lease with a new na
   expect(new Set([before, ...node.served.map(({ lease }) => lease)]).size).toBe(3);
 });
 
+test("a stream ends if a beat does not carry its last token", async () => {
+  const rig = await Rig.start();
+  const node = await rig.owner("a", [""]);
+  node.token = there(rig.traffic.at(-1)).beat.token;
+  await rig.pass(LEASE_MS, () => expect(startsOf(node)).toEqual([""]));
+  expect(node.streamCount).toBe(2);
+});
+
 test("a leaving node hands everything over, and its next process does not wait", async () => {
   const rig = await Rig.start({}, { placement: "auto" });
   const [a, b] = [rig.launch("a"), rig.launch("b")];

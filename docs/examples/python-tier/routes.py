@@ -56,6 +56,8 @@ def watch(keyspace):
                     request.resume_token, frames = frames[-1].resume_token, []
         except (grpc.RpcError, StopIteration):
             print("watch ended:", stream.details(), flush=True)
+            if stream.code().name not in ("UNAVAILABLE", "CANCELLED", "RESOURCE_EXHAUSTED"):
+                request.ClearField("resume_token")  # As after a restore: we need a new snapshot.
             time.sleep(random.uniform(0.1, 0.5))
 
 

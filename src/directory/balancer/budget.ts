@@ -95,6 +95,8 @@ export class Budget {
   startSearch(): void {
     this.#comparisons = 0;
     this.grantsLeft = Math.min(TUNING.grantsMax, TUNING.comparisonsMax / this.#cluster.nodes.size);
+    if ((this.#source?.shard.sessions.size ?? 0) > TUNING.unspacedSessionsMax)
+      this.grantsLeft = TUNING.grantsMax;
   }
 
   #admits(keyspace: KeyspaceView, step: Step): boolean {

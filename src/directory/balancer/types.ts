@@ -185,6 +185,8 @@ export const TUNING = {
   grantsMax: 1_000,
   /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
   comparisonsMax: 200_000,
+  /** Every round visits every session, so with more of them the rounds are rarer and larger. */
+  unspacedSessionsMax: 2_000,
   /** Keyspaces times nodes that one round examines for balance: some milliseconds. */
   pairsMax: 5_000,
   /** What reading one range costs, in comparisons of nodes. */

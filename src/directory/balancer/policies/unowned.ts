@@ -8,7 +8,7 @@ import { bestTargets, eligibleNodes, forNewRanges, suitsAnyNode } from "../rules
 import { Shares } from "../shares.ts";
 import type { Grant } from "../step.ts";
 import { hasLargeOutage, type Takers, TAKERS_MAX } from "../takers.ts";
-import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
+import { type KeyspaceView, type NodeView, type RangeView, TUNING } from "../types.ts";
 import { judgeUnowned } from "../unowned.ts";
 
 /** So many neighbouring ranges still go to different nodes. */
@@ -59,8 +59,9 @@ function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined)
   }
   const targetsOf = bestTargets(keyspace, eligible);
   const shareOf = takers && owners.sharesOf(keyspace, eligible);
-  for (const range of free) {
-    if (budget.hasStep(range.rangeId)) continue;
+  // Each of these grants may compare all the nodes.
+  const countMax = Math.ceil(TUNING.comparisonsMax / draft.cluster.nodes.size);
+  for (const range of free.filter(({ rangeId }) => !budget.hasStep(rangeId)).slice(0, countMax)) {
     const targets = targetsOf(range);
     let to = owners.lightest(keyspace, targets);
     if (to && shareOf && !takers.mayReach(to.nodeId)) {

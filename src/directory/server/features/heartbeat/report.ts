@@ -7,6 +7,7 @@
 import type { Epoch, GroupId } from "../../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import {
+  brandedUint,
   byteString,
   type Codec,
   list,
@@ -30,6 +31,8 @@ export interface Report {
   readonly leases: readonly { readonly keyspaceId: number; readonly leftMs: number }[];
   readonly intervalMs: number;
   readonly marginMs: number;
+  /** The shards that have split off since the last view. The root may not list them here yet. */
+  readonly children: readonly GroupId[];
 }
 
 export interface ListedSpan extends Span {
@@ -73,6 +76,7 @@ export const reportCodec: Codec<Report> = struct<Report>({
   leases: list(struct({ keyspaceId: uint, leftMs: uint })),
   intervalMs: uint,
   marginMs: uint,
+  children: list(brandedUint<GroupId>()),
 });
 
 export interface DatedReport {

@@ -86,7 +86,9 @@ export class Reporter {
     if (leases.length === 0) [intervalMs, marginMs] = [emptyIntervalMs(state), 0];
     const view = { revision: state.revision, edition, listing };
     const bytes = this.#bytes + ITEM_BYTES * leases.length;
-    return { view, spans: this.#spans, bytes, leases, intervalMs, marginMs };
+    const splits = state.handedOn.filter(({ revision }) => revision > (known.revision || Infinity));
+    const children = splits.map(({ group }) => group);
+    return { view, spans: this.#spans, bytes, leases, intervalMs, marginMs, children };
   }
 
   /** Returns false if the node's present leases must not be extended any more. */

@@ -50,6 +50,9 @@ const FINAL: ReadonlySet<Reason> = new Set([
   "NOT_FOUND",
 ]);
 
+/** A stream follows one line of tokens, which bounds the rounds that it can have under way. */
+const OTHER_TOKEN = refusal("TRANSIENT", "the token does not continue this stream; open a new one");
+
 export function heartbeats(
   host: Serving,
   options: { readonly seed: number; readonly drain: AbortSignal },
@@ -97,7 +100,7 @@ class NodeStream implements HeartbeatStream {
       // Released ranges must not be granted to this node again.
       if (beat.state === "stopped") await inTime(host.timers, timeoutMs / 4, this.#draining);
     }
-    this.#addShards();
+    this.#addShards(host.rootState.cluster?.shardGroups ?? []);
     await this.#awaitRounds(this.#startRounds(beat, token.value, tickets.value), timeoutMs);
     return this.#answer(beat, token.value);
   }
@@ -109,10 +112,10 @@ class NodeStream implements HeartbeatStream {
 
   #lastToken({ node, token }: Beat): Result<Token, Refusal> | undefined {
     const sent = this.#sent;
-    if (sent?.token.nodeId !== node.nodeId || !bytesEqual(sent.bytes, token)) return undefined;
-    return sent.token.generation === this.#agent.host.rootState.generation
-      ? ok(sent.token)
-      : undefined;
+    if (sent === undefined) return undefined;
+    const isSame = sent.token.nodeId === node.nodeId && bytesEqual(sent.bytes, token);
+    const isCurrent = sent.token.generation === this.#agent.host.rootState.generation;
+    return isSame && isCurrent ? ok(sent.token) : failed(OTHER_TOKEN);
   }
 
   async #begin(beat: Beat): Answered<Token> {
@@ -120,8 +123,6 @@ class NodeStream implements HeartbeatStream {
     if (!token.ok) return token;
     if (this.#isClosed) return failed(refusal("TRANSIENT", "the stream has ended"));
     this.#shards = token.value.cursors.map((cursor) => new ShardSchedule(cursor));
-    this.#isDrained = false;
-    this.#stopListening?.();
     this.#stopListening = this.#bells.listen(beat.node.nodeId, this.#onChange.bind(this));
     return token;
   }
@@ -153,8 +154,8 @@ class NodeStream implements HeartbeatStream {
     this.#isDrained = isDrained;
   }
 
-  #addShards(): void {
-    for (const group of this.#agent.host.rootState.cluster?.shardGroups ?? []) {
+  #addShards(groups: readonly GroupId[]): void {
+    for (const group of groups) {
       this.#bells.follow(group);
       if (this.#shards.some(({ cursor }) => cursor.group === group)) continue;
       this.#shards.push(new ShardSchedule(firstCursor(group)));
@@ -236,6 +237,7 @@ class NodeStream implements HeartbeatStream {
         if (value.kind !== "report") continue;
         this.#take(shard, round, value.report, draft);
         bytes += value.report.bytes;
+        this.#addShards(value.report.children);
         continue;
       }
       if (FINAL.has(result.error.reason)) return result;

@@ -85,7 +85,7 @@ class Forgetter {
     const { clock, root, rootState, shards } = this.#groups;
     const nowMs = clock.nowMs();
     if (nowMs < this.#nextLookMs && !isFull(rootState)) return undefined;
-    if (rootState.nodes.size > LARGE_REGISTRY_NODES) this.#nextLookMs = nowMs + 1_000;
+    if (rootState.nodes.size > LARGE_REGISTRY_NODES) this.#nextLookMs = nowMs + LOOK_EVERY_MS;
     if (rootState.revision !== this.#readRevision) this.#readRegistry(nowMs);
     for (const { state } of shards.values()) this.#note(state.sessions.keys(), nowMs);
     const isCurrent = nowMs - (root.replica.currentAtMs ?? nowMs) < PAUSE_MS;

@@ -34,8 +34,6 @@ import { RootContact } from "./root-contact.ts";
 const UPKEEP_EVERY_MS = 200;
 /** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
 const NODES_PER_MS = 10;
-/** Every round visits every session. Beyond this many, all rounds are spaced out in that way. */
-const UNSPACED_SESSIONS_MAX = 2_000;
 
 export class PlacementController {
   readonly shard: ShardGroup;
@@ -106,7 +104,7 @@ export class PlacementController {
     this.#schedule = schedule;
     const [nowMs, { size }] = [this.#groups.clock.nowMs(), state.sessions];
     if (nowMs < this.#restsUntilMs) return void schedule.dueIn(this.#restsUntilMs - nowMs);
-    if (size > UNSPACED_SESSIONS_MAX) this.#restsUntilMs = nowMs + size / NODES_PER_MS;
+    if (size > TUNING.unspacedSessionsMax) this.#restsUntilMs = nowMs + size / NODES_PER_MS;
     this.noteRevision();
     this.#observe(this.source());
     if (!this.#contact.check(this.#groups.clock.nowMs())) {
