@@ -170,7 +170,7 @@ test("a crashed node's next process says what it waits for, and then inherits", 
   expect([startsOf(next), next.streamCount]).toEqual([ALL, 1]);
 });
 
-test("a deleted keyspace's late news leaves the next one of its name alone", async () => {
+test("a node that missed a keyspace's deletion serves the next one of its name", async () => {
   const rig = await Rig.start({ shards: 2 });
   await rig.answer(rig.at().keyspaces.enableShards({}, WAIT));
   let isDeaf = false;
@@ -182,7 +182,7 @@ test("a deleted keyspace's late news leaves the next one of its name alone", asy
   const deletion = { requestId: freshId(), keyspace: "twice", force: true };
   await rig.answer(rig.at().keyspaces.deleteKeyspace(deletion, WAIT));
   await rig.until(() => !rig.root.keyspaceIds.has("twice"));
-  await rig.addKeyspace({ name: "twice", shard: SHARD });
+  await rig.addKeyspace({ name: "twice" });
   await rig.grant("g", "a", { keyspace: "twice" });
   isDeaf = false;
   await rig.pass(LEASE_MS);

@@ -34,7 +34,7 @@ import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts"
 import { readTickets, type Tickets } from "./tickets.ts";
 import { encodeToken, firstCursor, type Token } from "./token.ts";
 
-/** A node without a lease waits this long for an answer, and no node waits longer. */
+/** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
 /** A node can try this many servers between a missed renewal and the end of its lease. */
 const ATTEMPTS = 3;
@@ -296,18 +296,20 @@ class NodeStream implements HeartbeatStream {
     return this.#sent.bytes;
   }
 
-  /** In a cluster that is slow everywhere, another server would be no faster (law 43). */
+  /** In a cluster that is slow or crowded, another server would be no faster (law 43). */
   #timeoutMs(): number {
     let timeoutMs = TIMEOUT_MS_MAX;
     for (const { cursor } of this.#shards)
       if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
-    return Math.ceil(timeoutMs + Math.min(timeoutMs, this.#agent.host.root.slackMs));
+    const { patienceMs, root } = this.#agent.host;
+    return Math.ceil(timeoutMs + Math.min(timeoutMs, Math.max(root.slackMs, patienceMs() ?? 0)));
   }
 
   #context(): CallContext {
     const { caller } = this.#call;
     const isAbandoned = (): boolean => this.#isClosed;
-    return countdown(this.#agent.host, { caller, timeoutMs: TIMEOUT_MS_MAX, isAbandoned });
+    const timeoutMs = Math.max(TIMEOUT_MS_MAX, this.#timeoutMs());
+    return countdown(this.#agent.host, { caller, timeoutMs, isAbandoned });
   }
 }
 

@@ -103,7 +103,10 @@ export class PlacementController {
     const { history, state } = this.shard;
     this.#schedule = schedule;
     const [nowMs, { size }] = [this.#groups.clock.nowMs(), state.sessions];
-    if (nowMs < this.#restsUntilMs) return void schedule.dueIn(this.#restsUntilMs - nowMs);
+    if (nowMs < this.#restsUntilMs) {
+      schedule.dueIn(this.#restsUntilMs - nowMs);
+      return undefined;
+    }
     if (size > TUNING.unspacedSessionsMax) this.#restsUntilMs = nowMs + size / NODES_PER_MS;
     this.noteRevision();
     this.#observe(this.source());
