@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import type { GroupId } from "../../src/common/base/brands.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { nodeProfile } from "../../src/directory/machine/root/state.ts";
 import { freshId, others, ranges } from "../kit/virtual/calls.ts";
 import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
 import { latch } from "../kit/virtual/time.ts";
@@ -195,4 +196,18 @@ test("a node hears only of the keyspaces that it serves", async () => {
   await rig.owner("a", [""], { identity: { nodeId: "a", keyspaces: ["demo"] } });
   const named = rig.traffic.flatMap(({ answer }) => answer.updates.map((one) => one.keyspace));
   expect(new Set(named)).toEqual(new Set(["demo"]));
+});
+
+test("a second process of a running node stops without draining the first", async () => {
+  const rig = await Rig.start();
+  const [first, second] = [await rig.owner("a", ALL), await rig.owner("a")];
+  second.leave();
+  await rig.pass(LEASE_MS, () => expect(startsOf(first)).toEqual(ALL));
+  expect([second.exit, nodeProfile(rig.root, "a").isLeaving]).toEqual(["closed", false]);
+});
+
+test("a node is told of a keyspace that does not exist", async () => {
+  const rig = await Rig.start();
+  await rig.owner("a", [], { identity: { nodeId: "a", keyspaces: ["demo", "dmeo"] } });
+  expect(rig.traffic.at(-1)?.answer.notice).toMatch(/^there is no keyspace dmeo;/);
 });

@@ -29,6 +29,8 @@ export class ShardSchedule {
   changedAt = 0;
   intervalMs = 0;
   isClosed = false;
+  /** Why the last round gave no report. */
+  notice = "";
   #dueMs = 0;
   /** When the first round began that has not succeeded. */
   #unansweredSinceMs = Infinity;
@@ -68,7 +70,8 @@ export class ShardSchedule {
     this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, round.startMs);
   }
 
-  onFailure(nowMs: number): void {
+  onFailure(nowMs: number, { message }: Refusal): void {
+    this.notice = message;
     this.#dueMs = nowMs + RETRY_MS;
     this.changedAt = 0;
   }
@@ -76,6 +79,7 @@ export class ShardSchedule {
   /** `jitter` is a random fraction. It spreads out the nodes that joined together. */
   onSuccess({ startMs, ticketCount }: StartedRound, result: RoundResult, jitter: number): void {
     this.#unansweredSinceMs = Infinity;
+    this.notice = result.kind === "waiting" ? result.notice : "";
     if (result.kind !== "report") {
       this.changedAt = 0;
       this.isClosed = result.kind === "closed";

@@ -95,7 +95,10 @@ class NodeStream implements HeartbeatStream {
     const timeoutMs = this.#timeoutMs();
     const stuck = this.#shards.find((shard) => shard.isStuck(host.clock.nowMs(), timeoutMs));
     if (stuck !== undefined) return failed(unanswered(stuck.cursor.group));
-    if (beat.state !== "running") {
+    // A second process that still waits for its sessions must not mark the running one as leaving.
+    if (this.#shards.every(({ cursor }) => cursor.view.revision === 0)) {
+      this.#isDrained = beat.state !== "running";
+    } else if (beat.state !== "running") {
       this.#draining ??= this.#drain(token.value);
       // Released ranges must not be granted to this node again.
       if (beat.state === "stopped") await inTime(host.timers, timeoutMs / 4, this.#draining);
@@ -220,10 +223,10 @@ class NodeStream implements HeartbeatStream {
     });
   }
 
-  #answer({ state }: Beat, token: Token): Result<BeatAnswer, Refusal> {
+  #answer({ node, state }: Beat, token: Token): Result<BeatAnswer, Refusal> {
     const nowMs = this.#agent.host.clock.nowMs();
     const draft: AnswerDraft = { updates: [], leases: {} };
-    let [bytes, notice] = [0, ""];
+    let bytes = 0;
     const worksAtAll = this.#shards.some(({ isWorking }) => isWorking);
     for (const shard of this.#shards) {
       const { round } = shard;
@@ -233,7 +236,6 @@ class NodeStream implements HeartbeatStream {
       if (result.ok) {
         const { value } = result;
         shard.onSuccess(round, value, this.#agent.prng.nextFraction());
-        if (value.kind === "waiting") ({ notice } = value);
         if (value.kind !== "report") continue;
         this.#take(shard, round, value.report, draft);
         bytes += value.report.bytes;
@@ -243,8 +245,7 @@ class NodeStream implements HeartbeatStream {
       if (FINAL.has(result.error.reason)) return result;
       // This server may be cut off, and an answer would keep the node here.
       if (!worksAtAll) return failed({ ...result.error, reason: "TRANSIENT" });
-      shard.onFailure(nowMs);
-      notice = result.error.message;
+      shard.onFailure(nowMs, result.error);
     }
     const timeoutMs = this.#timeoutMs();
     let dueMs = state === "running" ? Infinity : nowMs + RETRY_MS;
@@ -260,7 +261,7 @@ class NodeStream implements HeartbeatStream {
       leases: draft.leases,
       drained: this.#isDrained,
       closed: state === "stopped" && this.#shards.every(({ isClosed }) => isClosed),
-      notice,
+      notice: this.#notice(node),
       clusterId: token.clusterId,
     });
   }
@@ -276,6 +277,12 @@ class NodeStream implements HeartbeatStream {
     addReport(draft, host.rootState, { group, report, clockMs: round.clockMs });
     const nonce = prng.nextUint32();
     shard.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, view };
+  }
+
+  #notice({ keyspaces }: Beat["node"]): string {
+    const unknown = keyspaces?.find((name) => !this.#agent.host.rootState.keyspaceIds.has(name));
+    const missing = unknown && `there is no keyspace ${unknown}; create it, or correct the name`;
+    return this.#shards.find(({ notice }) => notice !== "")?.notice ?? missing ?? "";
   }
 
   #onChange(group: GroupId, revision: Revision): void {
