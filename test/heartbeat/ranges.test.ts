@@ -211,3 +211,13 @@ test("a node is told of a keyspace that does not exist", async () => {
   await rig.owner("a", [], { identity: { nodeId: "a", keyspaces: ["demo", "dmeo"] } });
   expect(rig.traffic.at(-1)?.answer.notice).toMatch(/^there is no keyspace dmeo;/);
 });
+
+test("a node's timeout stays short while all its ranges move to a new shard", async () => {
+  const rig = await Rig.start({ peerDelayMs: 20 });
+  await rig.owner("a", ["t"]);
+  rig.traffic.length = 0;
+  await rig.beginSplit("demo", "m");
+  await rig.pass(LEASE_MS);
+  expect(rig.traffic.length).toBeGreaterThan(2);
+  expect(Math.max(...rig.traffic.map(({ answer }) => answer.timeoutMs))).toBeLessThan(LEASE_MS / 2);
+});

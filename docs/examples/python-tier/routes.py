@@ -2,7 +2,7 @@
 
 docs/build/routing-tier.md has the commands, and explains the rules.
 """
-import bisect, itertools, json, os, random, threading, time, uuid
+import bisect, itertools, json, os, queue, random, threading, time, uuid
 from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException
 from urllib.parse import quote
@@ -40,25 +40,30 @@ def apply(frames):
     ranges = sorted(by_id.values(), key=lambda one: one.span.start_key)
 
 
+def read(stream, inbox):
+    with suppress(grpc.RpcError):
+        for message in stream:
+            inbox.put(WatchFrame.FromString(message))
+    inbox.put(None)
+
+
 def watch(keyspace):
     request = WatchRequest(keyspace=keyspace, with_addresses=True, several_shards=True)
-    for server in itertools.cycle(SERVERS):
+    for endpoint in itertools.cycle(ENDPOINTS):
+        server, inbox, frames = grpc.insecure_channel(endpoint, OPTIONS), queue.SimpleQueue(), []
         stream = server.unary_stream("/cadastre.v1.Directory/Watch")(request.SerializeToString())
-        frames = []
-        try:
-            while True:
-                silence = threading.Timer(10, stream.cancel)  # A live server sends every 2 s.
-                silence.start()
-                frames.append(WatchFrame.FromString(next(stream)))
-                silence.cancel()
-                if frames[-1].resume_token:  # Frames without a token are only part of a change.
+        threading.Thread(target=read, args=[stream, inbox], daemon=True).start()
+        with suppress(queue.Empty):
+            while frame := inbox.get(timeout=10):  # A live server sends every 2 s.
+                frames.append(frame)
+                if frame.resume_token:  # Frames without a token are only part of a change.
                     apply(frames)
-                    request.resume_token, frames = frames[-1].resume_token, []
-        except (grpc.RpcError, StopIteration):
-            print("watch ended:", stream.details(), flush=True)
-            if stream.code().name not in ("UNAVAILABLE", "CANCELLED", "RESOURCE_EXHAUSTED"):
-                request.ClearField("resume_token")  # As after a restore: we need a new snapshot.
-            time.sleep(random.uniform(0.1, 0.5))
+                    request.resume_token, frames = frame.resume_token, []
+        stream.cancel()
+        print("watch ended:", stream.details(), flush=True)
+        if stream.code().name not in ("UNAVAILABLE", "CANCELLED", "RESOURCE_EXHAUSTED"):
+            request.ClearField("resume_token")  # As after a restore: we need a new snapshot.
+        time.sleep(random.uniform(0.1, 0.5))
 
 
 def start(keyspace):

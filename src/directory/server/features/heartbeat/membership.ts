@@ -113,7 +113,9 @@ export async function register(
 export async function drain(agent: Agent, owner: Owner, context: CallContext): Promise<boolean> {
   const { describeNode, drainNode } = agent.services.ownership;
   const { nodeId } = owner;
-  if (!nodeProfile(agent.host.rootState, nodeId).isLeaving) {
+  const { rootState } = agent.host;
+  const isNewest = rootState.nodes.get(nodeId)?.incarnation === owner.incarnation;
+  if (!isNewest || !nodeProfile(rootState, nodeId).isLeaving) {
     const begun = await drainNode({ ...owner, requestId: newRequestId(agent) }, context);
     // The node's next process has registered, and is waiting for this one to stop.
     if (!begun.ok) return begun.error.reason === "STALE_INCARNATION";

@@ -166,6 +166,16 @@ class NodeStream implements HeartbeatStream {
     }
   }
 
+  /** Until a child has reported, the leases that it took over are as urgent as before. */
+  #addChildren({ cursor: { marginMs } }: ShardSchedule, children: readonly GroupId[]): void {
+    this.#addShards(children);
+    for (const shard of this.#shards) {
+      const { group, view } = shard.cursor;
+      if (view.revision === 0 && children.includes(group))
+        shard.cursor = { ...shard.cursor, marginMs };
+    }
+  }
+
   #startRounds(beat: Beat, { incarnation, nodeId }: Token, tickets: Tickets): StartedRound[] {
     const { host, services } = this.#agent;
     const { clockMs } = beat;
@@ -235,11 +245,11 @@ class NodeStream implements HeartbeatStream {
       shard.round = undefined;
       if (result.ok) {
         const { value } = result;
+        if (value.kind === "report") this.#addChildren(shard, value.report.children);
         shard.onSuccess(round, value, this.#agent.prng.nextFraction());
         if (value.kind !== "report") continue;
         this.#take(shard, round, value.report, draft);
         bytes += value.report.bytes;
-        this.#addShards(value.report.children);
         continue;
       }
       if (FINAL.has(result.error.reason)) return result;

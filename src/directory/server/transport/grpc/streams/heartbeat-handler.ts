@@ -30,7 +30,8 @@ export interface HeartbeatOptions {
   readonly streams: Set<OpenStream>;
 }
 
-const NO_SERVER = refusal("DENIED", "this is a router, which serves only the map; ask a server");
+/** This is transient, so that a router in a running node's list of servers does not end it. */
+const NO_SERVER = refusal("TRANSIENT", "this is a router, which serves only the map; ask a server");
 const TOO_EARLY = refusal(
   "INVALID",
   "a beat came before the last one's answer; send one at a time",
