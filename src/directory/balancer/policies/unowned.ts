@@ -59,10 +59,14 @@ function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined)
   }
   const targetsOf = bestTargets(keyspace, eligible);
   const shareOf = takers && owners.sharesOf(keyspace, eligible);
-  // Each of these grants may compare all the nodes.
-  const countMax = Math.ceil(TUNING.comparisonsMax / draft.cluster.nodes.size);
-  for (const range of free.filter(({ rangeId }) => !budget.hasStep(rangeId)).slice(0, countMax)) {
+  let rankingsLeft = Math.ceil(TUNING.comparisonsMax / draft.cluster.nodes.size);
+  let ranked: readonly NodeView[] | undefined;
+  for (const range of free) {
+    if (budget.hasStep(range.rangeId)) continue;
     const targets = targetsOf(range);
+    // A grant compares all the nodes, unless it has the same choice as the one before.
+    if ((targets !== ranked || shareOf) && --rankingsLeft < 0) return draft.awaitNodes(keyspace);
+    ranked = targets;
     let to = owners.lightest(keyspace, targets);
     if (to && shareOf && !takers.mayReach(to.nodeId)) {
       // More ranges cost little at a node that gets some anyway, if it need not give them back.
