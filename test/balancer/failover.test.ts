@@ -1,5 +1,6 @@
 // Which in-sync copy may take over an unowned range when stores fail or have lost their data.
 import { expect, test } from "vitest";
+import { noEligibleNodeText } from "../../src/directory/balancer/explain.ts";
 import { judgeUnowned } from "../../src/directory/balancer/unowned.ts";
 import type { NodeView, RangeView } from "../../src/directory/balancer/types.ts";
 import type { Epoch, Incarnation, Revision } from "../../src/common/base/brands.ts";
@@ -56,4 +57,13 @@ test.each<[Case, object]>([
   const cluster = { nodes, keyspaces: [], movesUnderWay: 0, lostNodeCount: 0 };
   const range = { ...RANGE, lostIds: given.lostIds };
   expect(judgeUnowned(cluster, KEYSPACE, range)).toMatchObject(verdict);
+});
+
+test("when no node is eligible, the keyspace's own nodes are named, with what they lack", () => {
+  const others = ["a", "b", "c", "d", "e"].map((nodeId) => ({ ...NODE, nodeId, keyspaces: ["x"] }));
+  const all = [...others, { ...NODE, nodeId: "own", hasMover: false, enforcesMinInSync: false }];
+  const nodes = new Map(all.map((node) => [node.nodeId, node]));
+  expect(noEligibleNodeText({ nodes } as never, KEYSPACE as never)).toMatch(
+    /\(own lacks the mover .*, 1 more\); start a storage node that has a mover and serves kv$/,
+  );
 });

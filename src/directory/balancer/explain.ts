@@ -194,10 +194,17 @@ export function noEligibleNodeText(
   keyspace: KeyspaceView,
   exceptId?: string,
 ): string {
-  const obstacles = [...nodes.values()].flatMap((node) => {
+  const found = [...nodes.values()].flatMap((node) => {
     const obstacle = node.nodeId === exceptId ? undefined : obstacleOf(node, keyspace);
-    return obstacle === undefined ? [] : [`${node.nodeId} ${OBSTACLES[obstacle]}`];
+    return obstacle === undefined ? [] : [{ nodeId: node.nodeId, obstacle }];
   });
+  // The nodes of other keyspaces must not crowd out the keyspace's own.
+  const rank = ({ obstacle }: (typeof found)[number]): number =>
+    Number(found.length > NAMED_MAX && obstacle === "otherKeyspaces");
+  const obstacles = found
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(({ nodeId, obstacle }) => `${nodeId} ${OBSTACLES[obstacle]}`);
+  const mover = found.some(({ obstacle }) => obstacle === "tooOld") ? "has a mover and " : "";
   const more = obstacles.length > NAMED_MAX ? [`${obstacles.length - NAMED_MAX} more`] : [];
   const listed = [...obstacles.slice(0, NAMED_MAX), ...more].join(", ");
   const none = exceptId === undefined ? "none is registered" : "no other is registered";
@@ -205,7 +212,7 @@ export function noEligibleNodeText(
   const named = labels.map(({ name, value }) => `${name}=${value}`).join(", ");
   return (
     `no node is eligible (${listed === "" ? none : listed}); start a storage ` +
-    `node that serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
+    `node that ${mover}serves ${keyspace.name}${named === "" ? "" : ` with the labels ${named}`}`
   );
 }
 
