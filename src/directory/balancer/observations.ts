@@ -57,6 +57,7 @@ export class Observations {
   /** `events` are those since the last call. */
   observe(moment: Moment, events: readonly ShardEvent[]): void {
     const { processes } = this;
+    if (events.length === 0 && processes.mayRest(moment)) return;
     processes.noteEvents(moment, events);
     this.homes.observe(moment, events, processes);
     this.misplaced.observe(moment, events);

@@ -14,11 +14,14 @@ import {
   type Session,
   type ShardState,
 } from "../machine/shard/state.ts";
+import { TUNING } from "./types.ts";
 
 /** A session outlasts a process that has released its ranges and exited by about 10 s. */
 const FAREWELL_MS = 15_000;
 /** Log time that gains so much on the clock shows that this server is replaying the past. */
 const REPLAY_MS = 2_000;
+/** A renewal shows in its session for twice this long, so the last one is never missed. */
+const REST_MS = BASE_DURATION_MS / 2;
 
 /** The shard and the registry at one moment. */
 export interface Moment {
@@ -76,6 +79,15 @@ export class Processes {
   /** By node id. */
   readonly runs: Map<string, Run> = new Map();
   #lagMs: number | undefined;
+  /** The last look at all the runs, if it found every one of them running. */
+  #calm: Moment | undefined;
+
+  /** A very large fleet in which nothing happens but renewals is read only now and then. */
+  mayRest(moment: Moment): boolean {
+    const calm = this.#calm;
+    if (calm === undefined || this.runs.size <= TUNING.unspacedSessionsMax) return false;
+    return isUnchanged(moment, calm.stamp) && moment.nowMs - calm.nowMs < REST_MS;
+  }
 
   /** Whether the process was shutting down or being drained when it last gave a range up. */
   isDeparting({ incarnation, nodeId }: Pick<Run, "incarnation" | "nodeId">): boolean {
@@ -93,6 +105,7 @@ export class Processes {
     if (run?.incarnation !== incarnation || (forMs ?? run.downUntilMs) === undefined) return;
     if (run.downUntilMs === undefined) run.aliveAtMs = nowMs;
     run.downUntilMs = nowMs + (forMs ?? 0);
+    this.#calm = undefined;
   }
 
   /** The first of two steps. `events` are those since the last call. */
@@ -112,9 +125,13 @@ export class Processes {
   /** The second step. Returns the processes that have ended, and begins the runs of new ones. */
   advance(moment: Moment, events: readonly ShardEvent[]): Ending[] {
     const { nowMs, shard } = moment;
+    const closed = new Set<Run>();
     for (const run of this.runs.values()) {
       const session = sessionOf(shard, run);
-      if (session === undefined) continue;
+      if (session === undefined) {
+        closed.add(run);
+        continue;
+      }
       const { downUntilMs } = run;
       const isAlive =
         downUntilMs === undefined ? readSession(run, session, nowMs) : nowMs >= downUntilMs;
@@ -124,17 +141,22 @@ export class Processes {
     }
     const losses = this.#losses(moment, events);
     const endings: Ending[] = [];
+    let members: ReadonlyMap<string | undefined, readonly Run[]> | undefined;
+    this.#calm = moment;
     for (const run of this.runs.values()) {
       const isDown = run.downUntilMs !== undefined;
-      if (run.isOver || (sessionOf(shard, run) && !losses.has(run) && !isDown)) continue;
+      if (!run.isOver && !closed.has(run) && !losses.has(run) && !isDown) continue;
+      this.#calm = undefined;
+      if (run.isOver) continue;
       const isClean = !isDown && (hasSaidFarewell(run) || wasClosed(moment, run));
-      const runs = isClean ? [run] : this.#dyingWith(moment, run);
+      const isAlone = isClean || run.member === undefined;
+      const siblings = isAlone ? undefined : (members ??= this.#byMember()).get(run.member);
+      const runs = siblings === undefined ? [run] : dyingWith(moment, run, siblings);
       for (const one of runs) one.isOver = true;
       endings.push({ runs, isClean, losses: runs.flatMap((one) => losses.get(one) ?? []) });
     }
-    for (const run of this.runs.values()) {
-      if (sessionOf(shard, run) === undefined) this.runs.delete(run.nodeId);
-    }
+    for (const { nodeId } of closed) this.runs.delete(nodeId);
+    if (this.runs.size === shard.sessions.size) return endings;
     for (const session of shard.sessions.values()) {
       if (!this.runs.has(session.nodeId)) this.runs.set(session.nodeId, newRun(moment, session));
     }
@@ -160,15 +182,19 @@ export class Processes {
     return losses;
   }
 
-  /** The nodes of one process renew at different moments, so their ends show one by one. */
-  #dyingWith({ shard }: Moment, dead: Run): readonly Run[] {
-    if (dead.member === undefined) return [dead];
-    const isRestart = (shard.sessions.get(dead.nodeId)?.incarnation ?? 0) > dead.incarnation;
-    const halfwayMs = isRestart ? Infinity : (dead.renewedAtMs + shard.timeMs) / 2;
-    return [...this.runs.values()].filter(
-      (run) => run.member === dead.member && !run.isOver && run.renewedAtMs <= halfwayMs,
-    );
+  #byMember(): Map<string | undefined, Run[]> {
+    const members = new Map<string | undefined, Run[]>();
+    for (const run of this.runs.values())
+      if (members.get(run.member)?.push(run) === undefined) members.set(run.member, [run]);
+    return members;
   }
+}
+
+/** The nodes of one process renew at different moments, so their ends show one by one. */
+function dyingWith({ shard }: Moment, dead: Run, siblings: readonly Run[]): readonly Run[] {
+  const isRestart = (shard.sessions.get(dead.nodeId)?.incarnation ?? 0) > dead.incarnation;
+  const halfwayMs = isRestart ? Infinity : (dead.renewedAtMs + shard.timeMs) / 2;
+  return siblings.filter((run) => !run.isOver && run.renewedAtMs <= halfwayMs);
 }
 
 /** The run's session, while it is open. */

@@ -26,6 +26,8 @@ export const AGENDA_TUNING = {
   /** So many resting keyspaces are examined so often without a cause. */
   auditCount: 32 as number,
   auditEveryMs: 5_000,
+  /** An audit pictures every node, so a very large fleet gets fewer. */
+  auditMsPerSession: 2.5,
   /** While only time and renewals pass, a larger fleet's health is read less often. */
   msPerSession: 1,
 } as const;
@@ -143,7 +145,8 @@ export class Agenda {
     if (changedIds.some((id) => this.#resting.get(id) !== UNPLANNED)) this.#doubtedCount = Infinity;
     for (const keyspaceId of changedIds) this.#wake(keyspaceId);
     if (nowMs >= this.#auditAtMs) {
-      this.#auditAtMs = nowMs + AGENDA_TUNING.auditEveryMs;
+      const { auditEveryMs, auditMsPerSession } = AGENDA_TUNING;
+      this.#auditAtMs = nowMs + Math.max(auditEveryMs, auditMsPerSession * shard.sessions.size);
       this.#doubtedCount = Math.max(this.#doubtedCount, AGENDA_TUNING.auditCount);
     }
     this.#doubtedCount = Math.min(this.#doubtedCount, this.#resting.size);

@@ -55,13 +55,13 @@ export class Blame {
   observe(moment: Moment, endings: readonly Ending[]): void {
     const { nowMs } = moment;
     const grantedAtMs = (epoch: Revision): number => nowMs - this.#ageMs(epoch, nowMs);
+    this.#services.refresh(nowMs);
     for (const ending of endings) {
       if (ending.isClean) this.#noteCleanStop(ending, nowMs);
       else this.#noteCrash(ending, presentAt(moment, ending, grantedAtMs), nowMs);
     }
     this.#prune(nowMs);
     this.failures.prune(nowMs);
-    this.#services.prune(nowMs);
     const releases = this.#judgeReleases();
     this.releaseVictimIds = [...new Set([...releases.values()].flat())].toSorted(compareStrings);
     const isReleaseSuspect = ({ services }: Crash): boolean =>
@@ -143,14 +143,13 @@ export class Blame {
    */
   #isCommon({ name, ranMs, services, servingSinceMs }: Crash): boolean {
     if (servingSinceMs === undefined || ranMs < TUNING.provenMs) return false;
-    const isBetter = (run: Run): boolean =>
-      !run.isOver && servedMs(run) >= TUNING.outlastFactor * ranMs;
     const isPeers = (other: Crash | undefined): boolean =>
       other !== undefined &&
       other.name !== name &&
       [...services].some((s) => other.services.has(s));
-    if (this.#services.runsOf(services).some(isBetter)) return false;
-    return [...this.#records.values()].some((crashes) => isPeers(crashes.at(-1)));
+    if (this.#services.longestServedMs(services) >= TUNING.outlastFactor * ranMs) return false;
+    for (const crashes of this.#records.values()) if (isPeers(crashes.at(-1))) return true;
+    return false;
   }
 
   #prune(nowMs: number): void {

@@ -83,9 +83,8 @@ export class DueQueue {
 
   /** `timeMs`: not after its subject is due. */
   add(reminder: Reminder, timeMs: number): void {
-    if (reminder.kind === "standing") reminder.queuedMs = timeMs;
     this.#sweepOwed += SWEPT_PER_ADDED;
-    this.#rise(this.#heap.length, reminder, timeMs);
+    this.#insert(reminder, timeMs);
   }
 
   /** When the first thing is due. Drops stale reminders before it, and puts early ones back. */
@@ -97,7 +96,7 @@ export class DueQueue {
       const timeMs = this.#timeAt(0);
       if (dueMs !== undefined && dueMs <= timeMs) return timeMs;
       this.#removeAt(0);
-      if (dueMs !== undefined) this.add(top, dueMs);
+      if (dueMs !== undefined) this.#insert(top, dueMs);
     }
   }
 
@@ -122,6 +121,11 @@ export class DueQueue {
       if (dueMsOf(reminder) === undefined) this.#removeAt(this.#sweepAt);
       else this.#sweepAt++;
     }
+  }
+
+  #insert(reminder: Reminder, timeMs: number): void {
+    if (reminder.kind === "standing") reminder.queuedMs = timeMs;
+    this.#rise(this.#heap.length, reminder, timeMs);
   }
 
   /** The last one takes the place, and moves from there to where it belongs. */

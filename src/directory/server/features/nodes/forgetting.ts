@@ -35,8 +35,9 @@ const RESERVE_SHARE = 0.01;
 const LOOK_EVERY_MS = 1_000;
 /** Between two rounds, unless the first left work to do. A round reads the shards' ranges. */
 const PAUSE_MS = 10_000;
-/** A larger registry is read once a second, and not after every registration. */
+/** A larger registry is read at intervals, and not after every registration. */
 const LARGE_REGISTRY_NODES = 2_000;
+const LARGE_LOOK_EVERY_MS = 5_000;
 const NODES_PER_ROUND = 500;
 
 const NEEDED_NODES = shardQuery("NeededNodes", struct({}), optional(list(text)), (source) => {
@@ -85,7 +86,7 @@ class Forgetter {
     const { clock, root, rootState, shards } = this.#groups;
     const nowMs = clock.nowMs();
     if (nowMs < this.#nextLookMs && !isFull(rootState)) return undefined;
-    if (rootState.nodes.size > LARGE_REGISTRY_NODES) this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+    if (rootState.nodes.size > LARGE_REGISTRY_NODES) this.#nextLookMs = nowMs + LARGE_LOOK_EVERY_MS;
     if (rootState.revision !== this.#readRevision) this.#readRegistry(nowMs);
     for (const { state } of shards.values()) this.#note(state.sessions.keys(), nowMs);
     const isCurrent = nowMs - (root.replica.currentAtMs ?? nowMs) < PAUSE_MS;

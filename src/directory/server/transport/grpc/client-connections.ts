@@ -66,6 +66,8 @@ export class ClientConnections {
   readonly #refuseEarly: EarlyRefusal;
   readonly #log: LogLimit;
   readonly #all = new Set<Connection>();
+  /** Only a connection that has made a unary call can be part of a flood. */
+  readonly #flows = new Set<Flow>();
   readonly #streams: Budget<Connection>;
   readonly #requests: Budget<Connection>;
   readonly #answers: Budget<Connection>;
@@ -147,7 +149,9 @@ export class ClientConnections {
     session.once("close", () => this.#forget(connection));
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
-      if (this.#refuseEarly(stream, headers, connection.flow)) return this.#onRefused();
+      const isRefused = this.#refuseEarly(stream, headers, connection.flow);
+      if (connection.flow.calls > 0 && this.#all.has(connection)) this.#flows.add(connection.flow);
+      if (isRefused) return this.#onRefused();
       // Idle clients poll the status, and leaked ones must not lock others out by that.
       if (!isInUse && headers[":path"] !== METHODS.cluster.getStatus.path) {
         isInUse = true;
@@ -159,18 +163,14 @@ export class ClientConnections {
     });
   }
 
-  #flows(): Flow[] {
-    return Array.from(this.#all, ({ flow }) => flow);
-  }
-
   #review(): void {
     this.#refusedCount = 0;
-    review(this.#flows(), systemClock.nowMs());
+    review([...this.#flows], systemClock.nowMs());
     this.crowding.review(this.#all.size, performance.eventLoopUtilization());
   }
 
   #onRefused(): void {
-    if (++this.#refusedCount === FLOOD_REFUSALS) pace(this.#flows(), true, systemClock.nowMs());
+    if (++this.#refusedCount === FLOOD_REFUSALS) pace([...this.#flows], true, systemClock.nowMs());
   }
 
   /** Node closes a session that has ten unacknowledged settings, so one is sent at a time. */
@@ -224,6 +224,7 @@ export class ClientConnections {
 
   #forget(connection: Connection): void {
     this.#all.delete(connection);
+    this.#flows.delete(connection.flow);
     for (const budget of [this.#streams, this.#requests, this.#answers]) budget.close(connection);
     this.#waiting.onRoom();
   }
