@@ -3,18 +3,20 @@
 docs/build/routing-tier.md has the commands, and explains the rules.
 """
 import bisect, itertools, json, os, queue, random, threading, time, uuid
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, HTTPException
 from urllib.parse import quote
 
 import grpc, xxhash
 from cadastre.v1.directory_pb2 import LookupRequest, LookupResponse, WatchFrame, WatchRequest
 
-ENDPOINTS = os.environ.get("CADASTRE_ENDPOINTS", "127.0.0.1:7400").split(",")
+LOCAL = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420"
+ENDPOINTS = (os.environ.get("CADASTRE_ENDPOINTS") or LOCAL).split(",")
 OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 1000)]
 SERVERS = [grpc.insecure_channel(endpoint, OPTIONS) for endpoint in ENDPOINTS]
 STALE = {"NOT_OWNER", "STALE_EPOCH", "WRONG_NODE", "LOST_AUTHORITY", "UNTRUSTED"}
 BUSY = {"TRANSIENT", "OVERLOADED", "UNCERTAIN"}
+LOOKUPS = threading.Semaphore(4)  # A hot range that moves must not flood the servers.
 ranges, addresses, cluster_id = [], {}, ""  # Only the watch writes these.
 
 
@@ -76,10 +78,11 @@ def route(position, refused_epoch):
     """Returns the cached range and its owner's addresses, unless a node has refused that route."""
     known = ranges
     cached = known[bisect.bisect(known, position, key=lambda one: one.span.start_key) - 1]
-    if cached.epoch <= refused_epoch:
+    if cached.epoch <= refused_epoch and LOOKUPS.acquire(blocking=False):
         print("lookup:", position.hex(), flush=True)
         call = random.choice(SERVERS).unary_unary("/cadastre.v1.Directory/Lookup")
-        with suppress(grpc.RpcError):
+        with ExitStack() as afterwards, suppress(grpc.RpcError):
+            afterwards.callback(LOOKUPS.release)
             request = LookupRequest(keyspace=cached.keyspace, key=position).SerializeToString()
             found = LookupResponse.FromString(call(request, timeout=1)).route
             return found.descriptor, found.addresses
