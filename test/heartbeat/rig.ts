@@ -34,6 +34,8 @@ export interface NodeOptions extends Partial<HeartbeatNodePorts> {
 export class Rig extends VirtualCluster {
   readonly nodes: HeartbeatNode[] = [];
   readonly traffic: { beat: Beat; answer: BeatAnswer; bytes: number }[] = [];
+  /** While this is false, all messages between the nodes and the servers are lost. */
+  isReachable = true;
 
   /** The keyspace "demo" has four ranges, which start at "", "g", "m" and "t". */
   static async start(
@@ -125,7 +127,10 @@ export class Rig extends VirtualCluster {
       return { send: () => later(() => events.onEnd(14, "no connection")), close: () => {} };
     const core = this.core(server);
     const isUp = (): boolean =>
-      this.runningIds.includes(server) && this.core(server) === core && !this.isFrozen(server);
+      this.isReachable &&
+      this.runningIds.includes(server) &&
+      this.core(server) === core &&
+      !this.isFrozen(server);
     const tell = (answer: BeatAnswer): void => {
       if (isUp() && loses?.(answer) !== true) later(() => events.onMessage(answer));
     };

@@ -17,6 +17,8 @@ import {
 /** INVALID_ARGUMENT, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED and FAILED_PRECONDITION. */
 const FINAL_STATUSES = new Set([3, 5, 6, 7, 9]);
 const REDIAL_MS = 100;
+const REDIAL_MS_MAX = 1_000;
+const TIMEOUT_MS_MAX = 30_000;
 
 export interface Line {
   send(beat: Beat): void;
@@ -34,6 +36,8 @@ export interface HeartbeatNodePorts {
   readonly identity: Partial<NodeIdentity> & { readonly nodeId: string };
   readonly nowMs: () => number;
   readonly after: (ms: number, run: () => void) => () => void;
+  /** Returns a fraction. Without it, each pause between two streams is as long as it may be. */
+  readonly random?: () => number;
   /** Opens a stream to the next server. `attempt` counts the streams before it. */
   readonly dial: (attempt: number, events: LineEvents) => Line;
   /** Checks and stores the epoch, and resolves to false if the check fails. */
@@ -60,6 +64,7 @@ export class HeartbeatNode {
   #isWaiting = false;
   #wantsBeat = false;
   #timeoutMs = 10_000;
+  #pauseMs = REDIAL_MS;
   #cancelTimer = (): void => {};
 
   constructor(ports: HeartbeatNodePorts) {
@@ -113,7 +118,10 @@ export class HeartbeatNode {
       if (tickets[list].length < TICKETS_MAX) tickets[list].push(ticket);
     const node = { addresses: [], zone: "", labels: {}, capacity: 0, ...identity };
     [this.#isWaiting, this.#wantsBeat] = [true, false];
-    this.#setTimer(this.#timeoutMs, () => this.#redial());
+    this.#setTimer(this.#timeoutMs, () => {
+      this.#timeoutMs = Math.min(Math.ceil(1.5 * this.#timeoutMs), TIMEOUT_MS_MAX);
+      this.#redial();
+    });
     const { state, token } = this;
     (this.#line ??= this.#dial()).send({
       node,
@@ -142,7 +150,8 @@ export class HeartbeatNode {
 
   #redial(): void {
     this.#hangUp();
-    this.#setTimer(REDIAL_MS, () => this.#beat());
+    this.#setTimer(this.#pauseMs * (this.#ports.random?.() ?? 1), () => this.#beat());
+    this.#pauseMs = Math.min(2 * this.#pauseMs, REDIAL_MS_MAX);
   }
 
   #hangUp(): void {
@@ -154,6 +163,7 @@ export class HeartbeatNode {
 
   #apply(answer: BeatAnswer): void {
     [this.#isWaiting, this.token, this.#timeoutMs] = [false, answer.token, answer.timeoutMs];
+    this.#pauseMs = REDIAL_MS;
     for (const [lease, untilMs] of Object.entries(answer.leases)) {
       const isOver = (this.leases.get(lease) ?? Infinity) <= this.#ports.nowMs();
       if (isOver && this.ranges.some((range) => range.lease === lease)) this.lapseCount++;

@@ -123,6 +123,10 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/foreign/python-node integration/foreign/go-node heartbeat/large-node",
   },
   {
+    sources: "src/directory/balancer src/directory/server/features",
+    tests: "heartbeat/large-fleet",
+  },
+  {
     sources: `package.json .ci docs/build src/index.ts src/library src/cli/cadastre.cjs
       src/common/code-cache src/common/package-root.ts`,
     tests: "integration/api/install",

@@ -6,6 +6,7 @@ import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
 import { failed, ok } from "../../src/common/base/result.ts";
+import { BELL, HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
 import { LOOKUP_STREAM } from "../../src/common/wire/streams/lookup-stream.ts";
 import { methodRows, METHODS } from "../../src/common/wire/methods.ts";
 import { MUTATION_STREAM } from "../../src/common/wire/streams/mutation-stream.ts";
@@ -161,6 +162,22 @@ testMethod(WATCH_MANY, step, outcomeOf(watch.answer));
 const call = record({ id, method: fc.string(), timeoutMs: id, request: payload });
 const outcomes = array(oneof(record({ id, response: payload }), record({ id, error })));
 testMethod(MUTATION_STREAM, record({ calls: array(call, { minLength: 1 }) }), record({ outcomes }));
+
+const [node, tickets] = [samplesOf("ownership", "register").request, array(payload)];
+const state = constantFrom("running", "leaving", "stopped");
+const span = record({ startKey: payload });
+const deadline = { lease: fc.string(), untilMs: id, order: constantFrom("take", "release") };
+const epochs = { epoch: id, mustHoldEpoch: id, epochFloor: id };
+const ranges = array(record({ span, ticket: payload, ...deadline, ...epochs }));
+const updates = array(record({ keyspace: constant("k"), span, ranges, hashFunction: fc.string() }));
+const leases = fc.dictionary(constantFrom("1.1.1", "2.1.9"), id, { maxKeys: 2 });
+testMethod(
+  HEARTBEAT,
+  record({ node, state, token: payload, clockMs: id, done: tickets, refused: tickets }),
+  record({ token: payload, nextMs: id, updates, leases }).map((one) =>
+    Object.assign({}, BELL, one),
+  ),
+);
 
 const status = constantFrom("serving", "notServing");
 testMethod(HEALTH.check, record({ service: fc.string() }), status);

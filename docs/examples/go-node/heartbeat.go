@@ -19,7 +19,8 @@ const ticketsMax = 10_000
 
 // Rule 1: run beats at one server after another, and returns when the node has left.
 func (n *node) run(servers []string, security grpc.DialOption) {
-	for at := rand.New(rand.NewSource(time.Now().UnixNano())).Intn(len(servers)); ; at++ {
+	random := rand.New(rand.NewSource(time.Now().UnixNano()))
+	for at := random.Intn(len(servers)); ; at++ {
 		server := servers[at%len(servers)]
 		err := n.beatAt(server, security)
 		switch status.Code(err) {
@@ -29,10 +30,11 @@ func (n *node) run(servers []string, security grpc.DialOption) {
 			codes.NotFound, codes.AlreadyExists:
 			log.Fatalf("%s: %v", server, err)
 		case codes.Canceled:
-			err = errors.New("no answer in time")
+			err, n.timeout = errors.New("no answer in time"), atMost(n.timeout*3/2, 30*time.Second)
 		}
 		n.logChange(server, err.Error())
-		time.Sleep(100 * time.Millisecond)
+		n.backoff = atMost(2*n.backoff+100*time.Millisecond, time.Second)
+		time.Sleep(time.Duration(random.Float64() * float64(n.backoff)))
 	}
 }
 
@@ -96,7 +98,7 @@ func (n *node) apply(answer *pb.HeartbeatResponse) {
 	n.Lock()
 	defer n.Unlock()
 	n.clusterID.Store(answer.ClusterId)
-	n.token, n.timeout = answer.Token, time.Duration(answer.TimeoutMs)*time.Millisecond
+	n.token, n.timeout, n.backoff = answer.Token, time.Duration(answer.TimeoutMs)*time.Millisecond, 0
 	for lease, untilMs := range answer.Leases {
 		n.ranges.leases[lease] = untilMs
 	}

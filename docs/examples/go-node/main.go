@@ -32,6 +32,7 @@ type node struct {
 	news      chan struct{}
 	token     []byte
 	timeout   time.Duration
+	backoff   time.Duration
 	logged    map[string]string
 
 	sync.Mutex // It guards all below, and is never held during I/O.
@@ -108,6 +109,13 @@ func (n *node) logChange(server, line string) {
 		log.Printf("%s: %s", server, line)
 	}
 	n.logged[server] = line
+}
+
+func atMost(wanted, limit time.Duration) time.Duration {
+	if wanted > limit {
+		return limit
+	}
+	return wanted
 }
 
 // A stream delivers its messages on a channel. Once that is closed, err says why.

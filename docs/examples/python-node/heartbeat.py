@@ -27,6 +27,7 @@ class Node:
 
     def run(self, servers, dial):
         """Rule 1: beats at one server after another, and returns when the node has left."""
+        backoff = 0.1
         for server in itertools.cycle(random.sample(servers, len(servers))):
             beats, inbox = queue.SimpleQueue(), queue.SimpleQueue()
             with dial(server) as channel:
@@ -40,16 +41,18 @@ class Node:
                             return
                         with self.lock:
                             self._apply(answer)
-                            pause = answer.next_ms / 1000
+                            pause, backoff = answer.next_ms / 1000, 0.1
                             self.lock.wait_for(lambda: self.has_news or inbox.qsize(), pause)
                     self._log(server, f"{stream.code().name}: {stream.details()}")
                     if stream.code().name in FINAL:
                         sys.exit(1)
                 except queue.Empty:
                     self._log(server, "no answer in time")
+                    self.timeout_ms = min(1.5 * self.timeout_ms, 30_000)
                 finally:
                     beats.put(None)
-            time.sleep(0.1)
+            time.sleep(random.uniform(0, backoff))
+            backoff = min(2 * backoff, 1)
 
     def hurry(self, state=pb.NODE_RUNNING):
         """Asks for a beat now. Rule 6: the state only moves forward."""

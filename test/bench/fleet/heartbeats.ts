@@ -97,6 +97,7 @@ function startNode(at: number, endpoints: readonly string[]): HeartbeatNode {
     identity: { nodeId: `n${at}`, addresses: [`n${at}.invalid:1`] },
     nowMs: () => systemClock.nowMs(),
     after: (ms, run) => systemTimers.after(ms, run),
+    random: Math.random,
     dial: (attempt, events) => {
       const address = there(endpoints[(at + attempt * stride) % endpoints.length]);
       const { close, send } = openRawStream(address, HEARTBEAT.path, {

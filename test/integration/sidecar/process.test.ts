@@ -1,11 +1,12 @@
 // A sidecar's ports, on real sockets and a cluster in memory: limits, TLS, probes and the stop.
 
+import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { StorageNode } from "../../../src/index.ts";
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { type FrontOptions, openPortWarnings, runFront } from "../../../src/cli/sidecar/process.ts";
@@ -19,6 +20,8 @@ import { freeAddress } from "../../kit/processes/ports.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
 import { holdFor } from "../../kit/processes/waiting.ts";
+
+vi.mock("node:dns/promises", { spy: true });
 
 async function setUp(options: Partial<FrontOptions> = {}, health = {}) {
   const [cluster, stop] = [createTestCluster(), new AbortController()];
@@ -123,6 +126,15 @@ test("/v1/owner checks the host name, and is unavailable without a map", async (
   };
   expect.assertions(2);
   await runFront({ ...options, allowedHosts: ["b"] }, { start });
+});
+
+test("--http localhost listens at each address of that name", async () => {
+  const found = ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
+  vi.mocked(lookup).mockResolvedValueOnce(found as never);
+  const { port } = splitAddress(await freeAddress());
+  await setUp({ http: `localhost:${port}` });
+  for (const host of ["localhost", "127.0.0.2"])
+    expect(await status(dial(`${host}:${port}`), "/livez")).toBe(200);
 });
 
 test("the service hears nothing of a range of another keyspace", async () => {

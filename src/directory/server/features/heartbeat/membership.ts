@@ -37,12 +37,23 @@ export interface Agent {
 /** Gives new nodes their turns to register, so that a crowd of them delays no renewal (law 36). */
 export class JoinQueue {
   #lastTurnMs = -Infinity;
+  /** The turns that have not come yet, earliest first. A node that asks again keeps its own. */
+  readonly #turnsMs = new Map<string, number>();
 
-  /** Returns how long the next node should wait. */
-  takeTurn(nowMs: number): number {
-    const turnMs = Math.max(this.#lastTurnMs + JOIN_GAP_MS, nowMs - JOIN_BURST * JOIN_GAP_MS);
-    this.#lastTurnMs = Math.min(turnMs, nowMs + JOIN_WAIT_MS_MAX);
-    return Math.max(0, Math.ceil(this.#lastTurnMs - nowMs));
+  /** Returns how long the node should wait. */
+  takeTurn(nodeId: string, nowMs: number): number {
+    for (const [id, turnMs] of this.#turnsMs) {
+      if (turnMs > nowMs) break;
+      this.#turnsMs.delete(id);
+    }
+    let turnMs = this.#turnsMs.get(nodeId);
+    if (turnMs === undefined) {
+      turnMs = Math.max(this.#lastTurnMs + JOIN_GAP_MS, nowMs - JOIN_BURST * JOIN_GAP_MS);
+      if (turnMs > nowMs + JOIN_WAIT_MS_MAX) return JOIN_WAIT_MS_MAX;
+      this.#lastTurnMs = turnMs;
+      this.#turnsMs.set(nodeId, turnMs);
+    }
+    return Math.max(0, Math.ceil(turnMs - nowMs));
   }
 }
 
@@ -52,13 +63,13 @@ export async function readToken(agent: Agent, beat: Beat, context: CallContext):
   if (tooOld !== undefined) return failed({ ...tooOld, reason: "TRANSIENT" });
   if (beat.token.length === 0) return await newToken(agent, beat.node, context);
   const token = decodeToken(beat.token);
-  if (token?.nodeId === beat.node.nodeId) return inThisCluster(agent.host, token);
+  if (token?.nodeId === beat.node.nodeId) return inThisCluster(agent.host, token, beat);
   const cause = token === undefined ? "is damaged" : `belongs to storage node ${token.nodeId}`;
   const message = `token ${cause}; send that of the last answer unchanged, and none at the start`;
   return failed(refusal("INVALID", message, { field: "token" }));
 }
 
-function inThisCluster(host: Serving, token: Token): Result<Token, Refusal> {
+function inThisCluster(host: Serving, token: Token, { clockMs }: Beat): Result<Token, Refusal> {
   const { generation } = host.rootState;
   const own = { clusterId: host.clusterId, founderMark: host.founderMark() };
   if (token.generation === generation && isSameCluster(token, own)) return ok(token);
@@ -66,7 +77,11 @@ function inThisCluster(host: Serving, token: Token): Result<Token, Refusal> {
     const message =
       `this server is in cluster ${own.clusterId}, and the node has joined another one; check ` +
       "the node's list of servers, and restart it";
-    return failed(refusal("CLUSTER_MISMATCH", message, { field: "token" }));
+    // One wrong entry in the list must not end a node that its own cluster still relies on.
+    const isServing = token.cursors.some(({ untilMs }) => clockMs < untilMs);
+    return failed(
+      refusal(isServing ? "TRANSIENT" : "CLUSTER_MISMATCH", message, { field: "token" }),
+    );
   }
   if (token.generation > generation) return failed(refuseSuperseded());
   // A restore has ended every lease. The node begins again in each shard, under new lease names.

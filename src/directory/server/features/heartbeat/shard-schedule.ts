@@ -11,6 +11,8 @@ import type { Cursor } from "./token.ts";
 
 export const RETRY_MS = 250;
 const WAITING_RETRY_MS = 1_000;
+/** A shard that is down for everyone should not keep its nodes changing servers. */
+export const UNLEASED_STUCK_MS = 60_000;
 
 export interface StartedRound {
   /** The node's clock in the beat that started the round. */
@@ -48,10 +50,10 @@ export class ShardSchedule {
     return this.#unansweredSinceMs === Infinity || this.round?.result?.ok === true;
   }
 
-  /** Whether the node has leases in the shard that another server may be able to save. */
-  isStuck(nowMs: number, timeoutMs: number): boolean {
-    const isLate = nowMs - this.#unansweredSinceMs > timeoutMs;
-    return isLate && this.cursor.marginMs > 0 && !this.isWorking;
+  /** Whether the node should try another server. That is urgent while it has leases to save. */
+  isStuck(nowMs: number, clockMs: number, timeoutMs: number): boolean {
+    const waitMs = clockMs < this.cursor.untilMs ? timeoutMs : UNLEASED_STUCK_MS;
+    return nowMs - this.#unansweredSinceMs > waitMs && !this.isWorking;
   }
 
   /** Renewing early keeps the shards in step, so that they share their beats. */
@@ -70,9 +72,10 @@ export class ShardSchedule {
     this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, round.startMs);
   }
 
-  onFailure(nowMs: number, { message }: Refusal): void {
+  /** The pause grows with the outage, up to `pauseMsMax`. */
+  onFailure(nowMs: number, { message }: Refusal, pauseMsMax: number): void {
     this.notice = message;
-    this.#dueMs = nowMs + RETRY_MS;
+    this.#dueMs = nowMs + Math.max(RETRY_MS, Math.min(nowMs - this.#unansweredSinceMs, pauseMsMax));
     this.changedAt = 0;
   }
 

@@ -32,7 +32,7 @@ import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
 import { readTickets, type Tickets } from "./tickets.ts";
-import { encodeToken, firstCursor, type Token } from "./token.ts";
+import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 
 /** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
@@ -92,8 +92,8 @@ class NodeStream implements HeartbeatStream {
     const token = this.#lastToken(beat) ?? (await this.#begin(beat));
     if (!token.ok) return token;
     if (token.value.incarnation === 0) return await this.#join(beat, token.value);
-    const timeoutMs = this.#timeoutMs();
-    const stuck = this.#shards.find((shard) => shard.isStuck(host.clock.nowMs(), timeoutMs));
+    const [nowMs, timeoutMs] = [host.clock.nowMs(), this.#timeoutMs()];
+    const stuck = this.#shards.find((shard) => shard.isStuck(nowMs, beat.clockMs, timeoutMs));
     if (stuck !== undefined) return failed(unanswered(stuck.cursor.group));
     // A second process that still waits for its sessions must not mark the running one as leaving.
     if (this.#shards.every(({ cursor }) => cursor.view.revision === 0)) {
@@ -136,7 +136,7 @@ class NodeStream implements HeartbeatStream {
     if (!next.ok) return next;
     const ending = { drained: state !== "running", closed: state === "stopped" };
     const { host, joins } = this.#agent;
-    const waitMs = given.length === 0 ? joins.takeTurn(host.clock.nowMs()) : 0;
+    const waitMs = given.length === 0 ? joins.takeTurn(node.nodeId, host.clock.nowMs()) : 0;
     const pace = { nextMs: state === "running" ? waitMs : RETRY_MS, timeoutMs: TIMEOUT_MS_MAX };
     const { clusterId } = token;
     return ok({
@@ -167,12 +167,12 @@ class NodeStream implements HeartbeatStream {
   }
 
   /** Until a child has reported, the leases that it took over are as urgent as before. */
-  #addChildren({ cursor: { marginMs } }: ShardSchedule, children: readonly GroupId[]): void {
+  #addChildren({ marginMs, untilMs }: Cursor, children: readonly GroupId[]): void {
     this.#addShards(children);
     for (const shard of this.#shards) {
       const { group, view } = shard.cursor;
       if (view.revision === 0 && children.includes(group))
-        shard.cursor = { ...shard.cursor, marginMs };
+        shard.cursor = { ...shard.cursor, marginMs, untilMs };
     }
   }
 
@@ -237,7 +237,9 @@ class NodeStream implements HeartbeatStream {
     const nowMs = this.#agent.host.clock.nowMs();
     const draft: AnswerDraft = { updates: [], leases: {} };
     let bytes = 0;
-    const worksAtAll = this.#shards.some(({ isWorking }) => isWorking);
+    // A crowd that changes servers at every failure costs more than its renewals do.
+    const isCrowded = this.#agent.host.patienceMs() !== undefined;
+    const keepsNode = isCrowded || this.#shards.some(({ isWorking }) => isWorking);
     for (const shard of this.#shards) {
       const { round } = shard;
       if (round?.result === undefined || bytes > REPORTS_BYTES_MAX) continue;
@@ -245,7 +247,7 @@ class NodeStream implements HeartbeatStream {
       shard.round = undefined;
       if (result.ok) {
         const { value } = result;
-        if (value.kind === "report") this.#addChildren(shard, value.report.children);
+        if (value.kind === "report") this.#addChildren(shard.cursor, value.report.children);
         shard.onSuccess(round, value, this.#agent.prng.nextFraction());
         if (value.kind !== "report") continue;
         this.#take(shard, round, value.report, draft);
@@ -254,8 +256,8 @@ class NodeStream implements HeartbeatStream {
       }
       if (FINAL.has(result.error.reason)) return result;
       // This server may be cut off, and an answer would keep the node here.
-      if (!worksAtAll) return failed({ ...result.error, reason: "TRANSIENT" });
-      shard.onFailure(nowMs, result.error);
+      if (!keepsNode) return failed({ ...result.error, reason: "TRANSIENT" });
+      shard.onFailure(nowMs, result.error, isCrowded ? this.#timeoutMs() / 4 : RETRY_MS);
     }
     const timeoutMs = this.#timeoutMs();
     let dueMs = state === "running" ? Infinity : nowMs + RETRY_MS;
@@ -286,7 +288,8 @@ class NodeStream implements HeartbeatStream {
     const { marginMs, view } = report;
     addReport(draft, host.rootState, { group, report, clockMs: round.clockMs });
     const nonce = prng.nextUint32();
-    shard.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, view };
+    const untilMs = round.clockMs + report.leases.reduce((ms, one) => Math.max(ms, one.leftMs), 0);
+    shard.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, untilMs, view };
   }
 
   #notice({ keyspaces }: Beat["node"]): string {

@@ -54,6 +54,8 @@ export interface Cursor {
   readonly lastNonce: number;
   /** The least time that one of the node's leases has left when it is renewed. 0: it has none. */
   readonly marginMs: number;
+  /** When the last of those leases ends, on the node's clock. No deadline is taken from this. */
+  readonly untilMs: number;
   readonly view: View;
 }
 
@@ -91,6 +93,7 @@ export const cursorCodec: Codec<Cursor> = struct<Cursor>({
   nonce: uint,
   lastNonce: uint,
   marginMs: uint,
+  untilMs: uint,
   view: viewCodec,
 });
 
@@ -116,7 +119,7 @@ const tokenCodec = struct<Token>({
 /** Its pair is the same on every server, because the answer that adds a shard may be lost. */
 export function firstCursor(group: GroupId): Cursor {
   const view = { revision: 0 as Revision, edition: 0 as Revision, listing: undefined };
-  return { group, sequence: 1, nonce: 0, lastNonce: 0, marginMs: 0, view };
+  return { group, sequence: 1, nonce: 0, lastNonce: 0, marginMs: 0, untilMs: 0, view };
 }
 
 export function encodeToken(token: Token): Bytes {

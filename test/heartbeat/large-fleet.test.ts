@@ -1,0 +1,54 @@
+// A fleet above the size from which the planner spaces its rounds, on virtual time.
+
+import { expect, test, vi } from "vitest";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { Blame } from "../../src/directory/balancer/blame/blame.ts";
+import { TUNING } from "../../src/directory/balancer/types.ts";
+import { freshId } from "../kit/virtual/calls.ts";
+import { WAIT } from "../kit/virtual/cluster.ts";
+import { there } from "../there.ts";
+import { Rig } from "./rig.ts";
+
+const NODES = TUNING.unspacedSessionsMax + 200;
+const RANGES = 2 * NODES;
+const TERMS = { leaseDurationMs: 30_000, renewIntervalMs: 10_000 };
+
+test("it takes a new map, idles cheaply, and outlives a crash and an outage", async () => {
+  const rig = await Rig.start({ count: 1 }, TERMS);
+  const { commitImport, stageImport, updateKeyspace } = rig.at().keyspaces;
+  const id = { keyspace: "demo", importId: "fleet" };
+  const rows = Array.from({ length: RANGES }, (_, at) => ({
+    startKey: utf8ToBytes(at === 0 ? "" : `k${RANGES + at}`),
+    intendedNodeId: undefined,
+  }));
+  for (let part = 0; rows.length > 0; part++)
+    await rig.answer(stageImport({ ...id, part, rows: rows.splice(0, 1_000) }, WAIT));
+  await rig.answer(commitImport({ ...id, requestId: freshId(), rowCount: RANGES }, WAIT));
+  const counts = () => rig.nodes.map(({ served }) => served.length);
+  const servedCount = () => counts().reduce((sum, count) => sum + count, 0);
+
+  for (let at = 0; at < NODES; at++) rig.launch(`n${at}`);
+  await rig.clock.advance(40_000);
+  const update = { requestId: freshId(), keyspace: "demo", placement: "auto" } as const;
+  await rig.answer(updateKeyspace({ ...update, ...TERMS }, WAIT));
+  await rig.clock.advance(30_000);
+  expect(new Set(counts())).toEqual(new Set([2]));
+
+  const looks = vi.spyOn(Blame.prototype, "observe");
+  await rig.clock.advance(20_000);
+  expect(looks.mock.calls.length).toBeLessThanOrEqual(5);
+
+  there(rig.nodes[0]).kill();
+  await rig.clock.advance(TERMS.leaseDurationMs + 1_000);
+  const endings = looks.mock.calls.flatMap(([, ended]) => ended);
+  expect(endings).toMatchObject([{ isClean: false, runs: [{ nodeId: "n0" }] }]);
+  expect(servedCount()).toBe(RANGES);
+  expect(rig.nodes.filter((node) => node.lapseCount > 0 || node.streamCount > 1)).toEqual([]);
+
+  rig.isReachable = false;
+  await rig.clock.advance(40_000);
+  expect(servedCount()).toBe(0);
+  rig.isReachable = true;
+  await rig.clock.advance(60_000);
+  expect(servedCount()).toBe(RANGES);
+}, 300_000);
