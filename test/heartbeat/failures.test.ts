@@ -9,6 +9,7 @@ import { UNLEASED_STUCK_MS } from "../../src/directory/server/features/heartbeat
 import { decodeToken, encodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
 import { createServerCore } from "../../src/directory/server/process/server-core.ts";
 import type { LineEvents } from "../kit/heartbeat-node.ts";
+import { SHARD } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { beatOf, LEASE_MS, Rig, startsOf } from "./rig.ts";
 
@@ -25,6 +26,20 @@ test("a dead shard sends a node to other servers only while it has leases there"
   expect(node.streamCount).toBe(streamCount);
   await rig.pass(2 * LEASE_MS, keepsOther);
   expect(node.streamCount).toBe(streamCount + 1);
+});
+
+test.each([6_000, 10_000, 30_000])("a lease of %i ms outlasts two frozen servers", async (ms) => {
+  const terms = { leaseDurationMs: ms, renewIntervalMs: Math.floor(ms / 3) };
+  const rig = await Rig.start({ count: 5, peerDelayMs: 50 }, terms);
+  const leader = await rig.leader(SHARD);
+  const at = rig.ids.filter((id) => id !== leader);
+  const node = rig.launch("a", { at });
+  await rig.until(() => node.table.size > 0);
+  await rig.grant("", "a");
+  await rig.pass(ms);
+  for (const id of at.slice(0, 2)) rig.freeze(id);
+  await rig.pass(ms, () => expect(startsOf(node)).toEqual([""]));
+  expect(node.streamCount).toBe(3);
 });
 
 function crowded(): Promise<Rig> {
@@ -77,6 +92,7 @@ test("a node that asks again keeps its turn to join, and delays no other", () =>
   const waitsAt = (nowMs: number) =>
     Array.from({ length: 1_000 }, (_, at) => joins.takeTurn(`n${at}`, nowMs));
   const lastMs = there(waitsAt(0).at(-1));
+  expect(lastMs).toBe(899 * 15);
   for (let again = 0; again < 1_000; again++) expect(joins.takeTurn("n999", 5)).toBe(lastMs - 5);
   expect(joins.takeTurn("other", 5)).toBe(lastMs + 10);
   expect(waitsAt(60_000).at(-1)).toBe(lastMs);

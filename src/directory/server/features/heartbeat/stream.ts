@@ -36,8 +36,8 @@ import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 
 /** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
-/** A node can try this many servers between a missed renewal and the end of its lease. */
-const ATTEMPTS = 3;
+/** Two frozen servers cost a node 2.5 timeouts, and the third must answer before the lease ends. */
+const TIMEOUTS_PER_MARGIN = 3.5;
 /** Once one shard has answered, the others have this share of the node's timeout. */
 const STRAGGLER_SHARE = 1 / 8;
 /** One more report and the token still fit into gRPC's default of 4 MiB. */
@@ -320,7 +320,8 @@ class NodeStream implements HeartbeatStream {
   #timeoutMs(): number {
     let timeoutMs = TIMEOUT_MS_MAX;
     for (const { cursor } of this.#shards)
-      if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
+      if (cursor.marginMs > 0)
+        timeoutMs = Math.min(timeoutMs, cursor.marginMs / TIMEOUTS_PER_MARGIN);
     const { patienceMs, root } = this.#agent.host;
     return Math.ceil(timeoutMs + Math.min(timeoutMs, Math.max(root.slackMs, patienceMs() ?? 0)));
   }
