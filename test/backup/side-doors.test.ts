@@ -10,6 +10,7 @@ import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import { gateOf } from "../../src/directory/machine/shard/restore/gate.ts";
 import { requestDenial, scopeOf } from "../../src/directory/server/transport/auth/policy.ts";
 import { reportEpochs } from "../../src/common/wire/rpcs/cluster/backups.ts";
+import { Rig } from "../heartbeat/rig.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 import { latch } from "../kit/virtual/time.ts";
@@ -59,6 +60,22 @@ test("a restore waits for every node but the workers and sidecars that have no d
   const awaited = () => gateOf(there(image.shards[0]).state).awaited.toValues();
   beginGeneration(image, nextOf(image, { waitForNodes: ["named"] }));
   expect(awaited()).toEqual(["former", "keyed", "named", "plain"]);
+});
+
+test("a restore waits for a Heartbeat node only if it may have local data", async () => {
+  const rig = await Rig.start({}, { dataKind: "shared" });
+  await rig.addKeyspace({ name: "own", dataKind: "local" });
+  for (const identity of [
+    { nodeId: "any" },
+    { nodeId: "directory", keyspaces: ["demo"], dataUuid: "1".repeat(32) },
+    { nodeId: "local", keyspaces: ["own"] },
+    { nodeId: "shared", keyspaces: ["demo"] },
+  ])
+    await rig.owner(identity.nodeId, [], { identity: { ...identity, addresses: ["n:1"] } });
+  const image = await imageIn(await backupOf(rig));
+  beginGeneration(image, nextOf(image));
+  const { awaited } = gateOf(there(image.shards[0]).state);
+  expect(awaited.toValues()).toEqual(["any", "directory", "local"]);
 });
 
 test("a recovery waits for a worker's id that a shard knows from a later registration", async () => {

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { ServerId } from "../../src/common/base/brands.ts";
+import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { TRIAL_ID_PREFIX } from "../../src/common/base/trial-cluster.ts";
 import { BELL } from "../../src/common/wire/streams/heartbeat.ts";
 import { JoinQueue } from "../../src/directory/server/features/heartbeat/membership.ts";
@@ -9,7 +10,9 @@ import { UNLEASED_STUCK_MS } from "../../src/directory/server/features/heartbeat
 import { decodeToken, encodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
 import { createServerCore } from "../../src/directory/server/process/server-core.ts";
 import type { LineEvents } from "../kit/heartbeat-node.ts";
-import { SHARD } from "../kit/virtual/cluster.ts";
+import { freshId } from "../kit/virtual/calls.ts";
+import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
+import { latch } from "../kit/virtual/time.ts";
 import { there } from "../there.ts";
 import { beatOf, LEASE_MS, Rig, startsOf } from "./rig.ts";
 
@@ -40,6 +43,55 @@ test.each([6_000, 10_000, 30_000])("a lease of %i ms outlasts two frozen servers
   for (const id of at.slice(0, 2)) rig.freeze(id);
   await rig.pass(ms, () => expect(startsOf(node)).toEqual([""]));
   expect(node.streamCount).toBe(3);
+});
+
+test.each([50, 56, 62])("after %i s of outage, a frozen server costs no range", async (seconds) => {
+  const rig = await Rig.start({}, { leaseDurationMs: 10_000, renewIntervalMs: 3_000 });
+  const node = await rig.owner("a", [""]);
+  const [frozen, ...killed] = rig.ids;
+  rig.freeze(there(frozen));
+  for (const id of killed) rig.crash(id);
+  await rig.clock.advance(1_000 * seconds);
+  for (const id of killed) rig.restart(id);
+  await rig.pass(30_000);
+  expect(startsOf(node)).toEqual([""]);
+});
+
+test("a parent's late report does not bring back a range that was released since", async () => {
+  const [held, late] = [new Set<number>(), latch()];
+  const delaying: typeof createServerCore = (given) => {
+    const forward: typeof given.forwarder.forward = async (to, call) => {
+      const answer = await given.forwarder.forward(to, call);
+      if (call.method?.endsWith("RenewForNode") && held.has(call.group)) await late.opened;
+      return answer;
+    };
+    return createServerCore({ ...given, forwarder: { forward } });
+  };
+  const terms = { leaseDurationMs: 60_000, renewIntervalMs: 20_000 };
+  const rig = await Rig.start(
+    { count: 5, shards: 2, shardReplicas: 3, coreOf: () => delaying },
+    terms,
+  );
+  await rig.answer(rig.at().keyspaces.enableShards({}, WAIT));
+  await rig.settled();
+  await rig.until(() => rig.holders(SHARD).length === 3);
+  const holders = rig.holders(SHARD);
+  const a = await rig.owner("a", ["t"], { at: rig.ids.filter((id) => !holders.includes(id)) });
+  const b = await rig.owner("b", [], { at: holders });
+  held.add(SHARD);
+  const change = {
+    requestId: freshId(),
+    range: await rig.expected("t"),
+    splitKey: utf8ToBytes("x"),
+  };
+  await rig.answer(rig.at().ownership.splitRange({ ...change, group: SHARD, atOnce: true }, WAIT));
+  await rig.pass(200);
+  await rig.split("demo", "m");
+  await rig.grant("t", "b", { handOver: true });
+  await rig.until(() => b.served.length === 1);
+  late.open();
+  await rig.pass(2_000);
+  expect([startsOf(a), a.streamCount]).toEqual([["x"], 1]);
 });
 
 function crowded(): Promise<Rig> {

@@ -9,7 +9,7 @@ import { WAIT } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { Rig } from "./rig.ts";
 
-const NODES = TUNING.unspacedSessionsMax + 200;
+const NODES = TUNING.unspacedSessionsMax + 300;
 const RANGES = 2 * NODES;
 const TERMS = { leaseDurationMs: 30_000, renewIntervalMs: 10_000 };
 
@@ -33,6 +33,7 @@ test("it takes a new map, idles cheaply, and outlives a crash and an outage", as
   await rig.answer(updateKeyspace({ ...update, ...TERMS }, WAIT));
   await rig.clock.advance(30_000);
   expect(new Set(counts())).toEqual(new Set([2]));
+  expect(rig.traffic.at(-1)?.answer).toMatchObject({ timeoutMs: 6_667, timeoutMsMax: 3 * NODES });
 
   const looks = vi.spyOn(Blame.prototype, "observe");
   await rig.clock.advance(20_000);

@@ -18,7 +18,6 @@ import {
 const FINAL_STATUSES = new Set([3, 5, 6, 7, 9]);
 const REDIAL_MS = 100;
 const REDIAL_MS_MAX = 1_000;
-const TIMEOUT_MS_MAX = 30_000;
 
 export interface Line {
   send(beat: Beat): void;
@@ -64,6 +63,7 @@ export class HeartbeatNode {
   #isWaiting = false;
   #wantsBeat = false;
   #timeoutMs = 10_000;
+  #timeoutMsMax = 30_000;
   #pauseMs = REDIAL_MS;
   #cancelTimer = (): void => {};
 
@@ -119,7 +119,7 @@ export class HeartbeatNode {
     const node = { addresses: [], zone: "", labels: {}, capacity: 0, ...identity };
     [this.#isWaiting, this.#wantsBeat] = [true, false];
     this.#setTimer(this.#timeoutMs, () => {
-      this.#timeoutMs = Math.min(Math.ceil(1.5 * this.#timeoutMs), TIMEOUT_MS_MAX);
+      this.#timeoutMs = Math.min(Math.ceil(1.5 * this.#timeoutMs), this.#timeoutMsMax);
       this.#redial();
     });
     const { state, token } = this;
@@ -163,7 +163,7 @@ export class HeartbeatNode {
 
   #apply(answer: BeatAnswer): void {
     [this.#isWaiting, this.token, this.#timeoutMs] = [false, answer.token, answer.timeoutMs];
-    this.#pauseMs = REDIAL_MS;
+    [this.#pauseMs, this.#timeoutMsMax] = [REDIAL_MS, answer.timeoutMsMax];
     for (const [lease, untilMs] of Object.entries(answer.leases)) {
       const isOver = (this.leases.get(lease) ?? Infinity) <= this.#ports.nowMs();
       if (isOver && this.ranges.some((range) => range.lease === lease)) this.lapseCount++;

@@ -30,7 +30,7 @@ func (n *node) run(servers []string, security grpc.DialOption) {
 			codes.NotFound, codes.AlreadyExists:
 			log.Fatalf("%s: %v", server, err)
 		case codes.Canceled:
-			err, n.timeout = errors.New("no answer in time"), atMost(n.timeout*3/2, 30*time.Second)
+			err, n.timeout = errors.New("no answer in time"), atMost(n.timeout*3/2, n.patience)
 		}
 		n.logChange(server, err.Error())
 		n.backoff = atMost(2*n.backoff+100*time.Millisecond, time.Second)
@@ -99,6 +99,7 @@ func (n *node) apply(answer *pb.HeartbeatResponse) {
 	defer n.Unlock()
 	n.clusterID.Store(answer.ClusterId)
 	n.token, n.timeout, n.backoff = answer.Token, time.Duration(answer.TimeoutMs)*time.Millisecond, 0
+	n.patience = time.Duration(answer.TimeoutMsMax) * time.Millisecond
 	for lease, untilMs := range answer.Leases {
 		n.ranges.leases[lease] = untilMs
 	}
@@ -128,7 +129,7 @@ func (n *node) apply(answer *pb.HeartbeatResponse) {
 
 // Rule 3: take runs in the background, so the store cannot delay a beat.
 func (n *node) take(ranges []*pb.OwnedRange) {
-	isTaken := n.store.take(ranges)
+	isTaken := n.store.take(n.clusterID.Load().(string), ranges)
 	n.Lock()
 	defer n.Unlock()
 	for at, held := range ranges {

@@ -32,6 +32,7 @@ type node struct {
 	news      chan struct{}
 	token     []byte
 	timeout   time.Duration
+	patience  time.Duration // The timeout may grow to this.
 	backoff   time.Duration
 	logged    map[string]string
 
@@ -65,6 +66,7 @@ func main() {
 		store:    openStore(keyspace + ".sqlite"),
 		news:     make(chan struct{}, 1),
 		timeout:  10 * time.Second,
+		patience: 30 * time.Second,
 		logged:   map[string]string{},
 		ranges:   ranges{leases: map[string]uint64{}},
 		running:  map[*request]bool{},
@@ -91,6 +93,9 @@ func (n *node) stopOnSignals() {
 		}
 	}
 	<-signals
+	if n.clusterID.Load() == nil { // No server has answered, so there is nothing to release.
+		os.Exit(0)
+	}
 	enter(pb.NodeState_NODE_LEAVING, 20*time.Second)
 	enter(pb.NodeState_NODE_STOPPED, 5*time.Second)
 	log.Fatal("the node could not release its ranges, so their leases will expire")

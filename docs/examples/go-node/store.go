@@ -14,6 +14,7 @@ import (
 )
 
 const schema = `
+CREATE TABLE IF NOT EXISTS cluster (id TEXT);
 -- A mark is the highest epoch of the positions from its start to the next mark.
 CREATE TABLE IF NOT EXISTS marks (start BLOB PRIMARY KEY, epoch INTEGER);
 INSERT OR IGNORE INTO marks VALUES (x'', 0);
@@ -25,6 +26,7 @@ CREATE INDEX IF NOT EXISTS operations_by_time ON operations (at);
 `
 
 const (
+	bind       = "INSERT INTO cluster SELECT ? WHERE NOT EXISTS (SELECT * FROM cluster)"
 	markAt     = "SELECT epoch FROM marks WHERE start <= ?1 ORDER BY start DESC LIMIT 1"
 	splitMark  = "INSERT OR IGNORE INTO marks VALUES (?1, (" + markAt + "))"
 	readMarks  = "SELECT min(epoch), max(epoch) FROM marks WHERE start >= ? AND start < ?"
@@ -34,6 +36,8 @@ const (
 	get        = "SELECT value FROM entries WHERE floor = ? AND key = ?"
 	put        = "REPLACE INTO entries VALUES (?, ?, ?)"
 )
+
+const foreign = "the store is of cluster %s, not %s; check CADASTRE_ENDPOINTS, or use a new store"
 
 var errStaleEpoch = errors.New("the store has a newer epoch")
 
@@ -49,9 +53,14 @@ func openStore(path string) store {
 }
 
 // take fences the ranges' earlier owners in one transaction, and says which passed the check.
-func (s store) take(ranges []*pb.OwnedRange) []bool {
+func (s store) take(cluster string, ranges []*pb.OwnedRange) []bool {
 	for isTaken := make([]bool, len(ranges)); ; time.Sleep(time.Second) {
-		t := s.begin()
+		t, own := s.begin(), cluster
+		// The epochs of another cluster would fence the store's own cluster out.
+		t.exec(bind, cluster)
+		if t.scan("SELECT id FROM cluster", nil, &own); own != cluster {
+			log.Fatalf(foreign, own, cluster)
+		}
 		for at, held := range ranges {
 			start, end := []byte(startOf(held.Span)), []byte(endOf(held.Span))
 			t.exec(splitMark, start)

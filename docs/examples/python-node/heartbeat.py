@@ -23,7 +23,8 @@ class Node:
         self.ranges, self.state = Ranges(), pb.NODE_RUNNING
         self.running = []  # The position of each running request.
         self.outcomes = {}  # Maps a range to "done" or "refused", until an update replaces it.
-        self.token, self.timeout_ms, self.has_news, self.logged = b"", 10_000, False, {}
+        self.token, self.has_news, self.logged = b"", False, {}
+        self.timeout_ms, self.timeout_ms_max = 10_000, 30_000
 
     def run(self, servers, dial):
         """Rule 1: beats at one server after another, and returns when the node has left."""
@@ -48,7 +49,7 @@ class Node:
                         sys.exit(1)
                 except queue.Empty:
                     self._log(server, "no answer in time")
-                    self.timeout_ms = min(1.5 * self.timeout_ms, 30_000)
+                    self.timeout_ms = min(1.5 * self.timeout_ms, self.timeout_ms_max)
                 finally:
                     beats.put(None)
             time.sleep(random.uniform(0, backoff))
@@ -90,7 +91,7 @@ class Node:
     def _apply(self, answer):
         """Rule 2: the caller holds the lock, so no request sees half of an answer."""
         self.token, self.timeout_ms, to_take = answer.token, answer.timeout_ms, []
-        self.cluster_id = answer.cluster_id
+        self.cluster_id, self.timeout_ms_max = answer.cluster_id, answer.timeout_ms_max
         self.ranges.leases.update(answer.leases)
         for update in answer.updates:
             if update.keyspace not in self.identity.keyspaces:
@@ -104,7 +105,7 @@ class Node:
                 elif held.order == pb.ORDER_RELEASE:
                     self._finish(held, "done")
         if to_take:  # Rule 3: the store works in the background, so it cannot delay a beat.
-            self.store.take_later(to_take, self._finish)
+            self.store.take_later(self.cluster_id, to_take, self._finish)
         if answer.drained and self.state == pb.NODE_LEAVING:
             self.hurry(pb.NODE_STOPPED)
 

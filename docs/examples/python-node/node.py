@@ -128,6 +128,8 @@ def dial(address):
 def stop_on_signals():
     """Rule 6: drains for up to 20 s, and stops for up to 5 s. Another signal skips a wait."""
     signal.sigwait(STOP_SIGNALS)
+    if not node.token:  # No server has answered, so there is nothing to release.
+        os._exit(0)
     for state, seconds in (pb.NODE_LEAVING, 20), (pb.NODE_STOPPED, 5):
         node.hurry(state)
         signal.sigtimedwait(STOP_SIGNALS, seconds)

@@ -4,12 +4,14 @@ It is one SQLite file, so a node that freezes within a transaction blocks the ot
 """
 
 import logging
+import os
 import sqlite3
 import threading
 import time
 from contextlib import contextmanager
 
 SCHEMA = """
+CREATE TABLE IF NOT EXISTS cluster (id TEXT);
 -- A mark is the highest epoch of the positions from its start to the next mark.
 CREATE TABLE IF NOT EXISTS marks (start BLOB PRIMARY KEY, epoch INTEGER);
 INSERT OR IGNORE INTO marks VALUES (x'', 0);
@@ -19,6 +21,8 @@ CREATE TABLE IF NOT EXISTS operations (
   PRIMARY KEY (floor, key, id));
 CREATE INDEX IF NOT EXISTS operations_by_time ON operations (at);
 """
+BIND = "INSERT INTO cluster SELECT ? WHERE NOT EXISTS (SELECT * FROM cluster)"
+FOREIGN = "the store is of cluster %s, not %s; check CADASTRE_ENDPOINTS, or use a new store"
 MARK_AT = "SELECT epoch FROM marks WHERE start <= ?1 ORDER BY start DESC LIMIT 1"
 SPLIT_MARK = f"INSERT OR IGNORE INTO marks VALUES (?1, ({MARK_AT}))"
 READ_MARKS = "SELECT min(epoch), max(epoch) FROM marks WHERE start >= ? AND start < ?"
@@ -39,14 +43,15 @@ class Store:
         self._db = sqlite3.connect(path, timeout=60, isolation_level=None, check_same_thread=False)
         self._db.executescript(SCHEMA)
 
-    def take_later(self, ranges, finish):
+    def take_later(self, cluster, ranges, finish):
         """Fences the ranges' earlier owners in one transaction, and then calls finish for each."""
-        threading.Thread(target=self._take_all, args=(ranges, finish), daemon=True).start()
+        threading.Thread(target=self._take_all, args=(cluster, ranges, finish), daemon=True).start()
 
-    def _take_all(self, ranges, finish):
+    def _take_all(self, cluster, ranges, finish):
         while True:
             try:
                 with self._transaction():
+                    self._bind(cluster)
                     outcomes = [self._take(held) for held in ranges]
                 break
             except sqlite3.Error as error:
@@ -54,6 +59,14 @@ class Store:
                 time.sleep(1)
         for held, outcome in zip(ranges, outcomes):
             finish(held, outcome)
+
+    def _bind(self, cluster):
+        """The epochs of another cluster would fence the store's own cluster out."""
+        self._db.execute(BIND, (cluster,))
+        [(own,)] = self._db.execute("SELECT id FROM cluster")
+        if own != cluster:
+            logging.error(FOREIGN, own, cluster)
+            os._exit(1)
 
     def _take(self, held):
         self._db.executemany(SPLIT_MARK, [(held.start,), (held.end,)])

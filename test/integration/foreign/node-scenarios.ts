@@ -139,6 +139,11 @@ async function checksRequests(command: Command): Promise<void> {
   await site.grant("--span 0.. --to n2 --hand-over");
   await n2.says("refused epoch");
   await until(async () => (await site.rangeOf("abc")).owner === undefined, WAIT_MS);
+
+  await site.sql("UPDATE cluster SET id = 'other'");
+  await site.grant("--span ..0 --to n1");
+  await n1.says("the store is of cluster other");
+  expect((await n1.ended).code).toBe(1);
 }
 
 async function outlastsItsStore(command: Command): Promise<void> {
@@ -181,6 +186,9 @@ async function sortsErrors(command: Command): Promise<void> {
     CADASTRE_ENDPOINTS: [await listen(old), ...cluster.endpoints].join(),
   });
   await until(() => calls >= 3, WAIT_MS);
+  const unanswered = await site.start("n0");
+  await unanswered.says(there(cluster.endpoints[0]));
+  expect(await unanswered.stop("SIGTERM")).toEqual(CLEAN_EXIT);
   await cluster.startServer(1);
   await site.ownersAre("n1");
   expect(n1.stderr().match(/unimplemented/gi)).toHaveLength(1);

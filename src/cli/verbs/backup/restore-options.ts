@@ -88,7 +88,7 @@ export function datalessText(ids: readonly string[]): string {
   if (ids.length === 0) return "";
   const more = ids.length > IDS_SHOWN ? ` and ${ids.length - IDS_SHOWN} more` : "";
   return (
-    `\nNo report is awaited from workers and sidecars: ${ids.slice(0, IDS_SHOWN).join(", ")}` +
+    `\nNo report is awaited from nodes without local data: ${ids.slice(0, IDS_SHOWN).join(", ")}` +
     `${more}. If a node with local data has taken such an id since the backup, restore again ` +
     "with --wait-for-node ID."
   );

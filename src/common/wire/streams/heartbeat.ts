@@ -22,6 +22,8 @@ export const TICKETS_MAX = 10_000;
 const TICKET_BYTES_MAX = 128;
 /** This also rejects a wall clock in microseconds or nanoseconds. */
 const CLOCK_MS_MAX = 2 ** 48;
+/** All the processes of a node that states no data directory count as having the same one. */
+export const NO_DATA_UUID: string = "0".repeat(32);
 
 export interface NodeIdentity extends Pick<
   RegisterRequest,
@@ -64,6 +66,7 @@ export interface BeatAnswer {
   readonly token: Bytes;
   readonly nextMs: number;
   readonly timeoutMs: number;
+  readonly timeoutMsMax: number;
   readonly updates: readonly RangeUpdate[];
   readonly leases: Readonly<Record<string, number>>;
   readonly drained: boolean;
@@ -77,6 +80,7 @@ export const BELL: BeatAnswer = {
   token: EMPTY_BYTES,
   nextMs: 0,
   timeoutMs: 0,
+  timeoutMsMax: 0,
   updates: [],
   leases: {},
   drained: false,
@@ -158,6 +162,7 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
       closed: bool,
       notice: string,
       clusterId: string,
+      timeoutMsMax: uint32(),
     }),
   },
 );

@@ -12,7 +12,11 @@ import type { Owner, Refusal, RequestId } from "../../../../common/wire/api.ts";
 import type { ApiServices, CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { isSameCluster } from "../../../../common/wire/rpcs/common.ts";
-import type { Beat, NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
+import {
+  type Beat,
+  NO_DATA_UUID,
+  type NodeIdentity,
+} from "../../../../common/wire/streams/heartbeat.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { refuseSuperseded } from "../../calls/refusals.ts";
@@ -21,8 +25,6 @@ import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { decodeToken, type Token } from "./token.ts";
 
-/** All the processes of a node that states no data directory count as having the same one. */
-const NO_DATA_UUID = "0".repeat(32);
 const JOIN_GAP_MS = 15;
 const JOIN_BURST = 100;
 const JOIN_WAIT_MS_MAX = 120_000;

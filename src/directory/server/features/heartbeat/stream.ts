@@ -36,8 +36,11 @@ import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 
 /** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
-/** Two frozen servers cost a node 2.5 timeouts, and the third must answer before the lease ends. */
-const TIMEOUTS_PER_MARGIN = 3.5;
+/** A node can try this many servers between a missed renewal and the end of its lease. */
+const ATTEMPTS = 3;
+/** When a whole fleet reconnects, its last node may wait this long to be accepted. */
+const ACCEPT_MS_PER_NODE = 3;
+const ACCEPT_MS_MAX = 30_000;
 /** Once one shard has answered, the others have this share of the node's timeout. */
 const STRAGGLER_SHARE = 1 / 8;
 /** One more report and the token still fit into gRPC's default of 4 MiB. */
@@ -144,6 +147,7 @@ class NodeStream implements HeartbeatStream {
       bell: false,
       clusterId,
       token: this.#send(next.value),
+      timeoutMsMax: ACCEPT_MS_MAX,
       ...pace,
       ...ending,
     });
@@ -264,11 +268,13 @@ class NodeStream implements HeartbeatStream {
     for (const shard of this.#shards) dueMs = Math.min(dueMs, shard.nextBeatMs(nowMs, timeoutMs));
     const nextMs = dueMs === Infinity ? RETRY_MS : Math.max(0, Math.ceil(dueMs - nowMs));
     this.#mayRing = nextMs > 0;
+    const acceptMs = ACCEPT_MS_PER_NODE * this.#agent.host.rootState.nodes.size;
     return ok({
       bell: false,
       token: this.#send({ ...token, cursors: this.#shards.map(({ cursor }) => cursor) }),
       nextMs,
       timeoutMs,
+      timeoutMsMax: Math.max(timeoutMs, Math.min(acceptMs, ACCEPT_MS_MAX)),
       updates: draft.updates,
       leases: draft.leases,
       drained: this.#isDrained,
@@ -320,8 +326,7 @@ class NodeStream implements HeartbeatStream {
   #timeoutMs(): number {
     let timeoutMs = TIMEOUT_MS_MAX;
     for (const { cursor } of this.#shards)
-      if (cursor.marginMs > 0)
-        timeoutMs = Math.min(timeoutMs, cursor.marginMs / TIMEOUTS_PER_MARGIN);
+      if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
     const { patienceMs, root } = this.#agent.host;
     return Math.ceil(timeoutMs + Math.min(timeoutMs, Math.max(root.slackMs, patienceMs() ?? 0)));
   }
