@@ -19,7 +19,7 @@ async function restored(name: string, file: string, ...flags: string[]): Promise
   const line = `dev --servers 1 --base-port ${port} --owners-stopped --data-dir`;
   const dev = new Verbs(BINARY, []).spawn(line, at(name), "--restore", at(file), ...flags);
   await dev.says("is ready");
-  expect(dev.output()).toContain("workers and sidecars: w.");
+  expect(dev.output()).toContain("nodes without local data: w.");
   return [`127.0.0.1:${port}`];
 }
 

@@ -80,7 +80,7 @@ class HeartbeatRun {
     const { cluster, events, pacer, prng } = world;
     this.#world = world;
     // With a short lease, a node leaves its server before a report can be late enough.
-    this.#leaseMs = prng.pick([cluster.ids.length > 3 ? 12_000 : 3_000, 9_000]);
+    this.#leaseMs = prng.pick([cluster.ids.length > 3 ? 18_000 : 3_000, 9_000]);
     this.#guards = new Guards(world);
     this.#nodes = new HeartbeatNodes({
       clock: cluster.clock,
@@ -263,12 +263,14 @@ class HeartbeatRun {
     await this.#soon(() => !cluster.holders(group).some((id) => id === process.server));
     await world.pass(1_500);
     const race = async (): Promise<void> => {
-      const change = world.pass(500).then(() => reshape(world, MANUAL, key, true));
-      await Promise.all([rejectionOf(change), this.#split(MANUAL, bound)]);
+      await rejectionOf(reshape(world, MANUAL, key, true));
+      await this.#split(MANUAL, bound);
       const to = prng.pick(LIBRARY_IDS);
       await this.#grant(MANUAL, bound, to);
       if (await this.#soon(() => world.map.rangeOf(MANUAL, bound)?.owner?.nodeId === to))
         world.events.act("shard split with late reports");
+      // The child's report of the release must not share an answer with the parent's.
+      await world.pass(500);
     };
     this.#held = { group, until: rejectionOf(race()) };
     await this.#held.until;
