@@ -19,7 +19,7 @@ import {
 import { atMost } from "../report/results.ts";
 import { runHttpLoad } from "./http-load.ts";
 import { BARE, listen, verb, WAIT_MS } from "./scenario.ts";
-import { forwardedCount, startStockProxy } from "./stock-proxies.ts";
+import { forwardedCount, requestCount, startStockProxy } from "./stock-proxies.ts";
 
 const KEYSPACE = "proxy-tier";
 const IDS = ["a", "b", "c"];
@@ -63,9 +63,12 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   );
   const roundOf = (port: number, watched: Record<string, number[]>) => async () => {
     const before = await forwardedCount(ports.http);
+    const servedBefore = await requestCount(ports.http, "local");
     const reading = await runHttpLoad({ ...bench.sizes, ...LOAD, port, watched });
     const forwarded = (await forwardedCount(ports.http)) - before;
-    return { ...reading, percent: (100 * forwarded) / Math.max(1, reading.operations) };
+    // Unlike the reading, both counts include the warm-up.
+    const served = (await requestCount(ports.http, "local")) - servedBefore;
+    return { ...reading, percent: (100 * forwarded) / Math.max(1, served) };
   };
   const [costs, shares]: [Finding[], Finding[]] = [[], []];
   for (const [what, run] of Object.entries({

@@ -48,11 +48,15 @@ export async function startStockProxy(
 }
 
 /** The requests that the sidecars with these `--http` ports have sent on to another. */
-export async function forwardedCount(ports: readonly number[]): Promise<number> {
+export function forwardedCount(ports: readonly number[]): Promise<number> {
+  return requestCount(ports, "forwarded");
+}
+
+export async function requestCount(ports: readonly number[], route: string): Promise<number> {
   let count = 0;
   for (const port of ports) {
     const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-    count += Number(/route="forwarded"\} (\d+)/.exec(text)?.[1]);
+    count += Number(new RegExp(`route="${route}"\\} (\\d+)`).exec(text)?.[1]);
   }
   return count;
 }
