@@ -1,4 +1,4 @@
-// Every server judges every crash, so the loss of a whole fleet must cost only a step for each node.
+// Every server judges every crash, so the loss of a whole fleet must cost one step for each node.
 
 import { expect, test, vi } from "vitest";
 import { Observations } from "../../src/directory/balancer/observations.ts";

@@ -189,7 +189,8 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   copiesMissing: ({ count, subject, total }) => [
     "warning",
     `keyspace ${subject}: ${digits(count)} of ${digits(total)} copies missing`,
-    "start any node that is down or add one with a mover, and follow the repair with `cadastre move list`",
+    "start any node that is down or add one with a mover, and follow the repair with " +
+      "`cadastre move list`",
   ],
   moveStuck: ({ count, subject }) => [
     "warning",
