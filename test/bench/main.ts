@@ -5,8 +5,9 @@
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { z } from "zod";
-import { releasedBuild } from "../kit/processes/builds.ts";
+import { type Build, buildAt, isRelease, releasedBuild } from "../kit/processes/builds.ts";
 import { endOnSignals, progressLines } from "../kit/processes/lifetime.ts";
 import { there } from "../there.ts";
 import type { Scenario } from "./bench.ts";
@@ -46,7 +47,7 @@ async function run(options: BenchOptions): Promise<number> {
   }
   const facts = `${machineFacts(cleanups)}; ${sizes.rounds} rounds of ${sizes.measureMs} ms`;
   const rows: JsonRow[] = [];
-  const builds = [undefined, ...(await Promise.all(releases.map(releasedBuild)))];
+  const builds = [undefined, ...(await Promise.all(releases.map(otherBuild)))];
   let workers: Worker[] | undefined;
   for (const scenario of options.scenarios) {
     const startedAtMs = performance.now();
@@ -73,11 +74,16 @@ async function run(options: BenchOptions): Promise<number> {
   return rows.some((row) => isOurs(row) && row.value === null) ? 1 : 0;
 }
 
+async function otherBuild(name: string): Promise<Build> {
+  return isRelease(name) ? releasedBuild(name) : buildAt(path.resolve(name));
+}
+
 /** The same row of each release, as `NAME@RELEASE`. A release may lack what a scenario needs. */
 function besideRow(at: number, rows: readonly JsonRow[][], releases: readonly string[]): JsonRow[] {
   return releases.map((release, which) => {
     const row = there(rows[which]?.[at]);
-    return { ...row, name: `${row.name}@${release}`, what: `the same on release ${release}` };
+    const what = `the same ${isRelease(release) ? "on release" : "in"} ${release}`;
+    return { ...row, name: `${row.name}@${release}`, what };
   });
 }
 

@@ -1,5 +1,8 @@
 // The command line of the benchmark, which scripts rely upon.
+import { mkdirSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { expect, test } from "vitest";
+import { testFolder } from "../kit/folders.ts";
 import { parseOptions, SCENARIOS, UsageError } from "./options.ts";
 
 test("without names all scenarios run, without a peer", () => {
@@ -18,6 +21,14 @@ test("releases run beside this build, with or without etcd", () => {
   const both = parseOptions(["--vs", "0.3.0", "--vs", "etcd", "--vs", "0.2.0"]);
   expect(both).toMatchObject({ withPeer: true, releases: ["0.2.0", "0.3.0"] });
   expect(parseOptions(["--vs", "0.3.0"])).toMatchObject({ withPeer: false, releases: ["0.3.0"] });
+});
+
+test("another checkout runs beside this build once it has been built", () => {
+  const folder = testFolder();
+  expect(() => parseOptions(["--vs", folder])).toThrow("the folder of a built checkout");
+  mkdirSync(path.join(folder, "dist"));
+  writeFileSync(path.join(folder, "dist/.stamp"), "");
+  expect(parseOptions(["--vs", folder, "--vs", "0.3.0"]).releases).toEqual(["0.3.0", folder]);
 });
 
 test("sizes can be given one by one", () => {

@@ -1,7 +1,9 @@
 /** The command line of the benchmark, and the sizes of its three forms. */
 
+import { existsSync } from "node:fs";
+import path from "node:path";
 import { parseArgs } from "node:util";
-import { type Release, RELEASES } from "../kit/processes/builds.ts";
+import { isRelease, RELEASES } from "../kit/processes/builds.ts";
 import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
 import { heartbeatFleet } from "./fleet/heartbeats.ts";
@@ -152,6 +154,7 @@ export const USAGE: string = [
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
   "--vs etcd       the same load on a three-member etcd, in turns",
   "--vs RELEASE    the same on a release, such as 0.3.0, in turns; --vs may be repeated",
+  "--vs FOLDER     the same on another checkout that has been built, in turns",
   "--json FILE     the results as JSON",
   "--results FILE  the results as a table",
   "--rounds N      recorded rounds of each contestant (5)",
@@ -170,7 +173,8 @@ export const USAGE: string = [
 export interface BenchOptions {
   readonly scenarios: readonly Scenario[];
   readonly withPeer: boolean;
-  readonly releases: readonly Release[];
+  /** The other builds that run in turns: releases, and the folders of checkouts. */
+  readonly releases: readonly string[];
   readonly isShort: boolean;
   readonly jsonFile: string | undefined;
   readonly resultsFile: string | undefined;
@@ -187,10 +191,12 @@ export class UsageError extends Error {}
 export function parseOptions(args: readonly string[]): BenchOptions {
   const { values, positionals } = parse(args);
   const { vs = [], short: isShort = false } = values;
-  const rivals = ["etcd", ...RELEASES];
-  const unknown = vs.find((name) => !rivals.includes(name));
-  if (unknown !== undefined)
-    throw new UsageError(`--vs ${unknown}: give one of ${rivals.join(", ")}`);
+  const folders = vs.filter((name) => name !== "etcd" && !isRelease(name));
+  const unknown = folders.find((folder) => !existsSync(path.join(folder, "dist/.stamp")));
+  if (unknown !== undefined) {
+    const choices = `one of etcd, ${RELEASES.join(", ")}, or the folder of a built checkout`;
+    throw new UsageError(`--vs ${unknown}: give ${choices}`);
+  }
   const scenarios = positionals.map((name) => {
     const found = SCENARIOS.find((scenario) => scenario.name === name);
     if (found === undefined) throw new UsageError(`there is no scenario ${name}`);
@@ -210,7 +216,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   return {
     scenarios: scenarios.length === 0 ? SCENARIOS : scenarios,
     withPeer: vs.includes("etcd"),
-    releases: RELEASES.filter((release) => vs.includes(release)),
+    releases: [...RELEASES.filter((release) => vs.includes(release)), ...folders],
     isShort,
     jsonFile: values.json,
     resultsFile: values.results,

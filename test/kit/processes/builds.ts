@@ -50,6 +50,10 @@ export const BINARY: string = TODAY.binary;
 /** What the npm scripts run. */
 export const BOOTSTRAP: string = path.join(ROOT, ".ci/bootstrap.mjs");
 
+export function isRelease(name: string): name is Release {
+  return RELEASES.some((release) => release === name);
+}
+
 export function buildAt(root: string): Build {
   return { root, binary: path.join(root, "src/cli/cadastre.cjs") };
 }
