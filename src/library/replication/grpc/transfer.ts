@@ -10,12 +10,15 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import {
+  type Client,
+  type handleBidiStreamingCall,
   type handleClientStreamingCall,
   type handleUnaryCall,
   type ChannelOptions,
   type MethodDefinition,
   Server,
   ServerCredentials,
+  type ServerUnaryCall,
   type ServiceDefinition,
   status,
 } from "@grpc/grpc-js";
@@ -32,6 +35,7 @@ import type { Frame } from "../messages.ts";
 import type { CheckPass, Peer, ServeTransfer, TransferEndpoint } from "../ports.ts";
 import { acceptsPlain, TLS_REQUIRED } from "../../../common/tls/mode.ts";
 import { PlainConnections } from "../../../common/tls/plain-connections.ts";
+import { FrameStream, type Outcome, serveStream, STREAM_IDLE_MS } from "./frame-stream.ts";
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 const CONNECTIONS_MAX = 4_096;
@@ -55,9 +59,19 @@ export const CONNECT_TIMEOUT_MS = 3_000;
 const CONNECTION_AGE_MS = 3_600_000;
 /** A peer that has been sent nothing for so long may have left for good. */
 const UNUSED_MS = 600_000;
+/** A node that serves no streams is asked again after so long, as it may have been upgraded. */
+const UNARY_ONLY_MS = 60_000;
 
 type Exchange = MethodDefinition<Frame, Frame>;
 type Admit = (socket: Socket) => void;
+
+interface PeerChannel {
+  readonly connection: RedialingConnection;
+  usedAtMs: number;
+  repliedAtMs: number;
+  unaryUntilMs: number;
+  stream: FrameStream | undefined;
+}
 
 /** Advertises `address`, and listens on `bound`. Rejects if that cannot be bound. */
 export async function openTransfer(
@@ -102,7 +116,7 @@ export async function openTransfer(
       throw error;
     },
   );
-  const channels = new Channels(service["Exchange"] as Exchange, tls, revocations);
+  const channels = new Channels(service, tls, revocations);
   return {
     address: address.replace(/:0+$/, `:${(listener.address() as AddressInfo).port}`),
     plain: tls && plain,
@@ -130,16 +144,21 @@ function serversOf(
   });
   const withPass = passHandler(serve, checkPass);
   const full = (isAuthenticated: boolean): Server => {
-    const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
-      const callerId = isAuthenticated
+    const callerOf = (call: Pick<ServerUnaryCall<Frame, Frame>, "getAuthContext">) =>
+      isAuthenticated
         ? nameIn(call.getAuthContext().sslPeerCertificate?.subjectaltname)
         : undefined;
-      void serve(call.request, callerId).then((frame) => reply(null, frame));
+    const exchange: handleUnaryCall<Frame, Frame> = (call, reply) => {
+      void serve(call.request, callerOf(call)).then((frame) => reply(null, frame));
+    };
+    const stream: handleBidiStreamingCall<Frame, Frame> = (call) => {
+      const callerId = callerOf(call);
+      serveStream(call, (frame) => serve(frame, callerId));
     };
     const server = new Server({ ...SIZES, "grpc.max_connection_age_ms": CONNECTION_AGE_MS });
     server.addService(
       { ...service, ExchangeWithPass: unread("ExchangeWithPass") },
-      { Exchange: exchange, ExchangeWithPass: withPass },
+      { Exchange: exchange, ExchangeStream: stream, ExchangeWithPass: withPass },
     );
     return server;
   };
@@ -152,7 +171,7 @@ function serversOf(
   return {
     nodes: full(true),
     guests: limited(["ExchangeWithPass"], withPass),
-    plainCallers: servesPlain ? full(false) : limited(Object.keys(service), askForTls),
+    plainCallers: servesPlain ? full(false) : limited(["Exchange", "ExchangeWithPass"], askForTls),
   };
 }
 
@@ -241,47 +260,76 @@ function nameIn(subjectAltNames: string | undefined): string {
 
 /** For each node, one channel for live writes and one for bulk copies, to its latest address. */
 export class Channels {
-  readonly #method: Exchange;
+  readonly #service: ServiceDefinition;
   readonly #tls: TlsFiles | undefined;
   readonly #revocations: RevocationSource | undefined;
-  readonly #connections = new Map<string, { connection: RedialingConnection; usedAtMs: number }>();
+  readonly #channels = new Map<string, PeerChannel>();
 
-  constructor(method: Exchange, tls: TlsFiles | undefined, revocations?: RevocationSource) {
+  constructor(
+    service: ServiceDefinition,
+    tls: TlsFiles | undefined,
+    revocations?: RevocationSource,
+  ) {
     this.#revocations = revocations;
-    this.#method = method;
+    this.#service = service;
     this.#tls = tls;
   }
 
   async send(peer: Peer, frame: Frame, timeoutMs: number): Promise<Frame> {
-    const { path, requestSerialize: write, responseDeserialize: read } = this.#method;
-    const options = { deadline: Date.now() + timeoutMs };
-    return await this.#connectionTo(peer).call(
-      (client) =>
-        new Promise<Frame>((resolve, reject) => {
-          client.makeUnaryRequest(path, write, read, frame, options, (error, reply) => {
-            if (reply === undefined) reject(new Error(`${peer.address}: ${error?.details}`));
-            else resolve(reply);
-          });
-        }),
-    );
+    const [channel, deadline] = [this.#channelTo(peer), Date.now() + timeoutMs];
+    return await channel.connection.call(async (client) => {
+      let outcome = await this.#freeStream(channel, client)?.exchange(frame, timeoutMs);
+      // A node of 0.4.0 or earlier has not read the request, so it can be sent again.
+      if (outcome !== undefined && "code" in outcome && outcome.code === status.UNIMPLEMENTED) {
+        channel.unaryUntilMs = performance.now() + UNARY_ONLY_MS;
+        outcome = undefined;
+      }
+      outcome ??= await this.#callOnce(client, frame, deadline);
+      if ("code" in outcome) throw new Error(`${peer.address}: ${outcome.details}`);
+      channel.repliedAtMs = performance.now();
+      return outcome;
+    });
   }
 
   close(): void {
-    for (const { connection } of this.#connections.values()) connection.close();
-    this.#connections.clear();
+    for (const channel of this.#channels.values()) closeChannel(channel);
+    this.#channels.clear();
   }
 
-  #connectionTo({ address, isBulk, nodeId }: Peer): RedialingConnection {
+  /** undefined: the frame needs a call of its own. */
+  #freeStream(channel: PeerChannel, client: Client): FrameStream | undefined {
+    const { repliedAtMs, stream, unaryUntilMs, usedAtMs } = channel;
+    if (stream?.client === client) {
+      if (stream.isBusy) return undefined;
+      if (!stream.isSpent) return stream;
+    }
+    stream?.close();
+    const isWorthIt = usedAtMs - repliedAtMs < STREAM_IDLE_MS && usedAtMs >= unaryUntilMs;
+    const method = this.#service["ExchangeStream"] as Exchange;
+    return (channel.stream = isWorthIt ? new FrameStream(client, method) : undefined);
+  }
+
+  #callOnce(client: Client, frame: Frame, deadline: number): Promise<Outcome> {
+    const method = this.#service["Exchange"] as Exchange;
+    const { path, requestSerialize: write, responseDeserialize: read } = method;
+    return new Promise((resolve) => {
+      client.makeUnaryRequest(path, write, read, frame, { deadline }, (error, reply) =>
+        resolve(error ?? (reply as Frame)),
+      );
+    });
+  }
+
+  #channelTo({ address, isBulk, nodeId }: Peer): PeerChannel {
     const name = isBulk === true ? `${nodeId}/bulk` : nodeId;
-    const known = this.#connections.get(name);
+    const known = this.#channels.get(name);
     const usedAtMs = performance.now();
     if (known?.connection.target.address === address) {
       known.usedAtMs = usedAtMs;
-      return known.connection;
+      return known;
     }
-    known?.connection.close();
-    const unused = thinOut(this.#connections, (_, one) => usedAtMs - one.usedAtMs > UNUSED_MS);
-    for (const one of unused) one.connection.close();
+    if (known !== undefined) closeChannel(known);
+    const unused = thinOut(this.#channels, (_, one) => usedAtMs - one.usedAtMs > UNUSED_MS);
+    for (const one of unused) closeChannel(one);
     const expected = expectedNode(nodeId);
     const files = this.#tls;
     const onConnected = (socket: TLSSocket): string | undefined =>
@@ -291,7 +339,14 @@ export class Channels {
       { address, credentials, options: OPTIONS },
       CONNECT_TIMEOUT_MS,
     );
-    this.#connections.set(name, { connection, usedAtMs });
-    return connection;
+    const times = { usedAtMs, repliedAtMs: -Infinity, unaryUntilMs: -Infinity };
+    const channel = { connection, stream: undefined, ...times };
+    this.#channels.set(name, channel);
+    return channel;
   }
+}
+
+function closeChannel({ connection, stream }: PeerChannel): void {
+  stream?.close();
+  connection.close();
 }
