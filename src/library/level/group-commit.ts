@@ -33,11 +33,14 @@ export class Batch {
   readonly rows: Rows = new Map();
   readonly logged: Change[] = [];
   readonly receiptIds: Set<string> = new Set();
+  /** Resolves when the batch has been written, or has failed. */
+  readonly ended: Promise<void>;
   bytes = 0;
   readonly #before: ReadRows;
 
-  constructor(before: ReadRows) {
+  constructor(before: ReadRows, ended: Promise<void>) {
     this.#before = before;
+    this.ended = ended;
   }
 
   /** For updates: the stored value after the jobs that are in the batch so far. */
@@ -98,11 +101,13 @@ export class GroupCommit {
     do {
       // Requests that arrive in the same turn of the event loop should share a sync.
       await new Promise((resolve) => setImmediate(resolve));
+      let end = (): void => {};
+      const ended = new Promise<void>((resolve) => (end = resolve));
       let jobs = this.#queue;
       this.#queue = [];
       try {
         await this.#database.recover();
-        const batch = new Batch(await this.#readFor(jobs));
+        const batch = new Batch(await this.#readFor(jobs), ended);
         jobs = this.#fill(batch, jobs);
         const { log } = this.#database;
         const drops = jobs[0]?.job.drop && jobs.flatMap(({ job }) => job.drop ?? []);
@@ -117,6 +122,7 @@ export class GroupCommit {
       } catch (error) {
         for (const { reject } of jobs) reject(error);
       }
+      end();
     } while (this.#queue.length > 0);
     this.#running = undefined;
   }

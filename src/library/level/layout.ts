@@ -11,7 +11,7 @@
  *   known/<name>                     the damage since which that row was written, as a double
  */
 
-import type { Bytes } from "../../common/base/bytes.ts";
+import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import { crc32c } from "../../common/base/crc32c.ts";
 import type { DataRange, ReceiptName } from "../replication/range-mover.ts";
 
@@ -24,6 +24,7 @@ export interface Bounds {
 const SEALED = 0x81;
 const SEAL_BYTES = 5;
 const COUNT_BYTES = 8;
+const SHORT_KEY_BYTES = 64;
 
 export const ALL_BOUNDS: Bounds = { gte: "", lt: "~" };
 /** The values of all keyspaces. The library's own namespaces begin with "#", and come before. */
@@ -40,7 +41,12 @@ export function boundsOverlap(a: Bounds, b: Bounds): boolean {
 }
 
 export function valueName(namespace: string, key: Bytes): string {
-  return `value/${namespace}/${Buffer.from(key).toString("hex")}`;
+  return `value/${namespace}/${hexOf(key)}`;
+}
+
+/** For a short key, the copy and the native call cost more than the conversion. */
+function hexOf(key: Bytes): string {
+  return key.length <= SHORT_KEY_BYTES ? bytesToHex(key) : Buffer.from(key).toString("hex");
 }
 
 export function nameToKey(name: string): Buffer {
@@ -54,7 +60,7 @@ export function boundsOf({ namespace, span }: DataRange): Bounds {
 
 /** "/" sorts before every hex digit, so the names are in the order of their keys. */
 export function receiptName(namespace: string, { id, key }: ReceiptName): string {
-  return `receipt/${namespace}/${Buffer.from(key).toString("hex")}/${id}`;
+  return `receipt/${namespace}/${hexOf(key)}/${id}`;
 }
 
 export function nameToReceipt(name: string): ReceiptName {

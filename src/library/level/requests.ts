@@ -105,7 +105,12 @@ export function changeOf(
 
 /** The requests that the fence tokens or the receipt come from. */
 export function writersOf(marks: readonly (object | undefined)[]): Writer[] {
-  return [...new Set(marks.flatMap((mark) => (mark && WRITERS.get(mark)) ?? []))];
+  const writers: Writer[] = [];
+  for (const mark of marks) {
+    const writer = mark && WRITERS.get(mark);
+    if (writer !== undefined && !writers.includes(writer)) writers.push(writer);
+  }
+  return writers;
 }
 
 /** What a scan reads of the admitted range. Its options often come from a client, hence INVALID. */

@@ -283,12 +283,11 @@ export class LevelStore extends LevelMover {
     if (preparation !== undefined) return preparation.then(() => this.#submit(write, job));
     const addTo = (batch: Batch): void => {
       if (write.writers.some(({ admission }) => !admission.assertStillHeld().ok)) throw lostLease();
-      fence?.admit(write, synced);
+      fence?.admit(write, batch.ended);
       job.addTo(batch);
       for (const writer of write.writers) writer.hasWritten = true;
     };
-    const synced: Promise<void> = this.#commits.submit({ ...job, addTo });
-    return synced;
+    return this.#commits.submit({ names: job.names, isUpdate: job.isUpdate === true, addTo });
   }
 
   #add(batch: Batch, change: Change, names: readonly string[]): void {

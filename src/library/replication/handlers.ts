@@ -47,7 +47,13 @@ export interface Handler {
   readonly isWrite: boolean;
   readonly receiptId: string | undefined;
   /** Set for one write of the store. It resolves when the tail has seen the write. */
-  seen?: Promise<void>;
+  readonly seen?: Promise<void>;
+}
+
+interface TrackedBatch {
+  readonly synced: Promise<unknown>;
+  readonly writes: Handler[];
+  readonly seen: Promise<void>;
 }
 
 export class Handlers {
@@ -57,6 +63,8 @@ export class Handlers {
   readonly #byReceipt = new Map<string, Handler>();
   /** By receipt id, until the receipt has been taken back in the store. */
   readonly #strays = new Map<string, { readonly key: Bytes; readonly undo: Change }>();
+  /** The writes of the store's latest batch. */
+  #batch: TrackedBatch | undefined;
   /** The tail has seen a write that no running handler accounts for. */
   #hasOtherWriters = false;
 
@@ -121,15 +129,25 @@ export class Handlers {
     }
   }
 
-  /** As `run`, for one write of the store, which may outlast its handler. */
+  /**
+   * As `run`, for one write of the store, which may outlast its handler. The writes of one batch
+   * have the same `synced`, which must not reject, and share one wait for the tail.
+   */
   track(ranges: readonly KeyRange[], synced: Promise<unknown>): void {
-    const write: Handler = { ranges, isWrite: true, receiptId: undefined };
+    if (this.#batch?.synced !== synced) {
+      const writes: Handler[] = [];
+      this.#batch = { synced, writes, seen: this.#releaseAfter(synced, writes) };
+    }
+    const write = { ranges, isWrite: true, receiptId: undefined, seen: this.#batch.seen };
+    this.#batch.writes.push(write);
     this.#running.add(write);
-    write.seen = (async () => {
-      await synced.catch(() => {});
-      await this.#tail?.pull().catch(this.#onUnseenWrites);
-      this.#running.delete(write);
-    })();
+  }
+
+  async #releaseAfter(synced: Promise<unknown>, writes: readonly Handler[]): Promise<void> {
+    await synced;
+    if (this.#batch?.writes === writes) this.#batch = undefined;
+    await this.#tail?.pull().catch(this.#onUnseenWrites);
+    for (const write of writes) this.#running.delete(write);
   }
 
   /** Set while writes to the range are being synced. It never rejects. */

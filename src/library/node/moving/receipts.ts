@@ -7,7 +7,7 @@
  * length and ASCII text. Earlier releases read the value and ignore the rest.
  */
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { DefaultDeserializer, serialize } from "node:v8";
 import type { Refusal } from "../../../common/wire/api.ts";
 import type { Mover } from "../../replication/mover.ts";
@@ -16,6 +16,9 @@ import { toStorable } from "../../http/response.ts";
 import { AGE_MARGIN_MS, isSameCaller, otherCaller } from "../../operation.ts";
 import { Rejection, type RequestContext, type Some } from "../request.ts";
 import { WRITERS } from "../writer.ts";
+
+/** The first 18 bytes of the digest. Every release must derive the same id. */
+const ID_CHARS = 24;
 
 /**
  * The receipt to store with a handler's write. `result` is what the handler is going to return, and
@@ -47,8 +50,7 @@ export function runWithReceipt<T>(
   replay: (result: unknown) => T,
 ): Promise<T> {
   // The name includes the keys, which may be kilobytes long.
-  const receiptId =
-    operation && createHash("sha256").update(operation).digest().toString("base64url", 0, 18);
+  const receiptId = operation && hash("sha256", operation, "base64url").slice(0, ID_CHARS);
   const [first] = contexts;
   const ranges = contexts.map(({ fenceToken }) => fenceToken);
   return handlers.run({ ranges, isWrite: first.readOnly !== true, receiptId }, async () => {

@@ -60,7 +60,7 @@ export class WriteFence {
     return undefined;
   }
 
-  /** Throws to refuse the write. `synced` settles with the write's batch. */
+  /** Throws to refuse the write. `synced` resolves when the write's batch has ended in any way. */
   admit(write: Write, synced: Promise<unknown>): void {
     const { clock, holdings, mover, stopped } = this.#with;
     const { keys, namespace, writers } = write;
@@ -80,7 +80,8 @@ export class WriteFence {
   /** The owned ranges that the write goes to. */
   #rangesOf({ keys, namespace, writers }: Write): KeyRange[] {
     const { keyspaces } = this.#with;
-    const admitted = writers.flatMap(({ contexts }) => contexts.map((one) => one.fenceToken));
+    const contexts = contextsOf(writers);
+    const admitted = contexts.map((one) => one.fenceToken);
     const stray = writers.length === 0 ? undefined : strayKeyOf(keys, admitted);
     if (stray !== undefined) {
       const hasWritten = writers.some(
@@ -125,7 +126,7 @@ export class WriteFence {
     const { holdings, life } = this.#with;
     const { keyspace, namespace } = replicated.range;
     if (!replicated.isReady && holdings.at(namespace, key)?.since === undefined) return false;
-    const contexts = writers.flatMap((writer) => writer.contexts);
+    const contexts = contextsOf(writers);
     // The store has checked the lease on a request's own keys. After a split, that says nothing of
     // the other half, which may have been away and come back.
     if (contexts.some(({ position }) => spanContains(replicated.span, position))) return true;
@@ -135,11 +136,19 @@ export class WriteFence {
   }
 
   #replicatedAt(namespace: string, key: Bytes): ReplicatedRange | undefined {
-    const replicated = this.#with.mover.owned.at(namespace.replace(/@.*/, ""), key);
+    const floorAt = namespace.indexOf("@");
+    const keyspace = floorAt < 0 ? namespace : namespace.slice(0, floorAt);
+    const replicated = this.#with.mover.owned.at(keyspace, key);
     return replicated?.hasEnded === false && replicated.range.namespace === namespace
       ? replicated
       : undefined;
   }
+}
+
+/** Nearly every write has one writer, and `flatMap` is slow. */
+function contextsOf(writers: readonly Writer[]): Writer["contexts"] {
+  const only = writers.length === 1 ? writers[0] : undefined;
+  return only?.contexts ?? writers.flatMap(({ contexts }) => contexts);
 }
 
 export function lostLease(): Rejection {

@@ -63,7 +63,7 @@ export class Holdings {
   /** The holdings of writes that failed. Such a write may have taken effect all the same. */
   readonly #inDoubt = new SpanIndex<Holding>();
   readonly #erased = new Set<string>();
-  readonly #gathered: (readonly Change[])[] = [];
+  #gathered: Change[] = [];
   #gathering: Promise<void> = Promise.resolve();
 
   private constructor(store: RangeMover | undefined) {
@@ -161,11 +161,8 @@ export class Holdings {
   async write(holding: Holding, changes: readonly Change[] = [], isBulk = false): Promise<void> {
     const old = this.overlapping(holding);
     this.#checkSettled([holding, ...old]);
-    const covered = old.filter(({ span }) => !bytesEqual(span.startKey, holding.span.startKey));
-    const entries: Entry[] = [
-      ...covered.map((one) => ({ key: keyOf(one), value: undefined })),
-      ...[...restOf(old, holding), holding].map(toEntry),
-    ];
+    const entries = hasSameSpan(old, holding) ? [] : entriesAround(old, holding);
+    entries.push(toEntry(holding));
     const all = [...changes, { namespace: NAMESPACE, entries }];
     try {
       await (isBulk ? this.#store?.apply(all) : this.#applyGathered(all));
@@ -222,12 +219,13 @@ export class Holdings {
   #applyGathered(changes: readonly Change[]): Promise<void> {
     if (this.#gathered.length === 0) {
       const apply = async (): Promise<void> => {
-        const all = this.#gathered.splice(0).flat();
+        const all = this.#gathered;
+        this.#gathered = [];
         await this.#store?.apply(all);
       };
       this.#gathering = this.#gathering.then(apply, apply);
     }
-    this.#gathered.push(changes);
+    for (const change of changes) this.#gathered.push(change);
     return this.#gathering;
   }
 
@@ -235,13 +233,28 @@ export class Holdings {
     const { namespace, since } = holding;
     const old = this.overlapping(holding);
     for (const one of old) {
-      this.#index.delete(namespace, one);
       // Across a split or a merge, handlers go on writing while the new holding is being stored.
       const wroteAt = one.wroteAt ?? 0;
       if (since && wroteAt > (holding.wroteAt ?? since.position)) holding.wroteAt = wroteAt;
     }
-    for (const one of [...restOf(old, holding), holding]) this.#index.add(namespace, one);
+    if (!hasSameSpan(old, holding)) {
+      for (const one of old) this.#index.delete(namespace, one);
+      for (const one of restOf(old, holding)) this.#index.add(namespace, one);
+    }
+    this.#index.add(namespace, holding);
   }
+}
+
+/** Whether the new holding only takes another's place, as with every batch of live writes. */
+function hasSameSpan(old: readonly Holding[], { span }: Holding): boolean {
+  return old.length === 1 && spansEqual((old[0] as Holding).span, span);
+}
+
+/** Deletes or cuts the records that a new holding overlaps. */
+function entriesAround(old: readonly Holding[], holding: Holding): Entry[] {
+  const covered = old.filter(({ span }) => !bytesEqual(span.startKey, holding.span.startKey));
+  const deleted = covered.map((one) => ({ key: keyOf(one), value: undefined }));
+  return [...deleted, ...restOf(old, holding).map(toEntry)];
 }
 
 /** What a new holding leaves of the ones that it overlaps. */
@@ -257,6 +270,10 @@ function toEntry(holding: Holding): { key: Bytes; value: Bytes } {
   return { key: keyOf(holding), value: codec.encode(STORED, { format: FORMAT, holding }) };
 }
 
+/** The last one that was used, because encoding a text is slow. */
+let prefix = { namespace: "", bytes: utf8ToBytes("/") };
+
 function keyOf({ namespace, span }: DataRange): Bytes {
-  return concatBytes(utf8ToBytes(`${namespace}/`), span.startKey);
+  if (prefix.namespace !== namespace) prefix = { namespace, bytes: utf8ToBytes(`${namespace}/`) };
+  return concatBytes(prefix.bytes, span.startKey);
 }

@@ -33,10 +33,11 @@ export class SpanIndex<T extends { readonly span: Span }> {
   /** In key order. */
   overlapping(name: string, span: Span): T[] {
     const spans = this.#byName.get(name);
-    const first = spans?.floorValue(span.startKey);
+    if (spans === undefined) return [];
+    const first = spans.floorValue(span.startKey);
     if (first !== undefined && spanCovers(first.span, span)) return [first];
     const found: T[] = [];
-    for (const [startKey, one] of spans?.entriesFrom((first?.span ?? span).startKey) ?? []) {
+    for (const [startKey, one] of spans.entriesFrom((first?.span ?? span).startKey)) {
       if (compareEndKeys(startKey, span.endKey) >= 0) break;
       if (spansOverlap(one.span, span)) found.push(one);
     }

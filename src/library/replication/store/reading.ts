@@ -46,9 +46,8 @@ export async function findReceipt(
 ): Promise<Receipt | undefined> {
   const [logged, table] = [await store.receipt(id), store.receiptTable];
   if (logged !== undefined || table === undefined) return logged;
-  return (
-    await Promise.all(keys.map(({ key, namespace }) => table.get(namespace, { id, key })))
-  ).find(Boolean);
+  const reads = keys.map(({ key, namespace }) => table.get(namespace, { id, key }));
+  return reads.length === 1 ? await reads[0] : (await Promise.all(reads)).find(Boolean);
 }
 
 /** Stands for a receipt's result in a comparison. */

@@ -6,7 +6,7 @@
  * checkpoint stores those positions from time to time, and a restart reads the log from there.
  */
 
-import { concatBytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { type Bytes, concatBytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { decode, encode, struct, text, uint } from "../../../common/base/codec.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import { spanContains, spansOverlap, WHOLE_SPAN } from "../../../common/base/span.ts";
@@ -245,13 +245,21 @@ export class Tail {
 
   #route(change: LoggedChange): void {
     const { entries, namespace, position, receipt } = change;
-    const keyed = receipt === undefined ? entries : [...entries, receipt];
-    const touched = new Set(keyed.map(({ key }) => this.#holdings.at(namespace, key)));
+    const touched: (Holding | undefined)[] = [];
+    for (const { key } of entries) this.#addHolding(touched, namespace, key);
+    if (receipt !== undefined) this.#addHolding(touched, namespace, receipt.key);
     for (const holding of touched) {
       if (holding?.since === undefined) continue;
       if (entries.length > 0) this.onWrite();
-      this.#wrote(holding, position, touched.size === 1 ? change : partIn(holding, change));
+      this.#wrote(holding, position, touched.length === 1 ? change : partIn(holding, change));
     }
+  }
+
+  #addHolding(touched: (Holding | undefined)[], namespace: string, key: Bytes): void {
+    const [first] = touched;
+    if (first !== undefined && spanContains(first.span, key)) return;
+    const holding = this.#holdings.at(namespace, key);
+    if (!touched.includes(holding)) touched.push(holding);
   }
 
   #wrote(holding: Holding, position: number, change: LoggedChange | undefined): void {

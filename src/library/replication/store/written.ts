@@ -9,6 +9,7 @@ import type { LoggedChange, ReceiptName } from "../range-mover.ts";
 
 /** The heap that a key or a receipt's name takes beside its bytes, roughly. */
 const ITEM_BYTES = 100;
+const SHORT_KEY_BYTES = 64;
 
 export interface Touched {
   readonly keys: readonly Bytes[];
@@ -68,8 +69,7 @@ export class Written {
   }
 
   #push(position: number, key: Bytes, id: string | undefined): void {
-    const text = Buffer.from(key).toString("latin1");
-    const item = { position, key: text, id };
+    const item = { position, key: toText(key), id };
     this.#items.push(item);
     this.bytes += heapBytes(item);
   }
@@ -117,6 +117,12 @@ export class WrittenKeys {
       }
     }
   }
+}
+
+/** For a short key, the copy and the native call cost more than the conversion. */
+function toText(key: Bytes): string {
+  if (key.length > SHORT_KEY_BYTES) return Buffer.from(key).toString("latin1");
+  return String.fromCharCode.apply(undefined, key as unknown as number[]);
 }
 
 function toKey(key: string): Bytes {
