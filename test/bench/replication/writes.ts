@@ -17,12 +17,16 @@ import { KV } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
 import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
+import type { PipeKind } from "../load/pipes.ts";
 import { atLeast } from "../report/results.ts";
 import { ReplicatedKeyspace } from "./replicated-keyspace.ts";
 import { onOwnCluster } from "./own-cluster.ts";
 
 const WRITERS = 256;
 const VALUE = "v".repeat(100);
+
+/** In etcd's turn, the raw HTTP/2 generator follows grpc-js. */
+type Reading = LoadReading & { readonly raw?: LoadReading };
 
 export const replicatedWrites: Scenario = {
   name: "replicated-writes",
@@ -32,8 +36,14 @@ export const replicatedWrites: Scenario = {
       what: "256 writers, 64 ranges, three nodes on `cadastre/level` with three replicas",
       unit: "writes/s",
       against: "etcd Put from grpc-js",
-      floor: atLeast(0.6, "peer"),
-      aim: atLeast(1, "peer"),
+      floor: atLeast(0.9, "peer"),
+      aim: atLeast(1.5, "peer"),
+    },
+    {
+      name: "replicated-writes-raw",
+      what: "the same writes, beside etcd's best",
+      unit: "writes/s",
+      against: "etcd Put from raw HTTP/2",
     },
     {
       name: "replicated-writes-cost",
@@ -75,29 +85,37 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
       next: () => keys[sent++ % keys.length],
       watched: { nodes: Object.values(fleet.pids), servers: cluster.pids },
     });
-  const turns = await bench.takeTurns({
+  const put = async (etcd: EtcdCluster, pipe: PipeKind): Promise<LoadReading> => {
+    const leader = await etcd.leader();
+    return runLoad({
+      ...loop,
+      pipe,
+      address: leader.address,
+      path: KV.Put.path,
+      connections: 4,
+      next: () => puts[sent++ % puts.length],
+      watched: watchedPids(leader.process.pid, etcd.pids),
+    });
+  };
+  const turns = await bench.takeTurns<Reading>({
     what: "replicated-writes",
-    show: (reading) => `${reading.perSecond.toFixed(0)} writes/s; CPU ${cpuText([reading])}`,
+    show,
     profiled: three.pids,
     ours: () => write(three),
     beside: { name: "one replica", run: () => write(one) },
-    peer: async (etcd) => {
-      const leader = await etcd.leader();
-      return runLoad({
-        ...loop,
-        pipe: "grpc-js",
-        address: leader.address,
-        path: KV.Put.path,
-        connections: 4,
-        next: () => puts[sent++ % puts.length],
-        watched: watchedPids(leader.process.pid, etcd.pids),
-      });
-    },
+    peer: async (etcd) => ({ ...(await put(etcd, "grpc-js")), raw: await put(etcd, "raw HTTP/2") }),
   });
+  const besideRaw = { ours: turns.ours, peer: turns.peer.flatMap(({ raw }) => raw ?? []) };
   const rate = ({ perSecond }: LoadReading): number => perSecond;
   const note = `CPU time per operation with one replica: ${cpuText(turns.beside)}`;
   return [
     findingOf(turns, rate, cpuNote(turns)),
+    findingOf(besideRaw, rate, cpuNote(besideRaw)),
     findingOf({ ours: turns.ours, peer: turns.beside }, rate, note),
   ];
+}
+
+function show(reading: Reading): string {
+  const text = `${reading.perSecond.toFixed(0)} writes/s; CPU ${cpuText([reading])}`;
+  return reading.raw === undefined ? text : `${text}; from raw HTTP/2: ${show(reading.raw)}`;
 }
