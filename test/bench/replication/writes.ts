@@ -11,12 +11,13 @@ import {
   findingOf,
   type Scenario,
   type Setting,
+  type Sizes,
   watchedPids,
 } from "../bench.ts";
 import { KV } from "../clusters/etcd-api.ts";
 import { EtcdCluster } from "../clusters/etcd-cluster.ts";
 import type { OurCluster } from "../clusters/our-cluster.ts";
-import { type LoadReading, runCalls, runLoad } from "../load/load.ts";
+import { type LoadReading, type LoopOptions, runCalls, runLoad } from "../load/load.ts";
 import type { PipeKind } from "../load/pipes.ts";
 import { atLeast } from "../report/results.ts";
 import { ReplicatedKeyspace } from "./replicated-keyspace.ts";
@@ -24,6 +25,11 @@ import { onOwnCluster } from "./own-cluster.ts";
 
 const WRITERS = 256;
 const VALUE = "v".repeat(100);
+/**
+ * V8 compiles a function after so many calls, and not after so much time. Three nodes reach their
+ * rate after about this many writes, which is more than the timed warm-up gives them on two cores.
+ */
+const WARM_UP_WRITES = 12_000;
 
 /** In etcd's turn, the raw HTTP/2 generator follows grpc-js. */
 type Reading = LoadReading & { readonly raw?: LoadReading };
@@ -77,26 +83,27 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
   const puts = keys.map((key) =>
     KV.Put.requestSerialize({ key: Buffer.from(key), value: Buffer.from(VALUE) }),
   );
-  const loop = { ...sizes, inFlight: WRITERS };
   let sent = 0;
-  const write = (fleet: ReplicatedKeyspace): Promise<LoadReading> =>
+  const write = (fleet: ReplicatedKeyspace, count?: number): Promise<LoadReading> =>
     runCalls((key) => fleet.request(key, VALUE), {
-      ...loop,
-      next: () => keys[sent++ % keys.length],
+      ...loopOf(sizes, () => keys[sent++ % keys.length], count),
       watched: { nodes: Object.values(fleet.pids), servers: cluster.pids },
     });
-  const put = async (etcd: EtcdCluster, pipe: PipeKind): Promise<LoadReading> => {
+  const put = async (etcd: EtcdCluster, pipe: PipeKind, count?: number): Promise<LoadReading> => {
     const leader = await etcd.leader();
     return runLoad({
-      ...loop,
+      ...loopOf(sizes, () => puts[sent++ % puts.length], count),
       pipe,
       address: leader.address,
       path: KV.Put.path,
       connections: 4,
-      next: () => puts[sent++ % puts.length],
       watched: watchedPids(leader.process.pid, etcd.pids),
     });
   };
+  if (sizes.warmUpRounds > 0) {
+    for (const fleet of [three, one]) await write(fleet, WARM_UP_WRITES);
+    if (bench.peer !== undefined) await put(bench.peer, "grpc-js", WARM_UP_WRITES);
+  }
   const turns = await bench.takeTurns<Reading>({
     what: "replicated-writes",
     show,
@@ -113,6 +120,18 @@ async function measure(setting: Setting, cluster: OurCluster): Promise<Finding[]
     findingOf(besideRaw, rate, cpuNote(besideRaw)),
     findingOf({ ours: turns.ours, peer: turns.beside }, rate, note),
   ];
+}
+
+/** One timed round, or with `count` so many requests. */
+function loopOf<Request>(
+  { measureMs, warmUpMs }: Sizes,
+  next: () => Request | undefined,
+  count: number | undefined,
+): Omit<LoopOptions<Request, unknown>, "watched"> {
+  if (count === undefined) return { inFlight: WRITERS, warmUpMs, measureMs, next };
+  let left = count;
+  const limited = (): Request | undefined => (left-- > 0 ? next() : undefined);
+  return { inFlight: WRITERS, warmUpMs: 0, measureMs: Infinity, next: limited };
 }
 
 function show(reading: Reading): string {
