@@ -6,7 +6,7 @@
 import type { GroupId } from "../../src/common/base/brands.ts";
 import type { Client } from "../../src/library/client/client.ts";
 import { CoordinationError } from "../../src/library/client/errors.ts";
-import type { GrantItem } from "../../src/common/wire/api.ts";
+import type { GrantItem, RequestId } from "../../src/common/wire/api.ts";
 import type { GrantOutcome } from "./judge.ts";
 
 export interface AskedGrant {
@@ -19,6 +19,8 @@ export interface AskedGrant {
   /** Drawn when there is a request id; short ones meet more unknown outcomes. */
   readonly firstMs: () => number;
   readonly resolveMs: number;
+  /** Sends the grant in a batch first, whose answer is ignored. */
+  readonly sendInBatch?: ((id: RequestId, item: GrantItem) => Promise<unknown>) | undefined;
   /** An attempt's outcome was not told. */
   readonly onUnknown?: () => void;
   /** It was told when it was asked for again. */
@@ -32,6 +34,7 @@ export async function askGrant(asked: AskedGrant): Promise<GrantOutcome | undefi
   if (requestId === undefined) return undefined;
   const { nowWhy } = asked;
   const request = { requestId, group, items: [item], onlyUnowned, handOver, nowWhy };
+  await asked.sendInBatch?.(requestId, item);
   for (const [attempt, deadlineMs] of [firstMs(), resolveMs].entries()) {
     try {
       const answer = await client.ownership.grant(request, { deadlineMs });
@@ -49,7 +52,7 @@ export async function askGrant(asked: AskedGrant): Promise<GrantOutcome | undefi
       const isForgotten = error.reason === "EXPIRED_ID";
       if (isDecision && !isForgotten) return { kind: "refused", reason: error.reason };
       // The earlier attempt may have had an effect all the same.
-      return attempt > 0 ? { kind: "unknown" } : undefined;
+      return attempt > 0 || asked.sendInBatch ? { kind: "unknown" } : undefined;
     }
   }
   return { kind: "unknown" };

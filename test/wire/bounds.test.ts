@@ -25,6 +25,8 @@ const tooLongKey = Buffer.alloc(4_097);
 const longName = "n".repeat(65);
 const key = (text: string): Buffer => Buffer.from(text);
 
+const singleGrant = (sequence: number) => ({ sequence: String(sequence), item: grantItem });
+
 const VALID: Readonly<Record<string, Plain>> = {
   issueDataPass: { nodeId: "a", keyspace: "kv" },
   checkDataPass: { nodeId: "a", pass: "p" },
@@ -65,6 +67,7 @@ const VALID: Readonly<Record<string, Plain>> = {
   accept: rangeEpochs,
   renew: { owner, group: 1, asOf: "41", pair },
   grant: { requestId, group: 1, items: [grantItem] },
+  grantEach: { clientId: "c", group: 1, grants: [singleGrant(1)] },
   withdrawSuccessor: {
     requestId,
     group: 1,
@@ -253,6 +256,11 @@ const OWNERSHIP: readonly Case[] = [
   ["grant", { nowWhy: "w".repeat(257) }, "now_why"],
   ["grant", { nowWhy: "w", handOver: true }, "now_why"],
   ["grant", { nowWhy: "w", onlyUnowned: true }, "now_why"],
+  ["grantEach", { grants: [] }, "grants"],
+  ["grantEach", { grants: many(257, (at) => singleGrant(at + 1)) }, "grants"],
+  ["grantEach", { grants: [singleGrant(2), singleGrant(2)] }, "grants[1].sequence"],
+  ["grantEach", { acknowledgedBelow: "2" }, "grants[0].sequence"],
+  ["grantEach", { group: 0 }, "group"],
   ...namesOf("withdrawSuccessor", "rangeId", "range_id"),
   ["withdrawSuccessor", { expectedEpoch: "0" }, "expected_epoch"],
   ["withdrawSuccessor", { expectedDescriptorRevision: "0" }, "expected_descriptor_revision"],

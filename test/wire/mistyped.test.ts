@@ -63,13 +63,14 @@ function replaced(outer: unknown, [name, ...rest]: Path, value: unknown): unknow
 const ECHO = byMethod<never>(() => async (request: unknown) => ({ ok: false, request }));
 const STUBS = stubs({
   call: async (spec) => ({ header: {}, ...(await spec.send(ECHO, { timeoutMs: 1 })) }) as never,
-  withRequestId: (given, group, options, run) => {
+  withRequestId: ({ group, id: given }, options, run) => {
     const made = { clientId: "new", sequence: 1, seenRevision: 0 as never, acknowledgedBelow: 0 };
     return run(given ?? made, options, group);
   },
   requireVersion: async () => {},
   groupOfKeyspace: async () => 1 as never,
   shardMap: { groupOf: () => {}, noteRead: () => {} } as never,
+  grantBatches: { send: (request, options, sendAlone) => sendAlone(request, options) },
   window: { run: ({ options, start }) => start(options) },
 } satisfies MethodCore);
 
@@ -123,6 +124,7 @@ test("an omitted boolean is false, unless true is cautious or relied on", async 
   expect(omittedIsTrue.toSorted(ascending)).toEqual([
     "changeMembers.dryRun",
     "grant.onlyUnowned",
+    "grantEach.onlyUnowned",
     "reportEpochs.isLast",
     "reportReadiness.unready.0.isSlow",
   ]);

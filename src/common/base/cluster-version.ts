@@ -8,7 +8,7 @@
  *      restore by position, packed entries
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
- *   6  ids of forgotten nodes, misplaced ranges, accepting a new store, Heartbeat, 25,000 nodes
+ *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
  */
 
 export const FIRST_VERSION = 1;
@@ -18,6 +18,7 @@ export const COPIES_VERSION = 4;
 export const GROWTH_VERSION = 5;
 export const NODE_NAMES_VERSION = 6;
 export const HEARTBEAT_VERSION = 6;
+export const GRANT_EACH_VERSION = 6;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 

@@ -40,6 +40,8 @@ export const HOLDINGS_MAX = 50_000;
 
 /** Keys of one LookupBatch, and items of one Accept, Release or Grant. */
 export const ITEMS_MAX = 1_000;
+/** Of one Ownership.GrantEach. */
+export const SINGLE_GRANTS_MAX = 256;
 /** Spans that one renewal leaves out. */
 export const EXCEPT_MAX = 256;
 /** Unready ranges that one readiness report names. */

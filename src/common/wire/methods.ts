@@ -9,6 +9,7 @@ import * as backups from "./rpcs/cluster/backups.ts";
 import * as balancer from "./rpcs/balancer.ts";
 import * as bounds from "./rpcs/bounds.ts";
 import * as dataPasses from "./rpcs/cluster/data-passes.ts";
+import * as grantEach from "./rpcs/grant-each.ts";
 import * as grants from "./rpcs/grants.ts";
 import * as history from "./rpcs/history.ts";
 import * as imports from "./rpcs/imports.ts";
@@ -34,6 +35,7 @@ type Exports = typeof backups &
   typeof balancer &
   typeof bounds &
   typeof dataPasses &
+  typeof grantEach &
   typeof grants &
   typeof imports &
   typeof keyspaceDeletion &
@@ -60,6 +62,7 @@ const EXPORTS: Exports = {
   ...balancer,
   ...bounds,
   ...dataPasses,
+  ...grantEach,
   ...grants,
   ...imports,
   ...keyspaceDeletion,

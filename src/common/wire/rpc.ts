@@ -61,6 +61,19 @@ export interface Access<Request, Answer> {
   readonly limitTo?: ((answer: Answer, keyspaces: readonly string[]) => Answer) | undefined;
   /** A change that is too frequent for the audit log, and changes no owner. */
   readonly isRoutine?: boolean | undefined;
+  /** Of a call that stands for many. Admission, metrics and the audit log go by those. */
+  readonly parts?: CallParts<Request, Answer> | undefined;
+}
+
+export interface CallParts<Request, Answer> {
+  readonly count: (request: Request) => number;
+  readonly list: (request: Request, answer: Result<Answer, Refusal>) => readonly CallPart[];
+}
+
+export interface CallPart {
+  readonly path: string;
+  readonly request: unknown;
+  readonly answer: Result<unknown, Refusal>;
 }
 
 export function inKeyspace({ keyspace }: { readonly keyspace: string }): Scope {
@@ -227,7 +240,7 @@ export function methodRow<Request, Answer>(
   method: string,
   declaration: MethodDeclaration<Request, Answer>,
 ): MethodRow<Request, Answer> {
-  const { role, scope, ownerMay, limitTo, isRoutine } = declaration;
+  const { role, scope, ownerMay, limitTo, isRoutine, parts } = declaration;
   const { retry = "read", admission = "other", masks } = declaration;
   const { answerType, path, requestType, streamsAnswers } = protoMethod(service, method);
   const request = serializer(requestType, declaration.request);
@@ -240,6 +253,7 @@ export function methodRow<Request, Answer>(
     ownerMay,
     limitTo,
     isRoutine,
+    parts,
     admission,
     mutates: retry !== "read",
     fieldNames: requestType.fields.map(({ name }) => name),

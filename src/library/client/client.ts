@@ -7,13 +7,12 @@
  */
 
 import { type GroupId, type Revision, ROOT_GROUP } from "../../common/base/brands.ts";
-import { RECENT_REVISION_MS } from "../../common/base/time/request-timing.ts";
+import { GRANT_EACH_VERSION } from "../../common/base/cluster-version.ts";
 import type * as api from "../../common/wire/api.ts";
-import { reasonRow } from "../../common/wire/errors.ts";
 import type { CallOptions } from "./calls/call.ts";
 import { Caller } from "./calls/caller.ts";
 import type { ClientOptions } from "./options/client-options.ts";
-import { CoordinationError, localError, noSuchKeyspace } from "./errors.ts";
+import { noSuchKeyspace } from "./errors.ts";
 import { type MethodCore, readStatus, stubs } from "./methods.ts";
 import {
   warnOfCallOptions,
@@ -23,7 +22,9 @@ import {
   warnOfWatchInput,
   warnOfWatchOptions,
 } from "./options/option-names.ts";
-import { isDecided, randomClientId, RequestIds } from "./calls/request-ids.ts";
+import { GrantBatches } from "./calls/grant-batches.ts";
+import { Mutations } from "./calls/mutations.ts";
+import { randomClientId, RequestIds } from "./calls/request-ids.ts";
 import type {
   ClientCluster,
   ClientDirectory,
@@ -45,7 +46,6 @@ import { type WatchContext, watchFrames, type WatchOptions } from "./watch/watch
 import { CallWindow } from "./calls/window.ts";
 import { ShardMapCache } from "./shards/map-cache.ts";
 import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
-import { type Destination, Redirects } from "./shards/redirects.ts";
 
 const DEFAULT_DEADLINE_MS = 5_000;
 const SERVERS = new WeakMap<Client, Servers>();
@@ -74,7 +74,8 @@ export class Client {
   readonly #servers: Servers;
   readonly #seen: SeenRevisions;
   readonly #ids: RequestIds;
-  readonly #redirects: Redirects;
+  readonly #mutations: Mutations;
+  readonly #gate: VersionGate;
   readonly #context: WatchContext;
   readonly #shardMap: ShardMapCache;
   readonly #window: CallWindow;
@@ -93,13 +94,29 @@ export class Client {
     SERVERS.set(this, this.#servers);
     this.#seen = new SeenRevisions(options.clock);
     this.#ids = new RequestIds(options.clientId ?? randomClientId(options.prng));
-    this.#redirects = new Redirects(this.clientId);
     const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = options;
     const { signal: closed } = this.#closing;
     this.#context = { servers: this.#servers, seen: this.#seen, clock, timers, prng, closed };
     this.#search = new ServerSearch(this.#context, (limits) => this.cluster.getStatus({}, limits));
     this.#shardMap = new ShardMapCache(this.#context);
     this.#window = new CallWindow({ clock, timers, defaultDeadlineMs });
+    this.#mutations = new Mutations({
+      clock,
+      defaultDeadlineMs,
+      ids: this.#ids,
+      seen: this.#seen,
+      readRevision: async (group, limits) =>
+        this.#noteStatus(await this.#readStatus(group, limits), group),
+    });
+    this.#gate = new VersionGate({
+      clock,
+      timers,
+      closed,
+      defaultDeadlineMs,
+      readStatus: (limits) => this.#readStatus(ROOT_GROUP, limits),
+      reachQuorum: (limits) =>
+        this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, limits),
+    });
     this.#methods = this.#core();
     this.#readStatus = shareStatusReads(options, defaultDeadlineMs, (group, limits) =>
       readStatus(this.#methods, group, limits),
@@ -159,28 +176,7 @@ export class Client {
    */
   async newRequestId(group: GroupId, options: CallOptions = {}): Promise<api.RequestId> {
     warnOfCallOptions(options, this.warningLog);
-    if (!this.#knowsRevision(group)) await this.#readRevision(group, options);
-    return this.#makeRequestId(group);
-  }
-
-  #knowsRevision(group: GroupId): boolean {
-    return this.#seen.recentRevision(group, RECENT_REVISION_MS) !== undefined;
-  }
-
-  async #readRevision(group: GroupId, options: CallOptions): Promise<void> {
-    this.#noteStatus(await this.#readStatus(group, options), group);
-  }
-
-  #makeRequestId(group: GroupId): api.RequestId {
-    const seenRevision = this.#seen.revision(group);
-    if (seenRevision === undefined) {
-      throw localError(
-        "NOT_FOUND",
-        `no server names group ${group}; use a group that cluster.getStatus lists`,
-        { metadata: { group: String(group) } },
-      );
-    }
-    return this.#ids.make(group, seenRevision);
+    return this.#mutations.newId(group, options);
   }
 
   /** Declares that the id will not be retried, so that the group can drop its response. */
@@ -249,24 +245,26 @@ export class Client {
     const { clock, timers } = this.#options;
     const defaultDeadlineMs = this.#options.defaultDeadlineMs ?? DEFAULT_DEADLINE_MS;
     const caller = new Caller({ ...this.#context, defaultDeadlineMs });
-    const gate = new VersionGate({
-      clock,
-      timers,
-      closed: this.#closing.signal,
-      defaultDeadlineMs,
-      readStatus: (options) => this.#readStatus(ROOT_GROUP, options),
-      reachQuorum: (options) =>
-        this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, options),
-    });
+    const call: MethodCore["call"] = async (spec, options) => {
+      const answer = await caller.call(spec, options);
+      this.#search.learnLeaderAddresses();
+      return answer;
+    };
+    const mutations = this.#mutations;
     return {
-      requireVersion: (need, options) => gate.require(need, options),
-      call: async (spec, options) => {
-        const answer = await caller.call(spec, options);
-        this.#search.learnLeaderAddresses();
-        return answer;
-      },
-      withRequestId: (given, group, options, run) =>
-        this.#withRequestId(given, group, options, run),
+      requireVersion: (need, options) => this.#gate.require(need, options),
+      call,
+      withRequestId: (first, options, run) => mutations.run(first, options, run),
+      grantBatches: new GrantBatches({
+        clock,
+        timers,
+        defaultDeadlineMs,
+        call,
+        mayBatch: (group) =>
+          mutations.knowsRevision(group) && this.#gate.isKnownToHave(GRANT_EACH_VERSION),
+        beginId: (group) => mutations.beginId(group),
+        endId: (group, id) => this.#ids.end(group, id, true),
+      }),
       groupOfKeyspace: (keyspace, options) => this.#groupOfKeyspace(keyspace, options),
       shardMap: this.#shardMap,
       window: this.#window,
@@ -291,66 +289,6 @@ export class Client {
     };
   }
 
-  #withRequestId<Answer>(
-    given: api.RequestId | undefined,
-    group: GroupId,
-    options: CallOptions,
-    run: (requestId: api.RequestId, options: CallOptions, group: GroupId) => Promise<Answer>,
-  ): Promise<Answer> {
-    const { clock, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
-    const endMs = clock.nowMs() + (options.deadlineMs ?? defaultDeadlineMs);
-    const left = (): CallOptions =>
-      Object.assign({}, options, { deadlineMs: Math.max(0, endMs - clock.nowMs()) });
-    const send = (to: Destination, onId?: (id: api.RequestId) => void): Promise<Answer> =>
-      this.#inGroup(to, left, (id) => {
-        onId?.(id);
-        return run(id, left(), to.group);
-      });
-    const first = { group, id: given };
-    return options.stayInGroup ? send(first) : this.#redirects.follow(first, send);
-  }
-
-  async #inGroup<Answer>(
-    { group, id: given }: Destination,
-    left: () => CallOptions,
-    run: (requestId: api.RequestId) => Promise<Answer>,
-  ): Promise<Answer> {
-    for (;;) {
-      if (given === undefined && !this.#knowsRevision(group))
-        await this.#readRevision(group, left());
-      // No await before `begin`: a burst of calls would give up ids that have not started yet.
-      const id = given ?? this.#makeRequestId(group);
-      this.#ids.begin(group, id);
-      let isResolved = false;
-      try {
-        const answer = await run(id);
-        isResolved = true;
-        return answer;
-      } catch (error) {
-        if (!(error instanceof CoordinationError)) throw error;
-        isResolved = isDecided(error, given === undefined);
-        if (given !== undefined || !this.#hasExpiredUnused(error, group, id)) throw error;
-      } finally {
-        this.#ids.end(group, id, isResolved);
-      }
-    }
-  }
-
-  /**
-   * Whether an id had expired before any attempt could have been applied: it was made from the
-   * revision of a server that was far behind. Then nothing was run by it, and a new one may be made
-   * from the revision that the refusal tells. That is noted even if this id may not be replaced.
-   */
-  #hasExpiredUnused(error: CoordinationError, group: GroupId, id: api.RequestId): boolean {
-    if (error.reason !== "EXPIRED_ID") return false;
-    const revision = Number(error.refusal.metadata["revision"]);
-    if (!Number.isSafeInteger(revision) || revision <= id.seenRevision) return false;
-    this.#seen.observe(group, revision as Revision, true);
-    return error.attempts
-      .slice(0, -1)
-      .every(({ reason }) => reasonRow(reason).outcome !== "unknown");
-  }
-
   async #groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId> {
     let pageToken = "";
     for (;;) {
@@ -367,6 +305,7 @@ export class Client {
   #noteStatus(status: api.ClusterStatus, caughtUpGroup?: GroupId): void {
     // One that takes no part may have known the others long ago.
     const isCurrent = status.abstention === undefined;
+    if (isCurrent) this.#gate.note(status);
     this.#servers.noteServers(status, { isCurrent });
     for (const { group, revision } of status.groups) {
       this.#seen.observe(group, revision, group === caughtUpGroup);

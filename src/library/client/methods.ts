@@ -11,13 +11,16 @@ import type * as api from "../../common/wire/api.ts";
 import { type AnyMethod, type CallContext, methodOf } from "../../common/wire/api-services.ts";
 import { encodeTyped } from "../../common/wire/exact-request.ts";
 import { byMethod, type NamedRow } from "../../common/wire/methods.ts";
-import type { CallRules, Need } from "../../common/wire/rpc.ts";
+import type { CallRules, Draft, Need } from "../../common/wire/rpc.ts";
 import type { CallOptions, CallSpec } from "./calls/call.ts";
+import { type History, refusedInBatch } from "./calls/call-errors.ts";
+import type { GrantBatches, SendAlone, SharedAttempts } from "./calls/grant-batches.ts";
 import type { CoordinationError } from "./errors.ts";
 import { notApplied } from "./errors.ts";
 import { warnOfCallOptions } from "./options/option-names.ts";
 import type { Call, Stubs } from "./requests.ts";
 import type { ShardMapCache } from "./shards/map-cache.ts";
+import type { Destination } from "./shards/redirects.ts";
 import { warnOfFields } from "./options/unknown-fields.ts";
 import type { CallWindow } from "./calls/window.ts";
 
@@ -29,8 +32,7 @@ export interface MethodCore {
   ): Promise<Answer>;
   /** Runs a mutation under the given or a new request id, in the group that has its range. */
   withRequestId<Answer>(
-    given: api.RequestId | undefined,
-    group: GroupId,
+    first: Destination,
     options: CallOptions,
     run: (requestId: api.RequestId, options: CallOptions, group: GroupId) => Promise<Answer>,
   ): Promise<Answer>;
@@ -40,6 +42,7 @@ export interface MethodCore {
   groupOfKeyspace(keyspace: string, options: CallOptions): Promise<GroupId>;
   readonly shardMap: ShardMapCache;
   readonly window: Pick<CallWindow, "run">;
+  readonly grantBatches: Pick<GrantBatches, "send">;
   readonly warningLog?: WarningLog | undefined;
 }
 
@@ -63,6 +66,13 @@ interface Plan {
   readonly isByKey: boolean;
 }
 
+type Start = (
+  plan: Plan,
+  options: CallOptions,
+  onOverloaded?: () => void,
+  shared?: SharedAttempts,
+) => Promise<api.HeaderAnswer>;
+
 type Rules = CallRules<AnyRequest, api.HeaderAnswer, AnyRequest>;
 type Answered = Result<api.HeaderAnswer, api.Refusal>;
 
@@ -75,44 +85,10 @@ export function stubs(core: MethodCore): Stubs {
 }
 
 function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest, api.HeaderAnswer> {
-  const { complete = (input) => input, retry } = rules;
+  const { complete = (input) => input } = rules;
   const isOfNode = named.row.role === "node" || named.row.admission === "keepsRanges";
-  const start = (
-    plan: Plan,
-    options: CallOptions,
-    onOverloaded?: () => void,
-  ): Promise<api.HeaderAnswer> => {
-    const { givenId, group: hint, keyspace, need, request } = plan;
-    const call = (
-      whole: AnyRequest,
-      group: GroupId | undefined,
-      left: CallOptions,
-    ): Promise<api.HeaderAnswer> => {
-      const spec = specOf(named, rules, whole, group, onOverloaded);
-      if (need === undefined) return core.call(spec, left);
-      return core.requireVersion(need, left).then(() => core.call(spec, left));
-    };
-    const target = keyspace ?? hint;
-    if (retry !== "requestId" || target === undefined) {
-      if (!plan.isByKey) return call(request, hint, options);
-      return call(request, hint, options).then((answer) => {
-        core.shardMap.noteRead(hint, answer.header.group);
-        return answer;
-      });
-    }
-    // A request id belongs to one group, so here the group is more than a hint.
-    const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
-      core.withRequestId(givenId, group, options, (requestId, left, to) =>
-        // A spread with a new field would give each request a shape of its own in V8.
-        call(
-          Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }),
-          to,
-          left,
-        ),
-      );
-    if (typeof target !== "string") return identified(target);
-    return core.groupOfKeyspace(target, options).then(identified);
-  };
+  const start = starter(core, named, rules);
+  const startInWindow: Start = named.method === "grant" ? batched(core, named, start) : start;
   return (input, options = {}) => {
     warnOfFields(named, input, core.warningLog);
     warnOfCallOptions(options, core.warningLog);
@@ -126,9 +102,63 @@ function stub(core: MethodCore, named: NamedRow, rules: Rules): Call<AnyRequest,
         // Reads that need no leader go on while the others wait for one.
         target: `${plan.group ?? plan.keyspace} ${request.read?.kind ?? "linearizable"}`,
         options,
-        start: (left, tell) => orRejected(named, input, () => start(plan, left, tell)),
+        start: (left, tell) => orRejected(named, input, () => startInWindow(plan, left, tell)),
       });
     });
+  };
+}
+
+function starter(core: MethodCore, named: NamedRow, rules: Rules): Start {
+  return (plan, options, onOverloaded, shared) => {
+    const { givenId, group: hint, keyspace, need, request } = plan;
+    const call = (
+      whole: AnyRequest,
+      group: GroupId | undefined,
+      left: CallOptions,
+    ): Promise<api.HeaderAnswer> => {
+      const earlier = whole.requestId === shared?.requestId ? shared : undefined;
+      if (earlier?.refusal) return Promise.reject(refusedInBatch(earlier.refusal, earlier.history));
+      const spec = specOf(named, rules, whole, group, onOverloaded, earlier?.history);
+      if (need === undefined) return core.call(spec, left);
+      return core.requireVersion(need, left).then(() => core.call(spec, left));
+    };
+    const target = keyspace ?? hint;
+    if (rules.retry !== "requestId" || target === undefined) {
+      if (!plan.isByKey) return call(request, hint, options);
+      return call(request, hint, options).then((answer) => {
+        core.shardMap.noteRead(hint, answer.header.group);
+        return answer;
+      });
+    }
+    // A request id belongs to one group, so here the group is more than a hint.
+    const identified = (group: GroupId): Promise<api.HeaderAnswer> =>
+      core.withRequestId(
+        { group, id: givenId, madeId: shared?.requestId },
+        options,
+        (requestId, left, to) =>
+          // A spread with a new field would give each request a shape of its own in V8.
+          call(
+            Object.assign({}, request, to === group ? { requestId } : { requestId, group: to }),
+            to,
+            left,
+          ),
+      );
+    if (typeof target !== "string") return identified(target);
+    return core.groupOfKeyspace(target, options).then(identified);
+  };
+}
+
+/** Lets concurrent grants share a call. */
+function batched(core: MethodCore, named: NamedRow, start: Start): Start {
+  return (plan, options, onOverloaded) => {
+    const sendAlone: SendAlone = (grant, left, shared) => {
+      const request = grant as AnyRequest;
+      const run = (): Promise<api.HeaderAnswer> =>
+        start({ ...plan, request }, left, onOverloaded, shared);
+      return orRejected(named, request, run) as Promise<api.GrantAnswer>;
+    };
+    const grant = plan.request as Draft<api.GrantRequest>;
+    return core.grantBatches.send(grant, options, sendAlone, onOverloaded);
   };
 }
 
@@ -169,6 +199,7 @@ function specOf(
   request: AnyRequest,
   group: GroupId | undefined,
   onOverloaded: (() => void) | undefined,
+  history: History | undefined,
 ): CallSpec<api.HeaderAnswer> {
   const isRead = rules.retry === "read";
   const mayLag = request.read !== undefined && request.read.kind !== "linearizable";
@@ -182,6 +213,7 @@ function specOf(
     // A late copy of another idempotent call could undo the caller's next one, as with addresses.
     mayHedge: rules.retry !== "idempotent" || named.row.admission === "keepsRanges",
     requestId: request.requestId,
+    history,
     send: (services, context) =>
       send(methodOf(services, named), rules, request, context, onOverloaded),
   };

@@ -33,7 +33,7 @@ export const VALUE: Buffer = Buffer.alloc(100, "v");
 export const LOOKUP_RANGES = 1_000;
 
 const WHAT = `linearizable unary lookups, ${IN_FLIGHT} in flight`;
-const RATE = { unit: "lookups/s", against: "etcd Range" };
+const rate = (pipe: PipeKind) => ({ unit: "lookups/s", against: `etcd Range from ${pipe}` });
 
 export const LOOKUP_SCENARIOS: readonly Scenario[] = [
   {
@@ -42,7 +42,7 @@ export const LOOKUP_SCENARIOS: readonly Scenario[] = [
       {
         name: "lookups-256",
         what: `${WHAT}, from raw HTTP/2`,
-        ...RATE,
+        ...rate("raw HTTP/2"),
         floor: atLeast(0.75, "limit"),
         aim: atLeast(0.95, "limit"),
       },
@@ -56,7 +56,7 @@ export const LOOKUP_SCENARIOS: readonly Scenario[] = [
   },
   {
     name: "lookups-256-grpcjs",
-    rows: [{ name: "lookups-256-grpcjs", what: `${WHAT}, from grpc-js`, ...RATE }],
+    rows: [{ name: "lookups-256-grpcjs", what: `${WHAT}, from grpc-js`, ...rate("grpc-js") }],
     run: (bench) => measure(bench, "lookups-256-grpcjs", "grpc-js"),
   },
 ];

@@ -45,16 +45,15 @@ export const RAW_GRANTS: GrantShape = {
   pipe: "raw HTTP/2",
   poolShare: 1,
 };
-const RATE = { unit: "grants/s", against: "etcd Put" };
-const LATENCY = { ...RATE, unit: "ms", floor: atMost(1.3, "peer"), aim: atMost(0.8, "peer") };
+const LATENCY = { unit: "ms", floor: atMost(1.3, "peer"), aim: atMost(1, "peer") };
 
 export const GRANT_SCENARIOS: readonly Scenario[] = [
   scenario(
     { ...RAW_GRANTS, viaLibrary: true },
     {
       name: "grants-client",
-      what: "256 concurrent single grants through `cadastre/client`; etcd from raw HTTP/2",
-      ...rate(1.5, 3),
+      what: "256 concurrent single grants through `cadastre/client`",
+      ...rate(1.8, 3),
     },
   ),
   scenario(
@@ -63,7 +62,6 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
       name: "grants-batch",
       what: `${TXN_OPERATIONS} grants a call, 8 calls in flight, from raw HTTP/2`,
       ...rate(1.2, 2),
-      against: `etcd Txn of ${TXN_OPERATIONS} Puts`,
     },
   ),
   scenario(
@@ -73,7 +71,7 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
   scenario(RAW_GRANTS, {
     name: "grants-256-raw",
     what: "unary grants, 256 in flight, from raw HTTP/2",
-    ...rate(0.5, 1.2),
+    ...rate(0.6, 1.1),
   }),
   scenario(
     { inFlight: 1, perCall: 1, pipe: "grpc-js", poolShare: 0.2 },
@@ -86,10 +84,12 @@ export const GRANT_SCENARIOS: readonly Scenario[] = [
 ];
 
 function rate(floor: number, aim: number): Omit<RowHead, "name" | "what"> {
-  return { ...RATE, floor: atLeast(floor, "peer"), aim: atLeast(aim, "peer") };
+  return { unit: "grants/s", floor: atLeast(floor, "peer"), aim: atLeast(aim, "peer") };
 }
 
-function scenario(shape: GrantShape, head: RowHead): Scenario {
+function scenario(shape: GrantShape, own: RowHead): Scenario {
+  const call = shape.perCall === 1 ? "Put" : `Txn of ${shape.perCall} Puts`;
+  const head = { ...own, against: `etcd ${call} from ${shape.pipe}` };
   return { name: head.name, rows: [head], run: async (b) => [await measure(b, shape, head)] };
 }
 

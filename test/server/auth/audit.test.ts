@@ -51,6 +51,24 @@ test("each change has its own line, with its own time, as release 0.3.0 wrote it
   expect(lines).toEqual([123, 123, 124].map(lineAt));
 });
 
+test("a batch of grants has the lines that its grants would have alone", async () => {
+  const lines = [];
+  const logger = { info: (_event, fields) => lines.push(fields) };
+  const [header, error] = [{ revision: 7 }, { reason: "LEASE_HELD" }];
+  const results = [{ outcome: {} }, { error }, {}, { outcome: {}, replayedRevision: 5 }];
+  const services = calledServices(() => () => Promise.resolve(ok({ header, results })));
+  const { ownership } = guardedServices(services, { logger } as unknown as Security);
+  const grants = [1, 2, 3, 4].map((sequence) => ({ sequence, item: { rangeId: `r${sequence}` } }));
+  await ownership.grantEach({ clientId: "c", group: 1, grants } as never, CONTEXT);
+  const line = (sequence: number, result: string, revision?: number) => ({
+    method: "/cadastre.v1.Ownership/Grant",
+    result,
+    revision,
+    request: { requestId: { clientId: "c", sequence }, items: [{ rangeId: `r${sequence}` }] },
+  });
+  expect(lines).toMatchObject([line(1, "OK", 7), line(2, "LEASE_HELD"), line(4, "OK", 5)]);
+});
+
 test("the pretty line is as release 0.3.0 wrote it", async () => {
   const { lines, change } = audited({ level: "info", format: "pretty" });
   await change(REQUEST);

@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import { InvariantError } from "../../../src/common/base/assert.ts";
+import { METHODS } from "../../../src/common/wire/methods.ts";
 import {
   Admission,
   CROWDED_CALLS,
   DEFAULT_LIMITS,
 } from "../../../src/directory/server/transport/grpc/admission.ts";
+import { serveCall } from "../../../src/directory/server/transport/grpc/serve-call.ts";
 import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 
 const LIMITS = {
@@ -42,6 +44,23 @@ test("a backlog of proposals refuses only the mutations that are too impatient f
   state.logMs = 99;
   expect(admission.enter("mutation", { timeoutMs: 1_000 })).toBeUndefined();
   expect([admission.calls, admission.refusedCalls]).toEqual([CROWDED_CALLS + 4, 1]);
+});
+
+test.each([
+  [255, false],
+  [256, true],
+])("a batch of %i grants takes one slot, and all count toward a crowd", async (length, isCrowd) => {
+  const { admission } = busy(CROWDED_CALLS - 256);
+  const row = METHODS.ownership.grantEach;
+  const item = { rangeId: "r", expectedEpoch: 0, expectedDescriptorRevision: 1, nodeId: "n" };
+  const grants = Array.from({ length }, (_, at) => ({ sequence: at + 1, item }));
+  const ids = { clientId: "c", seenRevision: 1, acknowledgedBelow: 0 };
+  const service = async () => ({ ok: false, error: [admission.calls, admission.isCrowded] });
+  const method = { row, admission, admissionClass: "mutation", service };
+  const bytes = row.encodeRequest({ ...ids, group: 1, grants });
+  const during = await serveCall(method, bytes, { timeoutMs: 1_000 });
+  expect(during.error).toEqual([CROWDED_CALLS - 255, isCrowd]);
+  expect([admission.calls, admission.isCrowded]).toEqual([CROWDED_CALLS - 256, false]);
 });
 
 test("a long turn of the event loop refuses reads too, until the loop has caught up", async () => {

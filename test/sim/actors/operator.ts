@@ -5,8 +5,8 @@
 
 import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { CoordinationError } from "../../../src/library/client/errors.ts";
-import type { GrantItem, RangeRecord } from "../../../src/common/wire/api.ts";
-import { askGrant } from "../../history/ask-grant.ts";
+import type { GrantItem, RangeRecord, SingleGrant } from "../../../src/common/wire/api.ts";
+import { askGrant, type AskedGrant, ignoreFailure } from "../../history/ask-grant.ts";
 import type { GrantOutcome, Operation } from "../../history/judge.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Administrator, keyspaceNamed } from "./administrator.ts";
@@ -33,6 +33,7 @@ export class Operator extends Administrator {
 
   /** As last listed. */
   ranges: readonly RangeRecord[] = [];
+  #burstCount = 0;
 
   /** Makes the keyspaces with the ranges that have sample keys, however long it takes. */
   async createKeyspaces(leaseDurationsMs: readonly number[]): Promise<void> {
@@ -73,14 +74,14 @@ export class Operator extends Administrator {
     const present = this.nodeIds.filter((nodeId) => nodeId !== this.absentNodeId);
     // Grants that reach the leader together share an entry. Some of them name the same range.
     const length = this.prng.chance(0.2) ? BURST_GRANTS : 0;
+    // Every other burst is sent as one call of GrantEach, and then repeated grant by grant.
+    const batch = length > 0 && ++this.#burstCount % 2 === 0 ? this.#batchSender() : undefined;
     const burst = Array.from({ length }, () =>
       this.tolerant(() => {
         const other = this.prng.pick(this.ranges);
-        return this.grant(
-          other,
-          this.prng.pick(present),
-          this.prng.pick(["wait", "onlyUnowned"] as const),
-        );
+        const nodeId = this.prng.pick(present);
+        const terms = this.prng.pick(["wait", "onlyUnowned"] as const);
+        return this.grant(other, nodeId, terms, terms === "wait" ? batch : undefined);
       }),
     );
     await Promise.all([this.grant(range, this.prng.pick(present), kind), ...burst]);
@@ -114,7 +115,12 @@ export class Operator extends Administrator {
     this.ranges = ranges;
   }
 
-  async grant({ descriptor }: RangeRecord, nodeId: string, grantKind: GrantKind): Promise<void> {
+  async grant(
+    { descriptor }: RangeRecord,
+    nodeId: string,
+    grantKind: GrantKind,
+    sendInBatch?: AskedGrant["sendInBatch"],
+  ): Promise<void> {
     const { rangeId, epoch, descriptorRevision } = descriptor;
     const expected = { expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };
     const item: GrantItem = { rangeId, nodeId, incarnation: undefined, ...expected };
@@ -130,13 +136,37 @@ export class Operator extends Administrator {
       outcome: { kind: "unknown" },
     };
     const end = this.world.operations.begin(operation);
-    const outcome = await this.#submit(item, grantKind);
+    const outcome = await this.#submit(item, grantKind, sendInBatch);
     const endedAt = outcome?.kind === "unknown" ? operation.endedAt : this.world.clock.nowMs();
     end(outcome && { ...operation, endedAt, outcome });
     this.world.trace.say(`${this.name}: ${rangeId} to ${nodeId}: ${outcome?.kind ?? "no effect"}`);
   }
 
-  #submit(item: GrantItem, grantKind: GrantKind): Promise<GrantOutcome | undefined> {
+  /** Gathers the grants whose ids were made from one revision at one instant. */
+  #batchSender(): AskedGrant["sendInBatch"] {
+    const open = new Map<string, { grants: SingleGrant[]; sent: Promise<unknown> }>();
+    return ({ sequence, ...ids }, item) => {
+      const key = `${ids.seenRevision} ${this.world.clock.nowMs()}`;
+      const known = open.get(key);
+      if (known?.grants.push({ sequence, item })) return known.sent;
+      const grants = [{ sequence, item }];
+      const request = { ...ids, group: SHARD, grants, onlyUnowned: false, handOver: false };
+      const sent = Promise.resolve().then(() => {
+        open.delete(key);
+        return this.client.ownership
+          .grantEach(request, { deadlineMs: IMPATIENT_MS })
+          .catch(ignoreFailure);
+      });
+      open.set(key, { grants, sent });
+      return sent;
+    };
+  }
+
+  #submit(
+    item: GrantItem,
+    grantKind: GrantKind,
+    sendInBatch: AskedGrant["sendInBatch"],
+  ): Promise<GrantOutcome | undefined> {
     const { trace } = this.world;
     return askGrant({
       client: this.client,
@@ -147,6 +177,7 @@ export class Operator extends Administrator {
       nowWhy: grantKind === "now" ? "it hangs" : undefined,
       firstMs: () => (this.prng.chance(0.5) ? IMPATIENT_MS : PATIENT_MS),
       resolveMs: RESOLVE_MS,
+      sendInBatch,
       onUnknown: () => trace.count("unknownOutcomes"),
       onResolved: () => trace.count("outcomesResolved"),
     });

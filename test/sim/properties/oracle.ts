@@ -185,6 +185,7 @@ export class ShardOracle extends Oracle<ShardRequest, ShardAnswer, ShardEvent> {
         sessions.onApplied({ timeMs: entry.timeMs, command, answer, seen });
         placement.onApplied(machine.state, seen, undefined);
         if (command?.kind === "pack") count("packedEntries");
+        if (command?.kind === "grantEach") count("batchedGrants");
         for (const [one, own] of unpacked(request, answer)) {
           const result = one.requestId === undefined ? own.result : undefined;
           if (result?.kind === "grantsDone") {
@@ -214,12 +215,21 @@ function unpacked(
 ): (readonly [ShardRequest, ShardAnswer])[] {
   if (request === undefined || answer === undefined) return [];
   const [{ command }, { result }] = [request, answer];
-  if (command.kind !== "pack" || result.kind !== "packDone") return [[request, answer]];
-  return command.requests.map((one, at) => {
+  if (result.kind !== "packDone") return [[request, answer]];
+  return requestsIn(command).map((one, at) => {
     const own = result.answers[at];
     must(own !== undefined, 13, "a packed request has no answer");
     return [one, own];
   });
+}
+
+function requestsIn(command: ShardRequest["command"]): readonly ShardRequest[] {
+  if (command.kind !== "grantEach") return command.kind === "pack" ? command.requests : [];
+  const { acknowledgedBelow, clientId, handOver, onlyUnowned, seenRevision } = command;
+  return command.grants.map(({ item, sequence }) => ({
+    requestId: { clientId, sequence, seenRevision, acknowledgedBelow },
+    command: { kind: "grant", items: [item], onlyUnowned, handOver },
+  }));
 }
 
 /** Property 13: the effect of one request id is run once, and its repeats get the first answer. */

@@ -94,6 +94,7 @@ const HAPPENED = [
   "outcomesResolved",
   "requestsReplayed",
   "packedEntries",
+  "batchedGrants",
   "linearizableReads",
   "followerReads",
   "localReads",

@@ -15,6 +15,7 @@ import { isValidSpan, type Span } from "../../../src/common/base/span.ts";
 import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, ownStatus, watchStatus } from "./arbitraries-cluster.ts";
+import { grantSamples } from "./arbitraries-grants.ts";
 import { loadSamples } from "./arbitraries-load.ts";
 import { problemSamples } from "./arbitraries-problems.ts";
 import { balancerSamples, deletionSamples, nodeSamples } from "./arbitraries-placement.ts";
@@ -242,17 +243,6 @@ const membership = fc.record({
   changeCount: whole<number>(),
 });
 
-const grantItems = fc.uniqueArray(
-  fc.record({
-    rangeId: name,
-    expectedEpoch: epoch,
-    expectedDescriptorRevision: whole<Revision>(1),
-    nodeId: name,
-    incarnation: orNone(whole<Incarnation>(1)),
-  }),
-  { minLength: 1, maxLength: 4, selector: (item) => item.rangeId },
-);
-
 const words = { requestId, group, owner, header, range, name, span };
 
 const bucket: fc.Arbitrary<api.RangeBucket> = fc.record({
@@ -409,33 +399,7 @@ export const SAMPLES: Samples = {
         ),
       }),
     },
-    grant: {
-      request: both(
-        fc.record({ requestId, group, items: grantItems }),
-        fc.constantFrom(
-          { onlyUnowned: true, handOver: false, nowWhy: undefined, reOnboard: true },
-          { onlyUnowned: false, handOver: true, nowWhy: undefined, reOnboard: false },
-          { onlyUnowned: false, handOver: false, nowWhy: "it hangs", reOnboard: false },
-        ),
-      ),
-      answer: fc.record({
-        header,
-        outcomes: list(
-          fc.record({
-            rangeId: name,
-            kind: fc.constantFrom<api.GrantOutcome["kind"]>(
-              "granted",
-              "successorRecorded",
-              "alreadyOwner",
-            ),
-            range,
-            leaseDurationMs: uint32<number>(),
-            waitMs: whole<number>(),
-          }),
-        ),
-        replayed: fc.boolean(),
-      }),
-    },
+    ...grantSamples(words),
     withdrawSuccessor: {
       request: fc.record({
         requestId,

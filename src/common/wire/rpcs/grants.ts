@@ -59,7 +59,7 @@ export interface GrantAnswer {
   readonly replayed: boolean;
 }
 
-const grantItem: Codec<GrantItem> = message({
+export const grantItem: Codec<GrantItem> = message({
   rangeId: name,
   expectedEpoch: uint64(),
   expectedDescriptorRevision: uint64({ min: 1 }),
@@ -77,7 +77,7 @@ const grantItems = refined(list(grantItem, { min: 1, max: ITEMS_MAX }), (items) 
   return items;
 });
 
-const grantOutcome: Codec<GrantOutcome> = message({
+export const grantOutcome: Codec<GrantOutcome> = message({
   rangeId: name,
   kind: enumOf({
     granted: "GRANT_OUTCOME_GRANTED",

@@ -7,6 +7,7 @@ import { Catalog } from "../common/feature.ts";
 import type { ShardResult } from "./answers.ts";
 import type { ShardCommand, ShardFeatures } from "./commands.ts";
 import { COMMON, shardRequestsTable } from "./common-feature.ts";
+import { GRANT_EACH } from "./grants/grant-each.ts";
 import { GRANTS } from "./grants/grants.ts";
 import { INHERITANCE } from "./grants/inheritance.ts";
 import { OWNER_REPORTS } from "./grants/owner-reports.ts";
@@ -45,6 +46,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   rebinding: REBINDING,
   leases: LEASES,
   grants: GRANTS,
+  grantEach: GRANT_EACH,
   pacing: PACING,
   inheritance: INHERITANCE,
   ownerReports: OWNER_REPORTS,

@@ -108,6 +108,7 @@ export async function catchUp(
 
 function rangesOf(result: ShardResult): readonly RangeRecord[] {
   if (result.kind === "grantsDone") return result.outcomes.map(({ range }) => range);
+  if (result.kind === "packDone") return result.answers.flatMap((one) => rangesOf(one.result));
   if (result.kind === "boundsAnswered") return result.ranges;
   if (result.kind !== "refused" && result.kind !== "successorWithdrawn") return [];
   return result.range === undefined ? [] : [result.range];

@@ -34,6 +34,7 @@ import * as registration from "./nodes/registration.ts";
 import { reportKeyRules } from "./problems/key-rules.ts";
 import { reportUnreachable } from "./problems/unreachable.ts";
 import * as bounds from "./ranges/bounds.ts";
+import { grantEach } from "./ranges/grant-each.ts";
 import * as grants from "./ranges/grants.ts";
 import * as placement from "./ranges/placement.ts";
 import { type ErrorTexts, REQUEST_ID_ERRORS } from "../calls/refusals.ts";
@@ -73,6 +74,7 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...registration,
   ...bounds,
   ...grants,
+  grantEach,
   ...placement,
   ...moves,
   checkIn,

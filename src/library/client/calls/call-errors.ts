@@ -4,6 +4,7 @@
  */
 
 import type { Refusal, RequestId } from "../../../common/wire/api.ts";
+import { reasonRow } from "../../../common/wire/errors.ts";
 import { type Attempt, CoordinationError, localRefusal } from "../errors.ts";
 
 export interface History {
@@ -17,6 +18,8 @@ export interface History {
   failedShard: string | undefined;
   /** The last answer of any server, if it said that the credential is not valid at this time. */
   denial: Refusal | undefined;
+  /** The attempt that was answered. It is noted only for a batch, whose items can still fail. */
+  answered?: Pick<Attempt, "address" | "elapsedMs">;
 }
 
 export function newHistory(
@@ -33,6 +36,19 @@ export function newHistory(
     failedShard: undefined,
     denial: undefined,
   };
+}
+
+/** The history of a batch, as that of one of its items. */
+export function copyOfHistory(batch: History, requestId: RequestId, deadlineMs: number): History {
+  return { ...batch, requestId, deadlineMs, attempts: [...batch.attempts] };
+}
+
+/** The error of an item that the answer to its batch has rejected. */
+export function refusedInBatch(refusal: Refusal, history: History): CoordinationError {
+  const { message, reason } = refusal;
+  if (history.answered) history.attempts.push({ ...history.answered, reason, message });
+  history.mayBeApplied ||= reasonRow(reason).outcome === "unknown";
+  return refused(refusal)(history);
 }
 
 export function noteRefusal(history: History, refusal: Refusal): void {

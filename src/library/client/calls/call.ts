@@ -16,6 +16,7 @@ import type { Result } from "../../../common/base/result.ts";
 import type { ApiServices, CallContext } from "../../../common/wire/api-services.ts";
 import type { Refusal, RequestId } from "../../../common/wire/api.ts";
 import type { Clock, Timers } from "../ports.ts";
+import type { History } from "./call-errors.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 import type { Servers } from "../servers.ts";
 
@@ -52,6 +53,8 @@ export interface CallSpec<Answer> {
   /** A second copy does no harm, even if it arrives after the caller's next call. */
   readonly mayHedge: boolean;
   readonly requestId: RequestId | undefined;
+  /** Where to record the attempts, if they are shared with a batch. It may hold earlier ones. */
+  readonly history?: History | undefined;
   readonly send: (services: ApiServices, context: CallContext) => Promise<Result<Answer, Refusal>>;
 }
 

@@ -88,7 +88,7 @@ export class RunningCall<Answer extends Headed> {
     this.#options = options;
     const lease = (this.#lease = spec.mayHedge ? options[LEASE_CALL] : undefined);
     const kind = (this.#kind = lease ? "lease" : spec.effect);
-    this.#history = newHistory(spec, deadlineMs);
+    this.#history = spec.history ?? newHistory(spec, deadlineMs);
     this.#time = new OwnTime(dependencies.clock);
     this.#startMs = dependencies.clock.nowMs();
     this.#endMs = this.#startMs + deadlineMs;
@@ -282,7 +282,10 @@ export class RunningCall<Answer extends Headed> {
     const ownMs = nowOwnMs - sentOwnMs;
     const elapsedMs = this.#with.clock.nowMs() - sentMs;
     this.#times.noteAnswer(this.#kind, address, { ownMs, elapsedMs });
+    if (this.#spec.history) this.#history.answered = { address, elapsedMs };
     for (const other of this.#open) {
+      // An item that this answer rejects may still be applied by the other attempt.
+      if (this.#spec.history) this.#record(other, noAnswer(other, "left"));
       const isOutrun = other.address !== address && nowOwnMs - other.sentOwnMs > 2 * ownMs;
       if (isOutrun) this.#times.noteOutrun(other.address);
     }

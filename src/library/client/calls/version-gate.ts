@@ -15,6 +15,8 @@ import { localError } from "../errors.ts";
 import type { Clock, Timers } from "../ports.ts";
 import { DELAYS, Retry } from "../retry.ts";
 
+const ASK_AGAIN_MS = 30_000;
+
 export interface VersionGateOptions {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -29,9 +31,27 @@ export class VersionGate {
   readonly #options: VersionGateOptions;
   /** The highest that the cluster was seen to have. */
   #version: number = FIRST_VERSION;
+  #askedAtMs = -Infinity;
 
   constructor(options: VersionGateOptions) {
     this.#options = options;
+  }
+
+  note({ clusterVersion = FIRST_VERSION }: ClusterStatus): void {
+    this.#version = Math.max(this.#version, clusterVersion);
+  }
+
+  /** For a feature that is only faster. It never waits, and asks the cluster now and then. */
+  isKnownToHave(needed: number): boolean {
+    if (this.#version >= needed) return true;
+    const nowMs = this.#options.clock.nowMs();
+    if (nowMs - this.#askedAtMs < ASK_AGAIN_MS) return false;
+    this.#askedAtMs = nowMs;
+    this.#options.readStatus({}).then(
+      (status) => this.note(status),
+      () => {},
+    );
+    return false;
   }
 
   /** Throws DENIED, by the feature's name. A new cluster is given a moment to raise its version. */
@@ -47,7 +67,7 @@ export class VersionGate {
     while (this.#version < needed) {
       const status = await readStatus(left());
       const { clusterVersion = FIRST_VERSION, supportedVersion, versionHolds } = status;
-      this.#version = Math.max(this.#version, clusterVersion);
+      this.note(status);
       if (clusterVersion >= needed) break;
       if (giveUpAtMs === undefined) {
         // A server that is still replaying its log tells an old version.

@@ -18,6 +18,8 @@ export interface Destination {
   readonly group: GroupId;
   /** undefined: a new one is to be made. */
   readonly id: RequestId | undefined;
+  /** An id that was made for this call already, when it was part of a batch. */
+  readonly madeId?: RequestId | undefined;
 }
 
 /** Sends to one shard, and reports each id before it is used. */

@@ -73,7 +73,7 @@ export const grayFailures: Scenario = {
         name: `gray-${name}-outage`,
         what: `${what}: time without a write`,
         unit: "s",
-        against: "etcd Put",
+        against: "etcd Put from grpc-js",
         aim: atMost(1, "peer"),
       },
     ]),

@@ -259,6 +259,7 @@ export class LeaseModel {
       case "checkIn":
       case "cleanUp":
       case "pack":
+      case "grantEach":
       case "markDigest":
       case "paceGrants":
       case "barInheritance":

@@ -147,6 +147,16 @@ const ROWS: readonly Row[] = [
   ["abortMove", { group, moveId: 1 }, NOT_FOUND],
   ["reverseMove", { group, moveId: 1 }, NOT_FOUND],
   ["listMoves", { group, keyspace }],
+  [
+    "grantEach",
+    ({ left }) => ({
+      clientId: "each",
+      seenRevision: left.descriptorRevision,
+      acknowledgedBelow: 0,
+      group,
+      grants: [{ sequence: 1, item: { ...expected(left), nodeId: "nobody" } }],
+    }),
+  ],
   ["withdrawSuccessor", ({ left }) => ({ group, ...expected(left) })],
   ["refuseBounds", ({ left, owner }) => ({ ...left, owner, wishRevision: 1, why: "no" })],
   ["release", held],

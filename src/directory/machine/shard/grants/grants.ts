@@ -112,13 +112,12 @@ export interface SuccessorWithdrawn {
   readonly range: RangeRecord;
 }
 
-export const grantItemsCodec: Codec<readonly GrantItem[]> = list(
-  struct<GrantItem>({
-    ...EXPECTED_FIELDS,
-    nodeId: text,
-    incarnation: optional(OWNER_FIELDS.incarnation),
-  }),
-);
+export const grantItemCodec: Codec<GrantItem> = struct<GrantItem>({
+  ...EXPECTED_FIELDS,
+  nodeId: text,
+  incarnation: optional(OWNER_FIELDS.incarnation),
+});
+export const grantItemsCodec: Codec<readonly GrantItem[]> = list(grantItemCodec);
 
 const grantOutcome = struct<GrantOutcome>({
   kind: oneOf(GRANT_OUTCOMES),
@@ -218,7 +217,7 @@ function judgeItems(
   return plans;
 }
 
-function judgeItem(
+export function judgeItem(
   state: ShardState,
   item: GrantItem,
   { acceptsLoss, onlyUnowned }: Terms,
@@ -287,23 +286,44 @@ function carryOut(
   plans: readonly Plan[],
   handOver: boolean,
 ): GrantOutcome[] {
-  const granted = new ChangesByKeyspace();
-  const successors = new ChangesByKeyspace();
-  for (const { slot, session, kind } of plans) {
-    if (kind === "granted") {
-      granted.add(grantRange(state, scope, slot, session));
-    } else if (kind === "successorRecorded" && isNews(slot.record, session, handOver)) {
-      successors.add(setSuccessor(state, scope, slot, { successor: ownerOf(session), handOver }));
-    }
+  const changes = new GrantChanges(state, scope, handOver);
+  const outcomes = plans.map((plan) => changes.carryOut(plan));
+  changes.emit();
+  return outcomes;
+}
+
+/** Carries out the judged items of one command, which share their events. */
+export class GrantChanges {
+  readonly #state: ShardState;
+  readonly #scope: EntryScope;
+  readonly #handOver: boolean;
+  readonly #granted = new ChangesByKeyspace();
+  readonly #successors = new ChangesByKeyspace();
+
+  constructor(state: ShardState, scope: EntryScope, handOver: boolean) {
+    this.#state = state;
+    this.#scope = scope;
+    this.#handOver = handOver;
   }
-  granted.emit(scope, "granted");
-  successors.emit(scope, "successorSet");
-  return plans.map(({ slot, kind }) => {
+
+  carryOut({ slot, session, kind }: Plan): GrantOutcome {
+    const [state, handOver] = [this.#state, this.#handOver];
+    if (kind === "granted") {
+      this.#granted.add(grantRange(state, this.#scope, slot, session));
+    } else if (kind === "successorRecorded" && isNews(slot.record, session, handOver)) {
+      const successor = ownerOf(session);
+      this.#successors.add(setSuccessor(state, this.#scope, slot, { successor, handOver }));
+    }
     const overlap = state.overlaps.size === 0 ? 0 : overlapMs(state, slot.record);
     const waitMs = kind === "successorRecorded" ? remainingMs(state, slot) : overlap;
     const durationMs = durationOf(state, slot.keyspaceId);
     return new LazyOutcome(kind === "taken" ? "granted" : kind, slot, durationMs, waitMs);
-  });
+  }
+
+  emit(): void {
+    this.#granted.emit(this.#scope, "granted");
+    this.#successors.emit(this.#scope, "successorSet");
+  }
 }
 
 /** Followers remember every outcome and read none, so its record is made only when it is read. */

@@ -120,7 +120,7 @@ function causeOf(
       return command === "reportUntrusted" ? "untrusted" : cause;
     case "successorSet":
       // A move was recorded when it started.
-      return command === "grant" ? "ownerRequested" : undefined;
+      return command === "grant" || command === "grantEach" ? "ownerRequested" : undefined;
     case "boundsWished":
       return command === "refuseWish" ? undefined : "boundsRequested";
     case "accepted": {

@@ -5,6 +5,8 @@
 import { type GroupId, ROOT_GROUP } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
+import type { GrantOutcome } from "../../../machine/shard/grants/grants.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { readBarrier, readGroups } from "../../calls/read-barrier.ts";
 import { type ClusterGroups, type ShardGroup, shardOf } from "../../groups/cluster-groups.ts";
@@ -17,7 +19,7 @@ import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
 
 /** Records in the answer to one grant, about: below what peers accept as a forwarded result. */
-const GRANT_RECORDS_BYTES_MAX = 768 * 1024;
+export const GRANT_RECORDS_BYTES_MAX: number = 768 * 1024;
 /** Fewer ranges than this stay below that even with the longest keys. */
 const ITEMS_ALWAYS_LIGHT = 90;
 
@@ -49,15 +51,20 @@ export const grant: Handler<"grant"> = async (groups, request, context) => {
   const answered = await ask(groups, group, "grantsDone", { requestId, command, reason }, context);
   if (!answered.ok) return answered;
   const { shard, header, replayed, result } = answered.value;
-  const outcomes = result.outcomes.map(({ kind, range, leaseDurationMs, waitMs }) => {
-    const record = toRangeRecord(shard.state, range);
-    // This server may not have applied the grant yet.
-    const isBehind = kind === "granted" && record.overlapMs !== waitMs;
-    const told = isBehind ? { ...record, overlapMs: waitMs } : record;
-    return { rangeId: range.rangeId, kind, range: told, leaseDurationMs, waitMs };
-  });
+  const outcomes = result.outcomes.map((outcome) => toGrantOutcome(shard.state, outcome));
   return ok({ header, outcomes, replayed });
 };
+
+export function toGrantOutcome(
+  state: ShardState,
+  { kind, range, leaseDurationMs, waitMs }: GrantOutcome,
+): api.GrantOutcome {
+  const record = toRangeRecord(state, range);
+  // This server may not have applied the grant yet.
+  const isBehind = kind === "granted" && record.overlapMs !== waitMs;
+  const told = isBehind ? { ...record, overlapMs: waitMs } : record;
+  return { rangeId: range.rangeId, kind, range: told, leaseDurationMs, waitMs };
+}
 
 /** A range id begins with the group that made it. Any shard can say that there is no such range. */
 function groupOfRange({ shards }: ClusterGroups, item: api.GrantItem | undefined): GroupId {

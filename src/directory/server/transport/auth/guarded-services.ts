@@ -85,7 +85,11 @@ class Guard {
       if (refused !== undefined) return failed(refused);
       const left = checked instanceof Promise ? shortened(context, startMs) : context;
       const answer = await method(request, left);
-      if (isLogged) logger.info("audit", auditFields(row, context, request, answer));
+      if (isLogged) {
+        const calls = row.parts?.list(request, answer) ?? [{ path: row.path, request, answer }];
+        for (const one of calls)
+          logger.info("audit", auditFields(one, context, one.request, one.answer));
+      }
       const keyspaces = context.caller?.identity.keyspaces;
       if (!answer.ok || keyspaces === undefined || row.limitTo === undefined) return answer;
       return ok(row.limitTo(answer.value, keyspaces));

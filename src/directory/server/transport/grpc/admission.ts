@@ -100,6 +100,7 @@ export class Admission {
     shardMapWatch: new WeakMap(),
   };
   #calls = 0;
+  #extraCalls = 0;
   readonly #streams: Record<StreamClass, number> = {
     watch: 0,
     sharedWatches: 0,
@@ -135,7 +136,13 @@ export class Admission {
   /** While this is false, only calls of a connection under backpressure are refused. */
   get isCrowded(): boolean {
     const { inFlightMax, inFlightReserved } = this.#limits;
-    return this.#calls >= Math.min(CROWDED_CALLS, inFlightMax - inFlightReserved);
+    const calls = this.#calls + this.#extraCalls;
+    return calls >= Math.min(CROWDED_CALLS, inFlightMax - inFlightReserved);
+  }
+
+  /** A call that stands for many takes one slot, but all of them count toward a crowd. */
+  countExtra(change: number): void {
+    this.#extraCalls += change;
   }
 
   get watches(): number {

@@ -28,9 +28,12 @@ export async function serveCall(
 ): Promise<Result<Buffer, Refusal>> {
   const full = admission.enter(admissionClass, context);
   if (full !== undefined) return failed(full);
+  let extraCalls = 0;
   try {
     const request = row.decodeRequest(bytes);
     if (!request.ok) return request;
+    extraCalls = (row.parts?.count(request.value) ?? 1) - 1;
+    admission.countExtra(extraCalls);
     const mask = row.masker?.(bytes);
     if (mask?.ok === false) return mask;
     const answer = await service(request.value, context);
@@ -44,6 +47,7 @@ export async function serveCall(
   } catch (error) {
     return failed(bugToRefusal(error, row.path, reports));
   } finally {
+    admission.countExtra(-extraCalls);
     admission.leave(admissionClass);
   }
 }
