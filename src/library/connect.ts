@@ -16,7 +16,7 @@ import { tlsFilesOf, type TlsOptions, warnOfTlsOptions } from "../common/tls/tls
 import { Cadastre, type HandleHost } from "./cadastre.ts";
 import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
-import { NodeAgent } from "./http/node-agent.ts";
+import { NodeAgent } from "./http/client/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
 
@@ -88,7 +88,7 @@ export function connect(
     client,
     clock,
     timers: processTimers,
-    agent: new NodeAgent({ keepAlive: true, timeout: IDLE_CONNECTION_MS }, files, {
+    agent: new NodeAgent({ idleMs: IDLE_CONNECTION_MS }, files, {
       log,
       revocations,
     }),

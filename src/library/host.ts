@@ -3,11 +3,12 @@
  * and `createTestCluster` supplies in-memory stand-ins.
  */
 
-import type { Agent, RequestListener, Server } from "node:http";
+import type { RequestListener, Server } from "node:http";
 import type { Client } from "./client/client.ts";
 import type { Clock, Timers } from "./client/ports.ts";
 import type { RenewalThread } from "./fence/grpc/renewal-thread.ts";
 import type { NodeData } from "./fence/stores/node-data.ts";
+import type { NodeAgent } from "./http/client/node-agent.ts";
 import type { MoverLimits } from "./replication/limits.ts";
 import type { OpenTransfer } from "./replication/ports.ts";
 import type { TlsFiles } from "../common/tls/tls-files.ts";
@@ -19,7 +20,7 @@ export interface Host {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Opens the connections of `routes.fetch`. */
-  readonly agent: Agent;
+  readonly agent: NodeAgent;
   /** The files of `connect`'s option `tls`. */
   readonly tls?: TlsFiles | undefined;
   /** Writes to `connect`'s option `logger`. */

@@ -2,48 +2,15 @@
 // Node and grpc-js need these members themselves, so each test hides one from the product alone.
 import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { EventEmitter, once } from "node:events";
-import { Agent, type ClientRequest, createServer, get } from "node:http";
+import { EventEmitter } from "node:events";
 import type { Server } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AcceptLanes } from "../../src/directory/net/connect/accept-lanes.ts";
 import { shareFraming } from "../../src/directory/server/transport/grpc/http2-internals.ts";
-import { Pool } from "../../src/library/http/pool.ts";
 import { there } from "../there.ts";
-import { bodyOf, hidden, open } from "./support.ts";
+import { hidden } from "./support.ts";
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
-/** Hides the member from its next reader. */
-function hideOnce(request: ClientRequest, name: string): void {
-  const reveal = (): void => void Reflect.deleteProperty(request, name);
-  Object.defineProperty(request, name, { configurable: true, get: reveal });
-}
-
-test.each(["addRequest", "onSocket", "res", "shouldKeepAlive"])(
-  "without %s, each request has its own connection, which ends with the pool",
-  async (name) => {
-    const server = createServer(({ socket, url }, response) => {
-      if (url !== "/hang") response.end(String(socket.remotePort));
-    });
-    const agent = new Pool({ keepAlive: true, timeout: 4_000 });
-    const owner = name === "addRequest" ? (Agent.prototype as Pool) : Pool.prototype;
-    agent.addRequest = (request, options) => {
-      const hide = (): void => hideOnce(request, name);
-      if (name === "onSocket") hide();
-      else request.on("socket", (socket) => socket.prependListener("free", hide));
-      owner.addRequest.call(agent, request, options);
-    };
-    const target = { ...(await open(server)), agent };
-    const first = await bodyOf(get(target));
-    await nextTurn();
-    expect(await bodyOf(get(target))).not.toBe(first);
-    const hanging = bodyOf(get({ ...target, path: "/hang" }));
-    await once(server, "request");
-    agent.destroy();
-    await expect(hanging).rejects.toThrow("socket hang up");
-  },
-);
 
 test.each([{}, { call: {} }])("without serializeMessage, the call %j is left alone", (call) => {
   const before = structuredClone(call);

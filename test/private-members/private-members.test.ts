@@ -40,55 +40,7 @@ function exchange(address: Address, sent: string): Promise<string> {
   return text(socket);
 }
 
-// ---- Node's HTTP client.
-
-/** A request whose agent only notes its arguments, and a connection that could carry it. */
-async function waitingRequest(server: net.Server = http.createServer(sayHi)) {
-  const address = await open(server);
-  const added: unknown[] = [];
-  const addRequest: Method = (...args) => added.push(...args);
-  const agent = Object.assign(new http.Agent({ keepAlive: true }), { addRequest });
-  const socket = net.connect(address).on("error", () => {});
-  onTestFinished(() => void socket.destroy());
-  return { added, address, agent, socket, request: http.get({ ...address, agent }) };
-}
-
-async function sentRequest(server?: net.Server) {
-  const waiting = await waitingRequest(server);
-  waiting.request.onSocket(waiting.socket);
-  return waiting;
-}
-
-member("http.Agent: addRequest", async () => {
-  const { added, address, agent, request } = await waitingRequest();
-  expect(added[0]).toBe(request);
-  expect(added[1]).toMatchObject(address);
-  expect(Object.keys(agent.sockets)).toEqual([]);
-});
-
-member("http.ClientRequest: onSocket", async () => {
-  expect(await bodyOf((await sentRequest()).request)).toBe("hi");
-  const { request } = await waitingRequest();
-  (hidden(request, "onSocket") as Method).call(request, undefined, new Error("no route"));
-  await expect(bodyOf(request)).rejects.toThrow("no route");
-});
-
-member("http.ClientRequest: res", async () => {
-  const { request, socket } = await sentRequest();
-  expect(hidden(request, "res")).toBeFalsy();
-  await Promise.all([bodyOf(request), once(socket, "free")]);
-  expect(hidden(request, "res", "complete")).toBe(true);
-});
-
-member("http.ClientRequest: shouldKeepAlive", async () => {
-  for (const connection of ["keep-alive", "close"]) {
-    const { request } = await sentRequest(
-      http.createServer((_request, response) => response.writeHead(200, { connection }).end()),
-    );
-    await bodyOf(request);
-    expect(request.shouldKeepAlive).toBe(connection === "keep-alive");
-  }
-});
+// ---- HTTP clients.
 
 member("http.ClientRequest: new ClientRequest", async () => {
   const server = http.createServer(({ rawHeaders }, response) => response.end(rawHeaders.join()));
@@ -98,29 +50,14 @@ member("http.ClientRequest: new ClientRequest", async () => {
   expect(await bodyOf(request.end())).toContain(headers.join());
 });
 
-member("net.Socket: _httpMessage", async () => {
-  const { request, socket } = await sentRequest();
-  await Promise.all([bodyOf(request), once(socket, "free")]);
-  expect(hidden(socket, "_httpMessage")).toBe(request);
-  expect(Reflect.set(socket, "_httpMessage", null)).toBe(true);
-});
-
-member('net.Socket: "free"', async () => {
-  const { address, agent, request, socket } = await sentRequest();
-  await Promise.all([bodyOf(request), once(socket, "free")]);
-  const next = http.get({ ...address, agent });
-  next.onSocket(socket);
-  expect(await bodyOf(next)).toBe("hi");
-});
-
-member('net.Socket: "agentRemove"', async () => {
-  const { request, socket } = await sentRequest(
-    net.createServer((far) => far.once("data", () => far.write(`HTTP/1.1 101 OK\r\n${UPGRADE}`))),
-  );
-  let isRemoved = false;
-  socket.on("agentRemove", () => (isRemoved = true));
-  await once(request, "upgrade");
-  expect(isRemoved).toBe(true);
+member("undici: lib/dispatcher/client.js", async () => {
+  const script = `
+    const before = Object.getOwnPropertySymbols(globalThis).length;
+    const Client = require("undici/lib/dispatcher/client.js");
+    const added = Object.getOwnPropertySymbols(globalThis).length - before;
+    console.log(added, Client === require("undici").Client);`;
+  const child = spawn(process.execPath, ["-e", script], { cwd: ROOT, env: {} });
+  expect(await text(child.stdout)).toBe("0 true\n");
 });
 
 for (const [name, chunks] of Object.entries({ _write: ["a"], _writev: ["a", "b"] })) {

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { RequestHold, type Verdict } from "../../src/cli/sidecar/memory/request-hold.ts";
 import type { Call } from "../../src/library/proxy/caller/call.ts";
-import type { LegOptions } from "../../src/library/proxy/leg.ts";
+import type { UpstreamOptions } from "../../src/library/proxy/upstream-request.ts";
 import type { SendUpstream } from "../../src/library/proxy/service/upstream.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
 
@@ -17,7 +17,7 @@ async function release(backlog: number, acceptMs: number, answerMs: number) {
   const seen = { connecting: 0, connectingMax: 0, connected: 0, lastMs: 0 };
   const startMs = timers.nowMs();
   let freeAtMs = startMs;
-  const send = (_address: string, _call: Call, { onAccepted }: LegOptions) => {
+  const send = (_address: string, _call: Call, { onAccepted }: UpstreamOptions) => {
     seen.connectingMax = Math.max(seen.connectingMax, ++seen.connecting);
     const outcome = new Promise((resolve) => {
       const connect = (): void => {

@@ -4,7 +4,7 @@
  * from another program that took over the address is never read as "no such key".
  */
 
-import { type Agent, type IncomingMessage, STATUS_CODES } from "node:http";
+import { STATUS_CODES } from "node:http";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import { httpToSignal } from "../client/http-signals.ts";
@@ -13,9 +13,12 @@ import type { Signal } from "../client/signals.ts";
 import type { Reason } from "../../common/wire/errors.ts";
 import { CHAIN_HEADER, type CheckedClaim, claimToHeaders } from "../claim.ts";
 import { isReadMethod, TIMEOUT_HEADER } from "./answer.ts";
-import { collectBody } from "./body.ts";
+import { endpointOf } from "./client/endpoint.ts";
+import { HttpExchange } from "./client/exchange.ts";
+import type { NodeAgent } from "./client/node-agent.ts";
+import type { ResponseHead } from "./client/response-head.ts";
+import type { Endpoint, ExchangeHandler } from "./client/types.ts";
 import { decodeBody } from "./decode.ts";
-import { requestNode, whenConnected } from "./dial.ts";
 import type { PreparedRequest } from "./prepare.ts";
 import type { Presenter } from "./received.ts";
 import { ANSWERED_HEADER, STATUSES_WITHOUT_BODY } from "./response.ts";
@@ -31,7 +34,7 @@ const TOO_MANY_REQUESTS = 429;
 
 export interface Transport<Value> {
   readonly present: Presenter<Value>;
-  readonly agent: Agent;
+  readonly agent: NodeAgent;
   readonly maxResponseBytes: number;
   /** Leaves a compressed body as it is, for a response that is passed on. */
   readonly isRaw?: boolean;
@@ -49,63 +52,130 @@ interface Sent {
 
 export function sendRequest<Value>(
   transport: Transport<Value>,
-  {
-    address,
-    claim,
-    timeoutMs,
-  }: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
-  { body, headers: given, method, path }: PreparedRequest,
+  to: Pick<Destination, "address" | "timeoutMs"> & { claim: CheckedClaim },
+  request: PreparedRequest,
   control?: AttemptControl,
 ): Promise<Attempt<Value>> {
   return new Promise((resolve) => {
-    const headers = claimToHeaders(claim);
-    headers[TIMEOUT_HEADER] = String(timeoutMs);
-    if (body !== undefined) headers["content-length"] = String(Buffer.byteLength(body));
-    for (const name of Object.keys(given)) {
-      // A handler may copy its request's headers into a call that it does not await.
-      if (name === CHAIN_HEADER) continue;
-      if (!Object.hasOwn(headers, name)) headers[name] = given[name] ?? "";
-    }
-    const to = { address, nodeId: claim.nodeId };
-    const request = requestNode(transport.agent, to, { method, path, headers });
-    if (request === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
-    let isConnected = false;
-    const fail = (why: string, metadata = {}): Failure => {
-      if (!isConnected) return unanswered("TRANSIENT", address, why, { connected: "false" });
-      return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
-    };
-    const timer = setTimeout(() => request.destroy(new Error("timed out")), timeoutMs);
-    const end = (attempt: Attempt<Value> | Promise<Attempt<Value>>): void => {
+    const { address, claim, timeoutMs } = to;
+    const { body, method, path } = request;
+    const endpoint = endpointOf(address, claim.nodeId);
+    if (endpoint === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
+    const headers = headersOf(endpoint, claim, timeoutMs, request);
+    const reader = new ResponseReader(transport, { address, method }, control, (attempt) => {
       clearTimeout(timer);
+      exchange.abort();
       resolve(attempt);
-    };
-    whenConnected(request, () => (isConnected = true));
-    const onBroken = (error: Error): void => end(fail(error.message));
-    request.on("error", onBroken).on("response", (response) => {
-      const onBody = (received: Buffer | undefined): void =>
-        end(outcomeOf(response, received, transport, { address, method, fail }));
-      response.on("data", () => control?.noteProgress());
-      collectBody(response, transport.maxResponseBytes, onBody, onBroken);
     });
-    request.end(body);
-    control?.onAbandoned(() => request.destroy(new Error("abandoned")));
+    const exchange = new HttpExchange(
+      transport.agent,
+      endpoint,
+      { method, path, headers, body },
+      reader,
+    );
+    exchange.start();
+    const timer = setTimeout(() => reader.giveUp("timed out"), timeoutMs);
+    control?.onAbandoned(() => reader.giveUp("abandoned"));
   });
 }
 
-/** `body` is undefined if it exceeds the limit. */
+function headersOf(
+  endpoint: Endpoint,
+  claim: CheckedClaim,
+  timeoutMs: number,
+  { body, headers: given }: PreparedRequest,
+): string[] {
+  const own = claimToHeaders(claim);
+  own[TIMEOUT_HEADER] = String(timeoutMs);
+  if (body !== undefined) own["content-length"] = String(Buffer.byteLength(body));
+  const list: string[] = [];
+  for (const name in endpoint.headers)
+    if (!Object.hasOwn(given, name)) list.push(name, endpoint.headers[name] ?? "");
+  for (const name in own) list.push(name, own[name] ?? "");
+  for (const name of Object.keys(given)) {
+    // A handler may copy its request's headers into a call that it does not await.
+    if (name !== CHAIN_HEADER && !Object.hasOwn(own, name)) list.push(name, given[name] ?? "");
+  }
+  return list;
+}
+
+/** Collects one response, up to the limit, and reports what the attempt has come to. */
+class ResponseReader<Value> implements ExchangeHandler, Sent {
+  readonly address: string;
+  readonly method: string;
+  readonly #transport: Transport<Value>;
+  readonly #control: AttemptControl | undefined;
+  #report: ((attempt: Attempt<Value> | Promise<Attempt<Value>>) => void) | undefined;
+  readonly #chunks: Buffer[] = [];
+  #bytes = 0;
+  #head: ResponseHead | undefined;
+  #isSent = false;
+
+  constructor(
+    transport: Transport<Value>,
+    { address, method }: Omit<Sent, "fail">,
+    control: AttemptControl | undefined,
+    report: (attempt: Attempt<Value> | Promise<Attempt<Value>>) => void,
+  ) {
+    this.address = address;
+    this.method = method;
+    this.#transport = transport;
+    this.#control = control;
+    this.#report = report;
+  }
+
+  fail(why: string, metadata: object = {}): Failure {
+    const { address, method } = this;
+    if (!this.#isSent) return unanswered("TRANSIENT", address, why, { connected: "false" });
+    return unanswered(isReadMethod(method) ? "TRANSIENT" : "UNCERTAIN", address, why, metadata);
+  }
+
+  giveUp(why: string): void {
+    if (this.#report !== undefined) this.#end(this.fail(why));
+  }
+
+  onSending(): void {
+    this.#isSent = true;
+  }
+
+  onResponse(head: ResponseHead): void {
+    this.#head = head;
+  }
+
+  onData(chunk: Buffer): boolean {
+    const { maxResponseBytes } = this.#transport;
+    this.#control?.noteProgress();
+    this.#bytes += chunk.length;
+    if (this.#bytes > maxResponseBytes) this.#end(tooLarge(this, maxResponseBytes));
+    else this.#chunks.push(chunk);
+    return true;
+  }
+
+  onEnd(last: Buffer | undefined): void {
+    if (last !== undefined) this.onData(last);
+    if (this.#head === undefined || this.#report === undefined) return;
+    this.#end(outcomeOf(this.#head, Buffer.concat(this.#chunks), this.#transport, this));
+  }
+
+  onError({ message }: Error): void {
+    this.giveUp(message);
+  }
+
+  #end(attempt: Attempt<Value> | Promise<Attempt<Value>>): void {
+    this.#report?.(attempt);
+    this.#report = undefined;
+  }
+}
+
 function outcomeOf<Value>(
-  response: IncomingMessage,
-  body: Buffer | undefined,
+  response: ResponseHead,
+  body: Buffer,
   { isRaw, maxResponseBytes, present }: Transport<Value>,
   sent: Sent,
 ): Attempt<Value> | Promise<Attempt<Value>> {
-  const { headers, statusCode: status = 0 } = response;
-  if (body === undefined) {
-    response.destroy();
-    return tooLarge(sent, maxResponseBytes);
-  }
+  const { headers, statusCode: status } = response;
   if (headers[ANSWERED_HEADER] === undefined) {
-    // An exception must not escape into the stream's event, whatever a foreign server has sent.
+    // An exception must not escape into the parser, whatever a foreign server has sent.
     return Promise.resolve()
       .then(() => failureOf(response, body, sent))
       .catch((error: Error) => sent.fail(error.message));
@@ -137,7 +207,7 @@ function undecodable({ address }: Sent, error: Error): Failure {
 
 /** What a response without the `cadastre-answered` header means. */
 export function failureOf(
-  { headers, statusCode: status = 0 }: IncomingMessage,
+  { headers, statusCode: status }: ResponseHead,
   body: Buffer,
   context: Sent,
 ): Failure {

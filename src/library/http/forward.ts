@@ -3,10 +3,10 @@
  * this node's own.
  */
 
-import type { Agent } from "node:http";
 import { ok } from "../../common/base/result.ts";
 import type { HttpForwarder } from "./answer.ts";
 import { isFromProxy, LIBRARY_HEADER } from "./caller.ts";
+import type { NodeAgent } from "./client/node-agent.ts";
 import { sendRequest } from "./fetch.ts";
 import { toWebResponse } from "./received.ts";
 import { FRAMING_HEADERS, RESPONSE_BYTES_MAX } from "./response.ts";
@@ -20,7 +20,7 @@ const HOP_HEADERS: ReadonlySet<string> = new Set([
   "host",
 ]);
 
-export function httpForwarder(agent: Agent): HttpForwarder {
+export function httpForwarder(agent: NodeAgent): HttpForwarder {
   const transport = {
     agent,
     maxResponseBytes: RESPONSE_BYTES_MAX,

@@ -3,7 +3,7 @@
  * `routes.fetch`, and a plain object from `routes.request`, which saves the web stream.
  */
 
-import type { IncomingMessage } from "node:http";
+import type { ResponseHead } from "./client/response-head.ts";
 import { markDecoded } from "./decode.ts";
 
 /** The handler's response, as `routes.request` returns it. */
@@ -20,13 +20,13 @@ export interface RoutedResponse {
 
 /** `body` is null if the method or the status allows none. */
 export type Presenter<Value> = (
-  head: IncomingMessage,
+  head: ResponseHead,
   body: Buffer | null,
   isDecoded: boolean,
 ) => Value;
 
 export const toWebResponse: Presenter<Response> = (head, body, isDecoded) => {
-  const { rawHeaders, statusCode: status = 0, statusMessage: statusText = "" } = head;
+  const { rawHeaders, statusCode: status, statusMessage: statusText } = head;
   const response = new Response(body, { status, statusText });
   const { headers } = response;
   for (let at = 0; at < rawHeaders.length; at += 2) {
@@ -42,5 +42,5 @@ export const toRoutedResponse: Presenter<RoutedResponse> = (head, body, isDecode
     delete headers["content-encoding"];
     delete headers["content-length"];
   }
-  return { status: head.statusCode ?? 0, headers, body: body ?? Buffer.alloc(0) };
+  return { status: head.statusCode, headers, body: body ?? Buffer.alloc(0) };
 };

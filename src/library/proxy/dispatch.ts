@@ -1,7 +1,7 @@
 /**
  * Brings an outside caller's request to the owner of its key. The route cache decides where each
- * leg goes and how long to wait, until an owner accepts. The call decides whether it may be sent
- * again.
+ * upstream request goes and how long to wait, until an owner accepts. The call decides whether it
+ * may be sent again.
  */
 
 import type { Bytes } from "../../common/base/bytes.ts";
@@ -19,12 +19,12 @@ import { toError } from "../errors.ts";
 import type { Host } from "../host.ts";
 import { TIMEOUT_HEADER } from "../http/answer.ts";
 import { CERTIFICATE_HEADER } from "../http/caller.ts";
-import { requestNode } from "../http/dial.ts";
+import { endpointOf } from "../http/client/endpoint.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import { type Call, MOVED } from "./caller/call.ts";
 import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
-import { NodeLeg } from "./node-leg.ts";
+import { NodeUpstreamRequest } from "./node-upstream-request.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
 import { deliverPreflight } from "./preflight.ts";
 import type { Owner, Waiter } from "./service/owner.ts";
@@ -36,7 +36,7 @@ const PAUSE_MS = 50;
 const LAST_ANSWER_MS = 5_000;
 
 type Sent = Result<undefined, Refusal | Signal>;
-/** A leg that an owner has accepted. */
+/** An upstream request that an owner has accepted. */
 type Accepted = { readonly outcome: Promise<Sent> };
 
 export interface Errand {
@@ -111,7 +111,7 @@ export class Dispatcher {
         if (call.mayHaveRun || this.routes() === undefined) await sleep(timers, PAUSE_MS);
         if (call.maySend) accepted = await this.#findOwner(errand, id, endMs);
       } catch (error) {
-        call.leg?.cut("it did not accept the request in time");
+        call.upstream?.cut("it did not accept the request in time");
         if (!(error instanceof RouteError)) throw error;
         return error.reason === "UNOWNED"
           ? localRefusal("UNOWNED", "no node owns the key")
@@ -161,7 +161,7 @@ export class Dispatcher {
       outcome.then((sent) => sent.ok || resolve(sent), reject);
       control?.onAbandoned(() => {
         waiter.isAbandoned = true;
-        call.leg?.cut("it did not accept the request in time");
+        call.upstream?.cut("it did not accept the request in time");
       });
     });
   }
@@ -190,13 +190,8 @@ export class Dispatcher {
     if (call.certificate !== "") added[CERTIFICATE_HEADER] = call.certificate;
     if (call.mayHaveRun) added[REPEAT_HEADER] = "1";
     const headers = requestHeaders(call.request, added, call.socket !== undefined);
-    const outgoing = requestNode(this.#host.agent, to, {
-      method: call.method,
-      path: call.url,
-      headers,
-      isUnrepeatable: !call.isIdempotent,
-    });
-    if (outgoing === undefined) return unanswered("TRANSIENT", address, "not host:port");
+    const endpoint = endpointOf(address, nodeId);
+    if (endpoint === undefined) return unanswered("TRANSIENT", address, "not host:port");
     call.ownerId = nodeId;
     // A merge raises the epoch without a change of owner, but the owner ends such a request too.
     const isDeposed = (): boolean => {
@@ -212,7 +207,7 @@ export class Dispatcher {
       timeoutMs: Math.max(timeoutMs, Math.min(deadlineMs, LAST_ANSWER_MS)),
       onAccepted: waiter.onAccepted,
     };
-    return new NodeLeg(call, outgoing, options).outcome;
+    return new NodeUpstreamRequest(call, options).send(this.#host.agent, endpoint, headers).outcome;
   }
 
   #count(ownerId: string | undefined, change: number): void {

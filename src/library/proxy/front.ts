@@ -117,7 +117,7 @@ export class Front {
     if (this.calls.turnsAway(call)) return;
     this.#answer(call, key).catch((error: unknown) => {
       this.warn(error);
-      call.leg?.cut("the proxy failed");
+      call.upstream?.cut("the proxy failed");
       this.#refuse(call, localRefusal("INTERNAL", "the proxy failed; see its log"));
     });
   }
@@ -128,7 +128,7 @@ export class Front {
       isReady: this.#dispatcher.routes() !== undefined,
       open: all.length,
       waiting: [...this.#dispatcher.waiting.values()].reduce((sum, count) => sum + count, 0),
-      streams: all.filter(({ leg }) => leg?.isStream).length,
+      streams: all.filter(({ upstream }) => upstream?.isStream).length,
       ...this.#totals,
     };
   }

@@ -7,6 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import type { Span } from "../../common/base/span.ts";
 import { AGE_HEADER, keyToHeader } from "../claim.ts";
+import type { ResponseHead } from "../http/client/response-head.ts";
 import { ANSWERED_HEADER } from "../http/response.ts";
 import type { RequestContext } from "../node/request.ts";
 import { digestOf } from "../operation.ts";
@@ -107,11 +108,11 @@ export function requestHeaders(
   return list;
 }
 
-export function responseHeaders(response: IncomingMessage): string[] {
+export function responseHeaders(response: ResponseHead): string[] {
   const list = copy(response, [], (name) => name === ANSWERED_HEADER || name === OWNER_HEADER);
   const length = response.headers["content-length"];
   const { "transfer-encoding": coding = "" } = response.headers;
-  // Node removes only the last coding, which is "chunked".
+  // The client removes only the last coding, which is "chunked".
   if (coding.includes(",")) list.push("Transfer-Encoding", coding);
   // It goes last, because Node re-encodes a Content-Disposition that follows it.
   if (length !== undefined) list.push("Content-Length", length);
@@ -125,7 +126,7 @@ export function pairsOf(list: readonly string[]): [name: string, value: string][
 }
 
 function copy(
-  from: IncomingMessage,
+  from: Pick<ResponseHead, "headers" | "rawHeaders">,
   list: string[],
   isDropped: (name: string) => boolean,
 ): string[] {

@@ -5,16 +5,17 @@
  */
 
 import { randomBytes } from "node:crypto";
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import { localRefusal } from "../client/errors.ts";
 import { sleep } from "../client/wait.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import type { Host } from "../host.ts";
-import { type NodeAddress, requestNode } from "../http/dial.ts";
+import { endpointOf } from "../http/client/endpoint.ts";
+import type { ResponseHead } from "../http/client/response-head.ts";
 import type { Routes } from "../routes.ts";
 import type { Call } from "./caller/call.ts";
 import { requestHeaders } from "./headers.ts";
-import { HttpLeg } from "./http-leg.ts";
+import { HttpUpstreamRequest } from "./http-upstream-request.ts";
 
 /** It keeps a preflight from going in circles if a node advertises a gateway's address. */
 const HOPS_HEADER = "cadastre-hops";
@@ -23,6 +24,11 @@ const SAMPLES = 32;
 const PAUSE_MS = 100;
 /** The first instance gets this long to answer, and each further one twice as long as the last. */
 const FIRST_PATIENCE_MS = 1_000;
+
+interface NodeAddress {
+  readonly address: string;
+  readonly nodeId: string | undefined;
+}
 
 export interface PreflightParts {
   readonly host: Host;
@@ -40,7 +46,7 @@ export async function deliverPreflight(
   { deadlineMs, host, routes }: PreflightParts,
 ): Promise<Refusal | undefined> {
   const { agent, clock, timers } = host;
-  const { method, request, url: path } = call;
+  const { request } = call;
   const endMs = HOPS_HEADER in request.headers ? 0 : clock.nowMs() + deadlineMs;
   const headers = requestHeaders(request, { [HOPS_HEADER]: "1" }, false);
   const tried = new Set<string>();
@@ -52,11 +58,11 @@ export async function deliverPreflight(
       continue;
     }
     tried.add(to.address);
-    const outgoing = requestNode(agent, to, { method, path, headers });
+    const endpoint = endpointOf(to.address, to.nodeId);
     const limitMs = Math.min(patienceMs, endMs - clock.nowMs());
-    const leg = outgoing && new PreflightLeg(call, outgoing, limitMs);
-    if ((await leg?.outcome)?.ok === true) return undefined;
-    if (leg?.hasTimedOut === true) patienceMs *= 2;
+    const upstream = endpoint && new PreflightRequest(call, limitMs).send(agent, endpoint, headers);
+    if ((await upstream?.outcome)?.ok === true) return undefined;
+    if (upstream?.hasTimedOut === true) patienceMs *= 2;
   }
   return localRefusal("TRANSIENT", "no instance has answered the preflight");
 }
@@ -69,12 +75,12 @@ function anyOwner(routes: Routes | undefined, tried: ReadonlySet<string>): NodeA
   return undefined;
 }
 
-class PreflightLeg extends HttpLeg {
+class PreflightRequest extends HttpUpstreamRequest {
   hasTimedOut = false;
   readonly #limitMs: number;
 
-  constructor(call: Call, outgoing: ClientRequest, limitMs: number) {
-    super(call, outgoing, {});
+  constructor(call: Call, limitMs: number) {
+    super(call, {});
     this.#limitMs = limitMs;
   }
 
@@ -86,9 +92,9 @@ class PreflightLeg extends HttpLeg {
   }
 
   /** A sidecar whose service is down says so itself, and another may do better. */
-  protected override onResponse(incoming: IncomingMessage): void {
-    const { "cadastre-reason": reason, "retry-after": retryAfter } = incoming.headers;
-    if (reason === undefined || retryAfter === undefined) return super.onResponse(incoming);
+  override onResponse(head: ResponseHead): void {
+    const { "cadastre-reason": reason, "retry-after": retryAfter } = head.headers;
+    if (reason === undefined || retryAfter === undefined) return super.onResponse(head);
     const refusal = localRefusal("TRANSIENT", "its service is not ready");
     this.fail({ refusal, isAnswered: true });
   }

@@ -1,18 +1,13 @@
 /**
- * HTTP without ports. Node's own client and server talk over pairs of in-memory streams, so
- * handlers get real requests and clients see real connection failures.
+ * HTTP without ports. The library's client and Node's server talk over pairs of in-memory streams,
+ * so handlers get real requests and clients see real connection failures.
  */
 
-import {
-  type Agent,
-  type ClientRequestArgs,
-  createServer,
-  type RequestListener,
-  type Server,
-} from "node:http";
+import { createServer, type RequestListener, type Server } from "node:http";
 import { Duplex } from "node:stream";
 import { withoutScheme } from "../../library/http/address.ts";
-import { NodeAgent } from "../../library/http/node-agent.ts";
+import { NodeAgent } from "../../library/http/client/node-agent.ts";
+import type { Dial } from "../../library/http/client/types.ts";
 
 export class MemoryHttp {
   readonly #servers = new Map<string, { server: Server; connections: Set<Duplex> }>();
@@ -30,21 +25,15 @@ export class MemoryHttp {
   }
 
   /** An agent whose connections reach these servers and nothing else. */
-  agent(): Agent {
+  agent(): NodeAgent {
     return Object.assign(new NodeAgent(), {
-      createConnection: (
-        { host, port }: ClientRequestArgs,
-        done: (error: Error) => void,
-      ): Duplex | undefined => {
+      dial: ({ endpoint: { host, port }, onError, onSocket }: Dial): void => {
         const served = this.#servers.get(`${host}:${port}`);
-        if (served === undefined) {
-          done(new Error("no handler at this address"));
-          return undefined;
-        }
+        if (served === undefined) return onError(new Error("no handler at this address"));
         const [near, far] = streamPair();
         served.connections.add(far.once("close", () => served.connections.delete(far)));
         served.server.emit("connection", far);
-        return near;
+        onSocket(near);
       },
     });
   }

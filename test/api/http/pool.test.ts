@@ -1,17 +1,17 @@
 // The pool of keep-alive connections, against a server on bare sockets.
 import { once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { text } from "node:stream/consumers";
+import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Pool, type PoolRequestArgs } from "../../../src/library/http/pool.ts";
+import { Pool } from "../../../src/library/http/client/pool.ts";
 import { ServicePool } from "../../../src/library/proxy/service/service-pool.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
+import { bodyFrom, type Sending } from "./exchange.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */
 async function setUp(header = "x: y", Kind = Pool) {
   vi.useFakeTimers({ toFake: ["performance", "setInterval", "clearInterval"] });
-  const agent = new Kind({ keepAlive: true, timeout: 4_000 });
+  const agent = new Kind({ idleMs: 4_000 });
   const accepted: Socket[] = [];
   const server = createServer((socket) => {
     const number = String(accepted.push(socket));
@@ -26,13 +26,13 @@ async function setUp(header = "x: y", Kind = Pool) {
     vi.useRealTimers();
   });
   const { port } = server.address() as AddressInfo;
-  const used: Socket[] = [];
-  const ask = async (path = "/", more: PoolRequestArgs = {}): Promise<string> => {
-    const request = get({ agent, host: "127.0.0.1", port, path, ...more });
-    request.on("socket", (socket) => used.push(socket));
-    const [response] = (await once(request, "response")) as [IncomingMessage];
+  const used: Duplex[] = [];
+  const dial = agent.dial.bind(agent);
+  agent.dial = (given) =>
+    dial({ ...given, onSocket: (socket) => (used.push(socket), given.onSocket(socket)) });
+  const ask = async (path = "/", more: Sending = {}): Promise<string> => {
     try {
-      return await text(response);
+      return await bodyFrom(agent, `127.0.0.1:${port}`, { path, ...more });
     } finally {
       await nextTurn();
     }
@@ -85,7 +85,7 @@ test("a slow request outlasts the idle time, and ends with the pool", async () =
   const slow = ask("/hang");
   await nextTurn();
   vi.advanceTimersByTime(60_000);
-  expect(used.map(({ destroyed }) => destroyed)).toEqual([false, false]);
+  expect(used.map(({ destroyed }) => destroyed)).toEqual([false]);
   agent.destroy();
   await expect(slow).rejects.toThrow("socket hang up");
 });

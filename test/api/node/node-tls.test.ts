@@ -1,10 +1,8 @@
 // Node addresses with TLS: their spellings, and the connections, with real certificates.
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { Agent, type IncomingMessage } from "node:http";
 import { createServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
-import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import {
@@ -13,12 +11,11 @@ import {
   registeredAddress,
   withoutScheme,
 } from "../../../src/library/http/address.ts";
-import { requestNode, whenConnected } from "../../../src/library/http/dial.ts";
 import { sendRequest } from "../../../src/library/http/fetch.ts";
 import { prepareRequest } from "../../../src/library/http/prepare.ts";
 import { toRoutedResponse as present } from "../../../src/library/http/received.ts";
 import { httpForwarder } from "../../../src/library/http/forward.ts";
-import { NodeAgent, type NodeAgentParts } from "../../../src/library/http/node-agent.ts";
+import { NodeAgent, type NodeAgentParts } from "../../../src/library/http/client/node-agent.ts";
 import { transferAddressesOf } from "../../../src/library/node/moving/transfer-port.ts";
 import { callTarget, type GrpcTarget } from "../../../src/library/routes.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
@@ -27,7 +24,7 @@ import { openLog } from "../../../src/library/observe/log.ts";
 import { VirtualClock } from "../../../src/testing/index.ts";
 import { Publisher } from "../../tls/published.ts";
 import { World } from "../../kit/virtual/world.ts";
-import { there } from "../../there.ts";
+import { startExchange } from "../http/exchange.ts";
 import { type CertificateFiles, Pki } from "../../tls/pki.ts";
 
 const [pki, foreign] = [await Pki.create(), await Pki.create()];
@@ -56,22 +53,16 @@ async function serve(files: CertificateFiles, maxVersion: "TLSv1.2" | "TLSv1.3" 
 }
 
 function agentOf(tls?: TlsOptions, parts?: NodeAgentParts): NodeAgent {
-  const agent = new NodeAgent({ keepAlive: true }, tls && new TlsFiles(tls), parts);
+  const agent = new NodeAgent({ idleMs: 60_000 }, tls && new TlsFiles(tls), parts);
   onTestFinished(() => agent.destroy());
   return agent;
 }
 
-/** Writes the request at once, before there is a connection. */
-async function post(agent: Agent, address: string, nodeId = "a", host = "caller.test") {
-  const options = { method: "POST", path: "/", headers: ["Host", host] };
-  const request = there(requestNode(agent, { address, nodeId }, options));
-  let state = "unsent";
-  whenConnected(request, () => (state = "sent"));
-  const said = await once(request.end("secret"), "response").then(
-    ([response]) => text(response as IncomingMessage),
-    (error: Error) => error.message,
-  );
-  return `${state}: ${said}`;
+async function post(agent: NodeAgent, address: string, nodeId = "a", host = "caller.test") {
+  const headers = ["Host", host, "Content-Length", "6"];
+  const request = { method: "POST", headers, body: "secret", nodeId };
+  const { body, error, isSent } = await startExchange(agent, address, request).outcome;
+  return `${isSent ? "sent" : "unsent"}: ${error?.message ?? body}`;
 }
 
 test.each(["a:443", "10.0.0.1:1", "[::1]:80", "80:80"])(
@@ -203,10 +194,9 @@ test.each([
   expect(seen.requests).toBe(1);
 });
 
-test("without TLS files a private CA is not trusted, and a plain agent sends nothing", async () => {
+test("without TLS files a private CA is not trusted", async () => {
   const { address } = await serve(await pki.issue("node/a"));
   expect(await post(agentOf(), address)).toMatch(/^unsent: .*certificate/);
-  expect(requestNode(new Agent(), { address }, {})).toBeUndefined();
 });
 
 test("a new connection uses the files as they are then", async () => {

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { onTestFinished, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { Pool } from "../../../src/library/http/pool.ts";
+import { NodeAgent } from "../../../src/library/http/client/node-agent.ts";
 import { ProxyRequest } from "../../../src/library/proxy/upgrade.ts";
 import type { KeyspaceOptions, Middleware, ProxyOptions } from "../../../src/index.ts";
 import { MemoryHttp } from "../../../src/testing/memory/memory-http.ts";
@@ -50,7 +50,7 @@ export async function listen(server = http.createServer()) {
 export function withSockets<Made>(make: () => Made) {
   const agent = vi
     .spyOn(MemoryHttp.prototype, "agent")
-    .mockImplementation(() => new Pool({ keepAlive: true }));
+    .mockImplementation(() => new NodeAgent({ idleMs: Infinity }));
   const made = make();
   agent.mockRestore();
   return made;

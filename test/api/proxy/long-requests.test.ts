@@ -146,8 +146,8 @@ test.each(["/t/apple/poll", "/poll"])("a planned cut of %s is no failure", async
   const sent = send(a, path);
   for (let count = 1; count < 7; count++) {
     await world.until(() => seen.length === count);
-    for (const { leg } of there(openCallsOf(a.front as ProxyListener)).all.toArray())
-      leg?.cut("a restart", true);
+    for (const { upstream } of there(openCallsOf(a.front as ProxyListener)).all.toArray())
+      upstream?.cut("a restart", true);
   }
   await world.until(() => seen.length === 7);
   there(seen[6]).response.end("news");

@@ -1,7 +1,7 @@
 // Writes that cannot be repeated, while a hand-over meets a slow owner or a paused proxy.
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Pool } from "../../../src/library/http/pool.ts";
+import { Pool } from "../../../src/library/http/client/pool.ts";
 import { HELD_HEADER } from "../../../src/library/proxy/headers.ts";
 import { there } from "../../there.ts";
 import { FACES, fleet, send } from "./fleet.ts";
@@ -94,11 +94,8 @@ test.each([
   ["PUT", false],
 ])("both hops tell their pool whether a %s is unrepeatable", async (method, isUnrepeatable) => {
   const { b } = await fleet("proxy");
-  const added = vi.spyOn(Pool.prototype, "addRequest");
+  const added = vi.spyOn(Pool.prototype, "take");
   onTestFinished(() => added.mockRestore());
   await send(b, undefined, { method });
-  expect(added.mock.calls.map(([, args]) => args.isUnrepeatable)).toEqual([
-    isUnrepeatable,
-    isUnrepeatable,
-  ]);
+  expect(added.mock.calls.map(([, told]) => told)).toEqual([isUnrepeatable, isUnrepeatable]);
 });

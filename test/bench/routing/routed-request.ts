@@ -30,7 +30,7 @@ export const routedRequest: Scenario = {
       what: "CPU time of client and node for a small `routes.request` to `node.http`",
       unit: "us",
       against: "bare `node:http` with keep-alive",
-      floor: atMost(1.7, "peer"),
+      floor: atMost(1.5, "peer"),
       aim: atMost(1.2, "peer"),
     },
     {

@@ -1,24 +1,58 @@
+// bare-http.mjs PORT [UPSTREAM_PORT CLIENT]
 // With one port, a service that gives a small answer. With a second port, the least that a proxy
-// on node:http can do: it pipes each request to that port and back, over kept connections.
+// can do: it streams each request to that port and back, over kept connections. Its client is
+// "node:http" or "undici".
 import http from "node:http";
 
-const [port, upstream] = process.argv.slice(2).map(Number);
+const [port, upstream] = process.argv.slice(2, 4).map(Number);
+const client = process.argv[4];
 const host = "127.0.0.1";
-const agent = new http.Agent({ keepAlive: true });
 
 function serve(_request, response) {
   response.setHeader("content-type", "application/json").end('{"ok":true}');
 }
 
-function proxy(request, response) {
-  const { method, url: path, rawHeaders: headers } = request;
-  const onward = http.request({ host, port: upstream, agent, method, path, headers }, (answer) => {
-    answer.pipe(response.writeHead(answer.statusCode, answer.rawHeaders));
-  });
-  request.pipe(onward).on("error", () => response.destroy());
+function nodeProxy() {
+  const agent = new http.Agent({ keepAlive: true });
+  return (request, response) => {
+    const { method, url: path, rawHeaders: headers } = request;
+    const onward = http.request(
+      { host, port: upstream, agent, method, path, headers },
+      (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode, answer.rawHeaders));
+      },
+    );
+    request.pipe(onward).on("error", () => response.destroy());
+  };
 }
 
+async function undiciProxy() {
+  const { Pool } = await import("undici");
+  const options = { headersTimeout: 0, bodyTimeout: 0, keepAliveTimeout: 600_000 };
+  const pool = new Pool(`http://${host}:${upstream}`, options);
+  return (request, response) => {
+    const { method, url: path, rawHeaders: headers } = request;
+    const body = "content-length" in request.headers ? request : null;
+    let resume;
+    pool.dispatch(
+      { method, path, headers, body },
+      {
+        onConnect() {},
+        onHeaders(status, fields, resumeBody) {
+          resume = resumeBody;
+          const texts = fields.map((field) => field.toString("latin1"));
+          response.writeHead(status, texts);
+        },
+        onData: (chunk) => response.write(chunk) || !response.once("drain", resume),
+        onComplete: () => response.end(),
+        onError: () => response.destroy(),
+      },
+    );
+  };
+}
+
+const proxy = client === "undici" ? undiciProxy : nodeProxy;
 // Connections stay open while the other contestant has its turn.
-const server = http.createServer({ keepAliveTimeout: 0 }, upstream === undefined ? serve : proxy);
+const server = http.createServer({ keepAliveTimeout: 0 }, client ? await proxy() : serve);
 server.listen(port, host);
 process.once("disconnect", () => process.exit());

@@ -1,6 +1,7 @@
 /**
  * What a sidecar costs: small requests through `cadastre sidecar` to a service, beside the same
- * requests through as many bare node:http proxies to the same service.
+ * requests through as many bare proxies to the same service. A sidecar's client is undici, so that
+ * is the peer with the floor. A proxy on node:http alone is what most Node users would write.
  */
 
 import { fileURLToPath } from "node:url";
@@ -28,15 +29,21 @@ export const sidecar: Scenario = {
       name: "sidecar",
       what: `small GETs on ${CONNECTIONS} connections, through a sidecar to its own service`,
       unit: "requests/s",
-      against: "a bare `node:http` proxy",
-      floor: atLeast(0.7, "peer"),
-      aim: atLeast(0.9, "peer"),
+      against: "a bare proxy with undici's `dispatch`",
+      floor: atLeast(0.8, "peer"),
+      aim: atLeast(1.2, "peer"),
+    },
+    {
+      name: "sidecar-node-http",
+      what: "the same requests through a sidecar",
+      unit: "requests/s",
+      against: "a bare proxy with the client of `node:http`",
     },
     {
       name: "sidecar-forwarded",
       what: "small GETs through a sidecar that forwards them to the owner",
       unit: "requests/s",
-      against: "two bare proxies in a row",
+      against: "two bare proxies with undici in a row",
     },
   ],
   run: measure,
@@ -56,14 +63,21 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
   await close();
 
   const service = await listen(bench, (port) => [BARE, `${port}`]);
-  const bare = await listen(bench, (port) => [BARE, `${port}`, `${service.port}`]);
-  const bareFront = await listen(bench, (port) => [BARE, `${port}`, `${bare.port}`]);
+  const startBare = (to: Listener, client: string): Promise<Listener> =>
+    listen(bench, (port) => [BARE, `${port}`, `${to.port}`, client]);
+  const bare = await startBare(service, "undici");
+  const bareFront = await startBare(bare, "undici");
+  const bareNode = await startBare(service, "node:http");
   const owner = await startSidecar(bench, "sidecar-owner", service);
   const [ours, theirs] = [
     { proxy: owner, service },
     { proxy: bare, service },
   ];
   const local = await compare(bench, "sidecar", { ours, theirs });
+  const besideNode = await compare(bench, "sidecar-node-http", {
+    ours,
+    theirs: { proxy: bareNode, service },
+  });
 
   // A drained sidecar is given no range, so it forwards every request.
   const front = await startSidecar(bench, "sidecar-front", service);
@@ -72,8 +86,8 @@ async function measure(bench: Bench): Promise<readonly Finding[]> {
     ours: { front, ...ours },
     theirs: { front: bareFront, ...theirs },
   });
-  for (const one of [front, owner, bareFront, bare, service]) await one.stop("SIGTERM");
-  return [local, forwarded];
+  for (const one of [front, owner, bareFront, bare, bareNode, service]) await one.stop("SIGTERM");
+  return [local, besideNode, forwarded];
 }
 
 async function compare(

@@ -45,6 +45,26 @@ test("an import loads no parser of proto files, no store and nothing of a server
   expect((await loadedBy('require("cadastre/keys")')).packages).toEqual([]);
 });
 
+test.each([
+  ["with", "", true],
+  ["without", "delete globalThis.WebAssembly", false],
+])("%s WebAssembly, a routed request leaves the global fetch alone", async (_, first, isLoaded) => {
+  const script = `${first};
+    const cadastre = require("cadastre/testing").createTestCluster().connect();
+    const hasUndici = () => Object.keys(require.cache).some((file) => file.includes("undici"));
+    (async () => {
+      await cadastre.ensureKeyspace("kv", { partitions: 1, data: "none" });
+      const node = await cadastre.join({ id: "a", address: "a:80", keyspaces: ["kv"] });
+      node.http(() => "served");
+      const [routes, before] = [await cadastre.routes("kv"), hasUndici()];
+      const { body } = await routes.request("apple");
+      const isSet = Symbol.for("undici.globalDispatcher.1") in globalThis;
+      console.log(JSON.stringify([before, String(body), hasUndici(), isSet]));
+      process.exit();
+    })()`;
+  expect(await printedBy(script)).toEqual([false, "served", isLoaded, false]);
+});
+
 test("a verb loads only what it uses", async () => {
   const verb = (...words: string[]) =>
     loadedBy(`process.argv = ["", "", ...${JSON.stringify(words)}];

@@ -8,7 +8,8 @@ import { Listener } from "../../../src/cli/sidecar/listener.ts";
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { httpToSignal } from "../../../src/library/client/http-signals.ts";
 import { ServicePool } from "../../../src/library/proxy/service/service-pool.ts";
-import { fleet, OPTIONS, send } from "../../api/proxy/fleet.ts";
+import { startExchange } from "../../api/http/exchange.ts";
+import { fleet, OPTIONS } from "../../api/proxy/fleet.ts";
 import { freeAddress } from "../../kit/processes/ports.ts";
 import { holdFor, stallFor, until } from "../../kit/processes/waiting.ts";
 import { nextTurn } from "../../kit/virtual/time.ts";
@@ -97,30 +98,31 @@ async function sleepingService() {
     Atomics.store(flag, 0, 1);
     Atomics.notify(flag, 0);
   };
-  const post = (isAbandoned = (): boolean => false) => {
-    const options = { agent, isAbandoned, method: "POST", body: "x" };
-    return send({ address: `127.0.0.1:${port}` }, "/", options);
-  };
+  const request = { method: "POST", headers: ["Host", "a", "Content-Length", "1"], body: "x" };
+  const post = () => startExchange(agent, `127.0.0.1:${port}`, request);
   return { post, wake, worker };
 }
 
 test("a burst passes a small backlog in order, without the requests that have ended", async () => {
   const { post, wake } = await sleepingService();
-  const first = Array.from({ length: 30 }, () => post());
-  void post(() => true).catch(() => {});
+  const first = Array.from({ length: 30 }, () => post().outcome);
+  const ended = post();
+  await nextTurn();
+  ended.exchange.abort();
   await holdFor(300);
-  const last = post();
+  const last = post().outcome;
   wake();
   const answers = await Promise.all([...first, last]);
-  expect([answers.every(({ status }) => status === 200), (await last).body]).toEqual([true, "31"]);
+  expect([answers.every(({ head }) => head?.statusCode === 200), (await last).body]).toEqual([
+    true,
+    "31",
+  ]);
 });
 
 test("the requests that wait for a backlog learn that the port has closed", async () => {
   const { post, worker } = await sleepingService();
-  const sent = Array.from({ length: 9 }, () =>
-    post().catch(({ code }: NodeJS.ErrnoException) => code),
-  );
+  const sent = Array.from({ length: 9 }, () => post().outcome);
   await holdFor(100);
   await worker.terminate();
-  expect((await Promise.all(sent)).at(-1)).toBe("ECONNREFUSED");
+  expect((await Promise.all(sent)).at(-1)?.error?.code).toBe("ECONNREFUSED");
 });

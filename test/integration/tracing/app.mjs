@@ -1,5 +1,6 @@
 // An Express application that answers with what it was sent: app.mjs PORT [ENDPOINT ID]
 // With an id, it shards the keyspace "middleware". Without one, it is the service of a sidecar.
+import { subscribe } from "node:diagnostics_channel";
 import { trace } from "@opentelemetry/api";
 import { connect } from "cadastre";
 import express from "express";
@@ -11,7 +12,10 @@ const keyspace = "middleware";
 const app = express();
 const hooks = [];
 const runs = new Map();
+const dispatched = [];
 let sharded;
+
+subscribe("undici:request:create", ({ request }) => dispatched.push(request.path));
 
 if (id !== undefined) {
   const cadastre = connect(endpoint);
@@ -37,7 +41,7 @@ app.post("/hooks", ({ body, headers }, response) => {
 });
 app.get("/seen", (_request, response) => {
   const urls = exporter.getFinishedSpans().flatMap((span) => span.attributes["url.full"] ?? []);
-  response.json({ hooks, urls });
+  response.json({ dispatched, hooks, urls });
 });
 
 const server = app.listen(Number(port), "127.0.0.1", () => process.stdout.write("listening\n"));

@@ -73,7 +73,8 @@ describe.each([
       expect(answer).toMatchObject({ status: 200, headers: { "set-cookie": { length: 2 } } });
       const { rawHeaders, ...seen } = JSON.parse(answer.body) as { rawHeaders: string[] };
       expect(seen).toEqual({ body, runs: 1, traceId: TRACE_ID });
-      expect(rawHeaders.slice(2, 2 + HEADERS.length)).toEqual(HEADERS);
+      const start = rawHeaders.indexOf("X-Twice");
+      expect(rawHeaders.slice(start, start + HEADERS.length)).toEqual(HEADERS);
     }
   });
 
@@ -96,10 +97,10 @@ test("a sidecar's hooks arrive", async () => {
   expect(hooks).toContainEqual({ event: "acquired", isTraced: true });
 });
 
-test.each(["fetch", "request"])("routes.%s runs once, and is recorded", async (call) => {
+test.each(["fetch", "request"])("routes.%s runs once, and undici announces it", async (call) => {
   const seen = await json(m1, `/routes/${call}`, { headers: { traceparent: TRACEPARENT } });
   expect(seen).toMatchObject({ body: "routed", runs: 1, traceId: TRACE_ID });
-  expect((await json(m1, "/seen")).urls.join()).toContain(`/t/apple?${call}`);
+  expect((await json(m1, "/seen")).dispatched).toContain(`/t/apple?${call}`);
 });
 
 test("a WebSocket inside one process is not recorded as a request to localhost", async () => {

@@ -15,7 +15,7 @@ import type { RestartTurns } from "../../../library/node/life/restart-turns.ts";
 import { POLL_MS } from "../../../library/node/life/running-requests.ts";
 import type { RangeTable } from "../../../library/node/ranges/range-table.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
-import type { Leg } from "../../../library/proxy/leg.ts";
+import type { UpstreamRequest } from "../../../library/proxy/upstream-request.ts";
 import { type MemoryMode, UNPROTECTED_REMEDY } from "./modes.ts";
 import { RequestHold, type RequestHoldParts, type Verdict } from "./request-hold.ts";
 import { ServedKeys, type Tenure } from "./served-keys.ts";
@@ -197,20 +197,21 @@ export class MemoryGuard implements RangeParticipant {
     logger.info("restartingService", { why });
     if (!(await requests.untilNone(isAwaited, drainMs))) {
       const overdue = new Map(requests.running.toArray().filter(([, call]) => !isPoll(call)));
-      const isSlow = (leg: Leg, call: Call): boolean => overdue.has(leg) && mayEnd(leg, call);
+      const isSlow = (request: UpstreamRequest, call: Call): boolean =>
+        overdue.has(request) && mayEnd(request, call);
       const limitMs = Math.max(drainMs, SLOW_REQUEST_MS);
       if ([...overdue].some((one) => isSlow(...one)) && !proceeds("postponed")) return;
       await requests.untilNone(isSlow, limitMs);
       if (!proceeds("quieting")) return;
-      await requests.untilNone((leg, call, waitedMs) => {
-        const hasTime = !overdue.has(leg) && (mayEnd(leg, call) || waitedMs < drainMs);
-        return hasTime && isAwaited(leg, call, waitedMs);
+      await requests.untilNone((request, call, waitedMs) => {
+        const hasTime = !overdue.has(request) && (mayEnd(request, call) || waitedMs < drainMs);
+        return hasTime && isAwaited(request, call, waitedMs);
       }, limitMs);
     }
     if (!proceeds("replacing")) return;
     const count = requests.running.toArray().filter((one) => isAwaited(...one, Infinity)).length;
     if (count > 0) logger.warn("requestsCutOff", { count, why: RESTARTING });
-    for (const [leg] of requests.running.toArray()) leg.cut(RESTARTING, true);
+    for (const [request] of requests.running.toArray()) request.cut(RESTARTING, true);
     this.#forget();
     this.restartCount++;
     restart();
@@ -241,8 +242,8 @@ export class MemoryGuard implements RangeParticipant {
   }
 }
 
-function isAwaited(leg: Leg, call: Call, waitedMs: number): boolean {
-  return leg.isStream ? !leg.isSettledStream : waitedMs < POLL_MS || !isPoll(call);
+function isAwaited(request: UpstreamRequest, call: Call, waitedMs: number): boolean {
+  return request.isStream ? !request.isSettledStream : waitedMs < POLL_MS || !isPoll(call);
 }
 
 /** A planned cut sends such a request back, and it is repeated after the restart. */
@@ -251,6 +252,6 @@ function isPoll({ isMovable, reply }: Call): boolean {
 }
 
 /** A read that is answered without a length may go on for ever, so it gets only the drain time. */
-function mayEnd(leg: Leg, { method, reply }: Call): boolean {
-  return !leg.isStream && !(isReadMethod(method) && reply.response.chunkedEncoding);
+function mayEnd(request: UpstreamRequest, { method, reply }: Call): boolean {
+  return !request.isStream && !(isReadMethod(method) && reply.response.chunkedEncoding);
 }

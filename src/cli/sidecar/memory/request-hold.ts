@@ -8,7 +8,11 @@ import type { Timers } from "../../../library/client/ports.ts";
 import { limited, sleep } from "../../../library/client/wait.ts";
 import type { Call } from "../../../library/proxy/caller/call.ts";
 import { HELD_HEADER } from "../../../library/proxy/headers.ts";
-import { Leg, type LegOptions, type Outcome } from "../../../library/proxy/leg.ts";
+import {
+  UpstreamRequest,
+  type UpstreamOptions,
+  type Outcome,
+} from "../../../library/proxy/upstream-request.ts";
 import type { Service } from "../../../library/proxy/service/service.ts";
 import type { SendUpstream } from "../../../library/proxy/service/upstream.ts";
 import type { Upstream } from "../call-service.ts";
@@ -38,9 +42,9 @@ export interface RequestHoldParts {
 
 export class RequestHold implements Service {
   /** The requests that have been sent to the service and have not ended. */
-  readonly running: LinkedList<readonly [Leg, Call]> = new LinkedList();
+  readonly running: LinkedList<readonly [UpstreamRequest, Call]> = new LinkedList();
   readonly #parts: RequestHoldParts;
-  readonly #held = new Set<HeldLeg>();
+  readonly #held = new Set<HeldRequest>();
 
   constructor(parts: RequestHoldParts) {
     this.#parts = parts;
@@ -50,15 +54,15 @@ export class RequestHold implements Service {
     return true;
   }
 
-  send(call: Call, options: LegOptions): Pick<Leg, "outcome"> {
+  send(call: Call, options: UpstreamOptions): Pick<UpstreamRequest, "outcome"> {
     const verdict = this.#parts.judge(tenureOf(options));
     if (verdict === "send") return this.#pass(call, options);
-    const leg: HeldLeg = new HeldLeg(call, options, this.#parts.isLeaving, () =>
-      this.#held.delete(leg),
+    const request: HeldRequest = new HeldRequest(call, options, this.#parts.isLeaving, () =>
+      this.#held.delete(request),
     );
-    this.#held.add(leg);
-    if (verdict === "refuse") leg.refuse();
-    return { outcome: leg.finalOutcome };
+    this.#held.add(request);
+    if (verdict === "refuse") request.refuse();
+    return { outcome: request.finalOutcome };
   }
 
   /**
@@ -69,53 +73,55 @@ export class RequestHold implements Service {
   async review(): Promise<void> {
     const { judge, timers } = this.#parts;
     let gapMs = RELEASE_GAP.firstMs;
-    for (const leg of this.#held) {
-      const verdict = judge(tenureOf(leg.options));
-      if (verdict === "refuse") leg.refuse();
+    for (const request of this.#held) {
+      const verdict = judge(tenureOf(request.options));
+      if (verdict === "refuse") request.refuse();
       if (verdict !== "send") continue;
-      const connected = this.#release(leg);
+      const connected = this.#release(request);
       if ((await limited(connected, timers, BACKLOG_FULL_MS)).kind === "timedOut")
         gapMs = Math.min(gapMs * RELEASE_GAP.factor, RELEASE_GAP.maxMs);
       await connected;
-      await limited(leg.finalOutcome, timers, gapMs);
+      await limited(request.finalOutcome, timers, gapMs);
     }
   }
 
   /** Resolves to false if `isAwaited` still holds for a running request after `limitMs`. */
   async untilNone(
-    isAwaited: (leg: Leg, call: Call, waitedMs: number) => boolean,
+    isAwaited: (request: UpstreamRequest, call: Call, waitedMs: number) => boolean,
     limitMs: number,
   ): Promise<boolean> {
     for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-      const left = this.running.toArray().filter(([leg, call]) => isAwaited(leg, call, waitedMs));
+      const left = this.running
+        .toArray()
+        .filter(([request, call]) => isAwaited(request, call, waitedMs));
       if (left.length === 0 || waitedMs >= limitMs) return left.length === 0;
       await sleep(this.#parts.timers, LOOK_MS);
     }
   }
 
   /** Resolves when the request has a connection to the service, or has failed. */
-  #release(leg: HeldLeg): Promise<unknown> {
+  #release(request: HeldRequest): Promise<unknown> {
     return new Promise((resolve) => {
       const onAccepted = (): void => {
-        leg.options.onAccepted?.();
+        request.options.onAccepted?.();
         resolve(undefined);
       };
-      leg.replace((call) => this.#pass(call, { ...leg.options, onAccepted }));
-      void leg.finalOutcome.then(resolve);
+      request.replace((call) => this.#pass(call, { ...request.options, onAccepted }));
+      void request.finalOutcome.then(resolve);
     });
   }
 
-  #pass(call: Call, options: LegOptions): Leg {
+  #pass(call: Call, options: UpstreamOptions): UpstreamRequest {
     const { send, upstream } = this.#parts;
-    const leg = send(upstream.address, call, options);
-    if (call.leg === leg) leg.link = this.running.push([leg, call]);
-    return leg;
+    const request = send(upstream.address, call, options);
+    if (call.upstream === request) request.link = this.running.push([request, call]);
+    return request;
   }
 }
 
-class HeldLeg extends Leg {
-  readonly options: LegOptions;
-  /** This leg's failure, or the outcome of the leg that takes its place. */
+class HeldRequest extends UpstreamRequest {
+  readonly options: UpstreamOptions;
+  /** This request's failure, or the outcome of the one that takes its place. */
   readonly finalOutcome: Promise<Outcome>;
   readonly #isLeaving: RequestHoldParts["isLeaving"];
   readonly #onOver: () => void;
@@ -123,7 +129,7 @@ class HeldLeg extends Leg {
 
   constructor(
     call: Call,
-    options: LegOptions,
+    options: UpstreamOptions,
     isLeaving: RequestHoldParts["isLeaving"],
     onOver: () => void,
   ) {
@@ -151,7 +157,7 @@ class HeldLeg extends Leg {
     this.cut("the service is not running");
   }
 
-  replace(open: (call: Call) => Leg): void {
+  replace(open: (call: Call) => UpstreamRequest): void {
     this.isOver = true;
     this.#onOver();
     this.#follow(open(this.call).outcome);
@@ -168,6 +174,6 @@ class HeldLeg extends Leg {
   }
 }
 
-function tenureOf({ admitted }: LegOptions): Tenure | undefined {
+function tenureOf({ admitted }: UpstreamOptions): Tenure | undefined {
   return admitted?.contexts[0].fenceToken;
 }

@@ -1,6 +1,6 @@
 /**
  * One request of a caller, from its arrival until its response has ended. It is sent in one or more
- * legs, one at a time, and remembers what they mean for sending it again.
+ * upstream requests, one at a time, and remembers what they mean for sending it again.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -41,8 +41,8 @@ export interface Incoming {
   readonly next?: ((socket?: Duplex) => unknown) | undefined;
 }
 
-/** What a call and its proxy can ask of the leg that is under way. */
-export interface OpenLeg {
+/** What a call and its proxy can ask of the upstream request that is under way. */
+export interface OpenUpstream {
   readonly isStream: boolean;
   /** It is a stream, and not a WebSocket whose client may still be switching over to it. */
   readonly isSettledStream: boolean;
@@ -75,28 +75,28 @@ export class Call {
   caller: string | undefined;
   /** Another request with the same operation id was running, so the operation may take effect. */
   hasMetEarlier = false;
-  /** The node that the present leg goes to, if the request has a key. */
+  /** The node that the present upstream request goes to, if the request has a key. */
   ownerId: string | undefined;
-  leg: OpenLeg | undefined;
-  /** Called when the present leg ends. */
-  afterLeg: (() => void) | undefined;
+  upstream: OpenUpstream | undefined;
+  /** Called when the present upstream request ends. */
+  afterUpstream: (() => void) | undefined;
   /** The caller has been sent status 101. */
   isUpgraded = false;
   /** The response has ended, or the caller has disconnected. */
   isClosed = false;
-  /** A leg has failed after it may have reached a service. */
+  /** An upstream request has failed after it may have reached a service. */
   mayHaveRun = false;
   /** A service has had the request, and a planned change has taken it away unanswered. */
   wasMoved = false;
   failure: Signal | undefined;
-  /** Sends the rejection with which middleware in front of the owner has answered the last leg. */
+  /** Sends the last rejection, if it came from middleware in front of the owner. */
   passRejection: (() => void) | undefined;
   readonly #onEnded: () => void;
   #brokenRuns = 0;
   #deaths = 0;
   /** The last run broke off, and it is not known yet whether its instance has died. */
   #isSuspect = false;
-  /** The epoch under which the last leg was sent. */
+  /** The epoch under which the last upstream request was sent. */
   #epoch = 0;
   /** How often the owner of this epoch has answered without a node's mark. */
   #strays: { readonly epoch: number; readonly count: number } | undefined;
@@ -143,7 +143,7 @@ export class Call {
     return !this.mayHaveRun || (this.isIdempotent && this.#brokenRuns <= REPEATS_MAX);
   }
 
-  /** Aborts as soon as no further leg may be sent. */
+  /** Aborts as soon as no further upstream request may be sent. */
   get signal(): AbortSignal {
     return (this.#hopeless ??= new AbortController()).signal;
   }
@@ -160,7 +160,7 @@ export class Call {
     return headers;
   }
 
-  /** To be called before each leg with a key. It may show that no further leg is allowed. */
+  /** Called before each upstream request with a key. It may show that no further one is allowed. */
   noteEpoch(epoch: number): void {
     if (epoch > this.#epoch) this.#noteInstanceGone();
     this.#epoch = epoch;
@@ -201,9 +201,9 @@ export class Call {
     return this.#strays?.epoch !== epoch || this.#strays.count <= REPEATS_MAX;
   }
 
-  onLegEnded(): void {
-    this.leg = undefined;
-    this.afterLeg?.();
+  onUpstreamEnded(): void {
+    this.upstream = undefined;
+    this.afterUpstream?.();
     this.body?.stop();
     if (this.isClosed) this.#end();
   }
@@ -211,8 +211,8 @@ export class Call {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    if (this.leg === undefined) this.#end();
-    else this.leg.onCallerGone();
+    if (this.upstream === undefined) this.#end();
+    else this.upstream.onCallerGone();
     this.#hopeless?.abort();
   }
 

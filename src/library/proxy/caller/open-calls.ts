@@ -28,7 +28,7 @@ export class OpenCalls {
 
   /** Whether some call only passes through, to a node that is serving it. */
   get isRelaying(): boolean {
-    return this.all.toArray().some(({ leg }) => leg?.isServedElsewhere === true);
+    return this.all.toArray().some(({ upstream }) => upstream?.isServedElsewhere === true);
   }
 
   open(incoming: Incoming): Call {
@@ -61,7 +61,7 @@ export class OpenCalls {
 
   #endForDrain(call: Call): void {
     call.reply.response.shouldKeepAlive = false;
-    if (call.leg?.isSettledStream === true) call.leg.cut("the proxy is stopping", true);
+    if (call.upstream?.isSettledStream === true) call.upstream.cut("the proxy is stopping", true);
     else if (!call.isUpgraded) this.turnsAway(call);
   }
 
@@ -72,7 +72,7 @@ export class OpenCalls {
       for (const call of this.all.toArray()) {
         // A pipelined response that has not had its turn emits no event when the connection closes.
         if (call.request.socket?.destroyed) call.close();
-        call.leg?.look();
+        call.upstream?.look();
         if (this.isDraining) this.#endForDrain(call);
       }
       this.#lookLater();

@@ -4,8 +4,9 @@
  * any size can still follow a redirect, or wait through a hand-over.
  */
 
-import type { Readable, Writable } from "node:stream";
+import type { Readable } from "node:stream";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import type { BodySink } from "../../http/client/types.ts";
 
 export const REPLAY_TOTAL_BYTES_MAX: number = 128 * 1024 * 1024;
 /** What a kept chunk costs beside its bytes. A caller may send one byte at a time. */
@@ -24,7 +25,7 @@ export class ReplayBody {
   readonly #budget: ReplayBudget;
   #kept: Buffer[] | undefined = [];
   #keptBytes = 0;
-  #receiver: { readonly sink: Writable; readonly mayWrite: () => boolean } | undefined;
+  #receiver: { readonly sink: BodySink; readonly mayWrite: () => boolean } | undefined;
   #isAccepted = false;
 
   constructor(source: Readable, budget: ReplayBudget) {
@@ -37,15 +38,15 @@ export class ReplayBody {
   }
 
   /** Sends the body from its beginning. If `mayWrite` returns false, it must have called `stop`. */
-  sendTo(sink: Writable, mayWrite: () => boolean): void {
+  sendTo(sink: BodySink, mayWrite: () => boolean): void {
     const source = this.#source;
     this.#receiver = { sink, mayWrite };
     this.#isAccepted = false;
     // An empty write sends the headers, for a caller that expects an answer before it sends a body.
     if (source.readableLength === 0) sink.write(EMPTY_BYTES);
     for (const chunk of this.#kept ?? []) sink.write(chunk);
-    if (source.readableEnded) return void sink.end();
-    sink.on("drain", () => this.#regulate());
+    if (source.readableEnded) return sink.end();
+    sink.onDrain = () => this.#regulate();
     if (!this.isTouched) {
       source.on("data", this.#onData).once("end", () => {
         if (this.#receiver?.mayWrite() === true) this.#receiver.sink.end();
@@ -95,8 +96,7 @@ export class ReplayBody {
     // The first chunk always goes, because it carries the headers and is often the whole body.
     const isFull = this.#keptBytes > (usedBytes > REPLAY_TOTAL_BYTES_MAX ? 0 : bodyBytesMax);
     if (isFull && this.#isAccepted) this.forget();
-    if ((isFull && !this.#isAccepted) || this.#receiver.sink.writableNeedDrain)
-      this.#source.pause();
+    if ((isFull && !this.#isAccepted) || this.#receiver.sink.needsDrain) this.#source.pause();
     else this.#source.resume();
   }
 }

@@ -9,9 +9,9 @@ import type { Duplex } from "node:stream";
 import { localRefusal } from "../../client/errors.ts";
 import type { Call } from "../caller/call.ts";
 import { isEventStream, pairsOf } from "../headers.ts";
-import { HttpLeg } from "../http-leg.ts";
-import { Leg, type LegOptions } from "../leg.ts";
-import { requestApp } from "../websocket/app-socket.ts";
+import { HttpUpstreamRequest } from "../http-upstream-request.ts";
+import { UpstreamRequest, type UpstreamOptions } from "../upstream-request.ts";
+import { APP_ENDPOINT, AppPool } from "../websocket/app-socket.ts";
 import { presentRequest } from "./app-request.ts";
 import type { Service } from "./service.ts";
 
@@ -40,34 +40,34 @@ export function applicationService(warn: (error: unknown) => void): Service {
           await next?.(...socket);
         } catch (error) {
           warn(error);
-          if (leg instanceof AppLeg) leg.onThrown();
-          else leg.cut("the upgrade listener failed");
+          if (upstream instanceof AppRequest) upstream.onThrown();
+          else upstream.cut("the upgrade listener failed");
         }
       };
-      const leg: Leg =
+      const upstream: UpstreamRequest =
         call.socket === undefined
-          ? new AppLeg(call, options)
-          : new HttpLeg(
-              call,
-              requestApp(request.socket, (socket) => void run(socket)),
-              options,
+          ? new AppRequest(call, options)
+          : new HttpUpstreamRequest(call, options).send(
+              new AppPool(request.socket, (socket) => void run(socket)),
+              APP_ENDPOINT,
+              [],
             );
       if (call.socket === undefined) void run();
-      return leg;
+      return upstream;
     },
   };
 }
 
-class AppLeg extends Leg {
+class AppRequest extends UpstreamRequest {
   /** The headers that were set before the application had the response. */
   readonly #earlier: readonly string[];
   /** Node's `write` calls `writeHead`, and could not cope with a cut between the two. */
   #isInWriter = false;
   #isTakenAway = false;
   readonly #socket: Socket;
-  readonly #operation: LegOptions["operation"];
+  readonly #operation: UpstreamOptions["operation"];
 
-  constructor(call: Call, options: LegOptions) {
+  constructor(call: Call, options: UpstreamOptions) {
     super(call, options);
     const { reply } = call;
     const { response } = reply;

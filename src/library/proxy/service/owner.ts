@@ -81,8 +81,8 @@ export class Owner {
     if (operation === undefined) return served;
     return served.finally(() => {
       // A stream that only reads may stay open for ever, and its caller may open it again.
-      const isOpen = call.leg !== undefined && !(call.leg.isStream && readOnly);
-      if (operation.isAnswered && isOpen) call.afterLeg = () => this.#end(call, operation);
+      const isOpen = call.upstream !== undefined && !(call.upstream.isStream && readOnly);
+      if (operation.isAnswered && isOpen) call.afterUpstream = () => this.#end(call, operation);
       else this.#end(call, operation);
     });
   }

@@ -6,11 +6,10 @@
  * and try again one at a time. Only on loopback does a short wait show that it was ignored.
  */
 
-import { createConnection, type NetConnectOpts } from "node:net";
-import type { Duplex } from "node:stream";
 import type { MonotonicMs } from "../../../common/base/brands.ts";
 import { TokenBucket } from "../../../common/base/time/token-bucket.ts";
-import { Pool, type PoolRequestArgs } from "../../http/pool.ts";
+import { connectTcp, Pool } from "../../http/client/pool.ts";
+import type { Dial } from "../../http/client/types.ts";
 
 const IGNORED_MS = 20;
 /** A host name does not count, because resolving it and trying its addresses may take any time. */
@@ -18,26 +17,14 @@ const LOOPBACK = /^(127(\.\d+){3}|::1)$/;
 /** A closed connection holds its port for a minute, so these take at most half of Linux's ports. */
 const NEW_CONNECTIONS = { perSecond: 200, burst: 2_000, nowMs: 0 as MonotonicMs };
 
-export interface ServiceRequestArgs extends PoolRequestArgs {
-  /** Whether the request has ended while it waited for a connection. */
-  readonly isAbandoned?: () => boolean;
-}
-
-interface Dial {
-  readonly options: ServiceRequestArgs;
-  readonly done: (error: Error | null, socket: Duplex) => void;
-}
-
 export class ServicePool extends Pool {
   /** The dials that wait for room in the backlog, oldest first. The first one is being tried. */
   readonly #waiting = new Set<Dial>();
   readonly #allowance = new TokenBucket(NEW_CONNECTIONS);
 
-  override createConnection(options: ServiceRequestArgs, done?: Dial["done"]): Duplex | undefined {
-    if (done === undefined || process.platform !== "linux" || !LOOPBACK.test(options.host ?? ""))
-      return createConnection(options as NetConnectOpts);
-    void this.#dial({ options, done });
-    return undefined;
+  override dial(dial: Dial): void {
+    if (process.platform === "linux" && LOOPBACK.test(dial.endpoint.host)) void this.#dial(dial);
+    else super.dial(dial);
   }
 
   /** A service is near and speaks no TLS, so a connection costs little (decision 0102). */
@@ -50,16 +37,16 @@ export class ServicePool extends Pool {
     if (this.#waiting.add(dial).size > 1) return;
     for (const next of this.#waiting) {
       let isDone = false;
-      while (!isDone) isDone = next.options.isAbandoned?.() === true || (await attempt(next));
+      while (!isDone) isDone = next.isAbandoned() || (await attempt(next));
       this.#waiting.delete(next);
     }
   }
 }
 
-/** Resolves to false if the attempt was ignored. Otherwise `done` has been called. */
-function attempt({ done, options }: Dial): Promise<boolean> {
+/** Resolves to false if the attempt was ignored. Otherwise the dial has its outcome. */
+function attempt({ endpoint, onError, onSocket }: Dial): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = createConnection(options as NetConnectOpts);
+    const socket = connectTcp(endpoint);
     const giveUp = (): void => {
       if (!socket.connecting || socket.destroyed) return;
       socket.destroy();
@@ -70,7 +57,8 @@ function attempt({ done, options }: Dial): Promise<boolean> {
     const onDone = (error?: Error): void => {
       clearTimeout(timer);
       socket.off("error", onDone);
-      done(error ?? null, socket);
+      if (error === undefined) onSocket(socket);
+      else onError(error);
       resolve(true);
     };
     socket.once("connect", onDone).on("error", onDone);

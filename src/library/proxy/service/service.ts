@@ -4,11 +4,11 @@
  */
 
 import type { Call } from "../caller/call.ts";
-import type { Leg, LegOptions } from "../leg.ts";
+import type { UpstreamRequest, UpstreamOptions } from "../upstream-request.ts";
 
 export interface Service {
   /** False: the call must come in again through this node's own address. */
   canTake(call: Call): boolean;
-  /** The leg finishes the admitted request. */
-  send(call: Call, options: LegOptions): Pick<Leg, "outcome">;
+  /** The upstream request finishes the admitted request. */
+  send(call: Call, options: UpstreamOptions): Pick<UpstreamRequest, "outcome">;
 }

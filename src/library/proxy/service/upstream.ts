@@ -2,18 +2,16 @@
  * The service of `node.proxy`: an HTTP server at a fixed address, usually on the same machine.
  */
 
-import type { RequestOptions } from "node:http";
-import { urlToHttpOptions } from "node:url";
 import type { Link } from "../../../common/base/collections/linked-list.ts";
 import { isAddress } from "../../claim.ts";
-import { openRequest, RESPONSE_HEADER_BYTES_MAX } from "../../http/dial.ts";
+import { endpointOf } from "../../http/client/endpoint.ts";
 import { traceHeaders } from "../../observe/tracing.ts";
 import type { Call } from "../caller/call.ts";
 import { contextHeaders, requestHeaders } from "../headers.ts";
-import { HttpLeg } from "../http-leg.ts";
-import type { LegOptions } from "../leg.ts";
+import { HttpUpstreamRequest } from "../http-upstream-request.ts";
+import type { UpstreamOptions } from "../upstream-request.ts";
 import type { ProxyOptions } from "../options.ts";
-import { ServicePool, type ServiceRequestArgs } from "./service-pool.ts";
+import { ServicePool } from "./service-pool.ts";
 import type { Service } from "./service.ts";
 
 /**
@@ -25,8 +23,12 @@ const IDLE_CONNECTION_MS = 1_000;
 /** An option of `node.proxy` for the sidecar alone, whose service can restart on another port. */
 export const OWN_SERVICE: unique symbol = Symbol("own service");
 
-/** The leg may have ended before this returns. */
-export type SendUpstream = (address: string, call: Call, options: LegOptions) => UpstreamLeg;
+/** The upstream request may have ended before this returns. */
+export type SendUpstream = (
+  address: string,
+  call: Call,
+  options: UpstreamOptions,
+) => ServiceRequest;
 
 export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Service }): Service {
   const { upstream, [OWN_SERVICE]: own } = options;
@@ -37,44 +39,29 @@ export function upstreamService(options: ProxyOptions & { [OWN_SERVICE]?: Servic
     );
   }
   const send = upstreamSender(options);
-  return { canTake: () => true, send: (call, legOptions) => send(upstream, call, legOptions) };
+  return { canTake: () => true, send: (call, given) => send(upstream, call, given) };
 }
 
 export function upstreamSender(
   listeners: Pick<ProxyOptions, "onUpstreamError" | "onUpstreamResponse">,
 ): SendUpstream {
-  const { onUpstreamError: onError, onUpstreamResponse } = listeners;
-  const agent = new ServicePool({ keepAlive: true, timeout: IDLE_CONNECTION_MS });
-  let last: { readonly address: string; readonly to: RequestOptions } | undefined;
+  const { onUpstreamError: onError, onUpstreamResponse: onResponse } = listeners;
+  const pool = new ServicePool({ idleMs: IDLE_CONNECTION_MS });
   return (address, call, { admitted, onAccepted, onLongPoll, operation }) => {
-    if (last?.address !== address)
-      last = { address, to: urlToHttpOptions(new URL(`http://${address}`)) };
-    const { method, request, socket, url: path } = call;
+    const endpoint = endpointOf(address);
+    if (endpoint === undefined) throw new TypeError(`the service's address is ${address}`);
     const headers = requestHeaders(
-      request,
+      call.request,
       Object.assign(admitted ? contextHeaders(admitted.contexts[0]) : {}, traceHeaders()),
-      socket !== undefined,
+      call.socket !== undefined,
     );
-    const args: ServiceRequestArgs = {
-      agent,
-      host: last.to.hostname,
-      port: last.to.port,
-      method,
-      path,
-      headers,
-      isUnrepeatable: !call.isIdempotent,
-      maxHeaderSize: RESPONSE_HEADER_BYTES_MAX,
-      isAbandoned: () => outgoing.destroyed,
-    };
-    const outgoing = openRequest(args);
-    if (onUpstreamResponse) outgoing.on("response", onUpstreamResponse);
-    const options = { admitted, onAccepted, onError, onLongPoll, operation };
-    return new UpstreamLeg(call, outgoing, options);
+    const options = { admitted, onAccepted, onError, onLongPoll, onResponse, operation };
+    return new ServiceRequest(call, options).send(pool, endpoint, headers);
   };
 }
 
-class UpstreamLeg extends HttpLeg {
-  /** The leg's place in its sender's list, which it leaves when it ends. */
+class ServiceRequest extends HttpUpstreamRequest {
+  /** The upstream request's place in its sender's list, which it leaves when it ends. */
   link: Link | undefined;
 
   protected override end(): void {

@@ -4,20 +4,34 @@
  * lease checks as one behind a sidecar.
  */
 
-import { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { Pool } from "../../http/client/pool.ts";
+import type { Dial, Endpoint } from "../../http/client/types.ts";
 
-/** Calls `onSent` with the application's end when the request is sent. */
-export function requestApp(real: Socket, onSent: (socket: Duplex) => void): ClientRequest {
-  const [ours, theirs] = [new End(), new End()];
-  const { remoteAddress, remotePort } = real;
-  ours.other = Object.assign(theirs, { remoteAddress, remotePort });
-  theirs.other = ours;
-  // The application has the caller's parsed request, so it must not read the text of this one.
-  ours.onFirstWrite = () => onSent(theirs);
-  // With `http.request`, a tracing agent would record a call to localhost that never happens.
-  return new ClientRequest({ createConnection: () => ours as Duplex as Socket });
+export const APP_ENDPOINT: Endpoint = { name: "", origin: "", host: "", port: 0, headers: {} };
+
+/** A pool for one WebSocket handshake, whose connection leads to the application. */
+export class AppPool extends Pool {
+  readonly #real: Socket;
+  readonly #onSent: (socket: Duplex) => void;
+
+  /** Calls `onSent` with the application's end when the request is sent. */
+  constructor(real: Socket, onSent: (socket: Duplex) => void) {
+    super();
+    this.#real = real;
+    this.#onSent = onSent;
+  }
+
+  override dial({ onSocket }: Dial): void {
+    const [ours, theirs] = [new End(), new End()];
+    const { remoteAddress, remotePort } = this.#real;
+    ours.other = Object.assign(theirs, { remoteAddress, remotePort });
+    theirs.other = ours;
+    // The application has the caller's parsed request, so it must not read the text of this one.
+    ours.onFirstWrite = () => this.#onSent(theirs);
+    onSocket(ours);
+  }
 }
 
 class End extends Duplex {

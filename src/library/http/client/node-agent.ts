@@ -1,31 +1,28 @@
 /**
- * The pool of HTTP connections to storage nodes, with and without TLS. `https.Agent` does not fit:
- * it takes the server name from the Host header, which a proxy's caller chooses, and it reuses
- * connections and TLS sessions whichever node they were verified for.
+ * The pool of HTTP connections to storage nodes, with and without TLS. The server name never comes
+ * from the Host header, which a proxy's caller chooses, and a connection or TLS session serves only
+ * the node that it was verified for.
  */
 
-import type { ClientRequestArgs } from "node:http";
-import { createConnection, isIP, type NetConnectOpts } from "node:net";
-import type { Duplex } from "node:stream";
+import { isIP } from "node:net";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
-import { identityCheck } from "../../common/tls/dial.ts";
-import { identityInNames } from "../../common/tls/identity.ts";
-import { TlsError } from "../../common/tls/read-text.ts";
-import { type RevocationSource, RevokedError, watchPeer } from "../../common/tls/revoked-peer.ts";
-import type { TlsFiles } from "../../common/tls/tls-files.ts";
-import { workloadNames } from "../../common/tls/workload-name.ts";
-import type { Log } from "../observe/log.ts";
+import { identityCheck } from "../../../common/tls/dial.ts";
+import { identityInNames } from "../../../common/tls/identity.ts";
+import { TlsError } from "../../../common/tls/read-text.ts";
+import {
+  type RevocationSource,
+  RevokedError,
+  watchPeer,
+} from "../../../common/tls/revoked-peer.ts";
+import type { TlsFiles } from "../../../common/tls/tls-files.ts";
+import { workloadNames } from "../../../common/tls/workload-name.ts";
+import type { Log } from "../../observe/log.ts";
 import { KEEP_ALIVE_DELAY_MS, Pool, type PoolOptions } from "./pool.ts";
+import type { Dial, Endpoint } from "./types.ts";
+import { RESPONSE_HEADER_BYTES_MAX } from "./undici.ts";
 
 const NO_CA_HERE =
   "; this process has no tls.ca, so give it one, or keep the node at tls.mode accept";
-
-export interface NodeRequestArgs extends ClientRequestArgs {
-  /** Asks for TLS, and names the node that must answer. */
-  readonly tlsNodeId?: string | undefined;
-  /** The name on a shared certificate, which the node has registered with its address. */
-  readonly workload?: string | undefined;
-}
 
 export interface NodeAgentParts {
   readonly log?: Log | undefined;
@@ -33,6 +30,8 @@ export interface NodeAgentParts {
 }
 
 export class NodeAgent extends Pool {
+  /** A proxy adds a few headers to those of its service. */
+  override readonly maxHeaderSize: number = RESPONSE_HEADER_BYTES_MAX + 1_024;
   readonly #files: TlsFiles | undefined;
   readonly #parts: NodeAgentParts;
   #isDestroyed = false;
@@ -44,27 +43,9 @@ export class NodeAgent extends Pool {
     this.#files = files;
   }
 
-  /** Requests share a connection only if they have the same name. */
-  override getName(options: NodeRequestArgs = {}): string {
-    const name = super.getName(options);
-    const { tlsNodeId, workload = "" } = options;
-    return tlsNodeId === undefined ? name : `${name}/${tlsNodeId}#${workload}`;
-  }
-
-  /**
-   * The request gets its socket before the handshake, because it cannot be aborted without one.
-   * The socket holds back what is written until the certificate has passed.
-   */
-  override createConnection(
-    options: NodeRequestArgs,
-    done?: (error: Error | null, socket: Duplex) => void,
-  ): Duplex | undefined {
-    if (options.tlsNodeId === undefined) return createConnection(options as NetConnectOpts);
-    this.#connectTls(options).then(
-      (socket) => done?.(null, socket),
-      (error: Error) => done?.(error, undefined as never),
-    );
-    return undefined;
+  override dial(dial: Dial): void {
+    if (dial.endpoint.tlsNodeId === undefined) super.dial(dial);
+    else this.#connectTls(dial.endpoint).then(dial.onSocket, dial.onError);
   }
 
   override destroy(): void {
@@ -72,15 +53,14 @@ export class NodeAgent extends Pool {
     super.destroy();
   }
 
-  async #connectTls(options: NodeRequestArgs): Promise<TLSSocket> {
-    const [files, host] = [this.#files, options.host ?? ""];
+  async #connectTls(endpoint: Endpoint): Promise<TLSSocket> {
+    const [files, { host, port, tlsNodeId: nodeId }] = [this.#files, endpoint];
     const { log, revocations } = this.#parts;
-    const nodeId = options.tlsNodeId;
     await Promise.all([files?.refresh(), revocations?.whenTried()]);
     if (this.#isDestroyed) throw new Error("the handle is closed");
     const socket: TLSSocket = connect({
       host,
-      port: Number(options.port),
+      port,
       ...(isIP(host) === 0 && { servername: host }),
       ALPNProtocols: ["http/1.1"],
       // Given explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn it off.
@@ -88,14 +68,14 @@ export class NodeAgent extends Pool {
       ...(files && {
         secureContext: files.current.context,
         checkServerIdentity: (name, certificate) =>
-          nodeCheck(options)(name, certificate) ??
+          nodeCheck(endpoint)(name, certificate) ??
           watchPeer(revocations, { socket, certificate, nodeId }),
       }),
     });
     socket.once("error", (error: NodeJS.ErrnoException) => {
       // Node sets `authorizationError` only if it is the certificate that has failed.
       if (!(error instanceof TlsError) && !socket.authorizationError) return;
-      const [address, problem] = [`${host}:${options.port}`, error.message];
+      const [address, problem] = [`${host}:${port}`, error.message];
       const remedy = remedyFor(error, nodeId) + (files === undefined ? NO_CA_HERE : "");
       log?.write("warn", "node certificate rejected", { nodeId, address, problem, remedy });
     });
@@ -122,7 +102,7 @@ function remedyFor(error: NodeJS.ErrnoException, nodeId: string | undefined): st
  * A certificate passes if it has the name that the node has registered. Otherwise one with an
  * identity must be the node's, and one without must name the host.
  */
-function nodeCheck({ tlsNodeId: nodeId, workload }: NodeRequestArgs): typeof checkServerIdentity {
+function nodeCheck({ tlsNodeId: nodeId, workload }: Endpoint): typeof checkServerIdentity {
   const byId = identityCheck({
     text: `storage node ${nodeId}`,
     matches: (identity) => identity?.role === "node" && identity.name === nodeId,

@@ -1,7 +1,7 @@
 /**
  * One attempt to have a call answered: by another node, by this node's service, or by the
- * application in this process. A leg passes three points, and what a failure means depends on the
- * last one:
+ * application in this process. An upstream request passes three points, and what a failure means
+ * depends on the last one:
  *
  *   1. reached: bytes may have arrived, so the outcome of a failure is unknown;
  *   2. accepted: the owner has admitted the request, so the deadline no longer applies;
@@ -14,7 +14,7 @@ import type { Signal } from "../client/signals.ts";
 import { isReadMethod } from "../http/answer.ts";
 import { type CutCause, POLL_MS, type RunningRequest } from "../node/life/running-requests.ts";
 import { type ProxiedOperation, UNATTENDED_MS } from "../node/operations.ts";
-import { BROKEN, type Call, MOVED, type OpenLeg } from "./caller/call.ts";
+import { BROKEN, type Call, MOVED, type OpenUpstream } from "./caller/call.ts";
 import { LOOK_MS } from "./caller/open-calls.ts";
 
 /**
@@ -31,8 +31,8 @@ const LEFT = "the key's range left its owner during the request";
 
 export type Outcome = Result<undefined, Signal>;
 
-export interface LegOptions {
-  /** Set if the leg goes to this node's service with a key. */
+export interface UpstreamOptions {
+  /** Set if the request goes to this node's service with a key. */
   readonly admitted?: RunningRequest | undefined;
   /** Set if the admitted request has an id that another could repeat. */
   readonly operation?: ProxiedOperation | undefined;
@@ -41,8 +41,8 @@ export interface LegOptions {
   readonly onLongPoll?: (() => void) | undefined;
 }
 
-export abstract class Leg implements OpenLeg {
-  /** Resolves when the leg is committed, or has failed before that. */
+export abstract class UpstreamRequest implements OpenUpstream {
+  /** Resolves when the request is committed, or has failed before that. */
   readonly outcome: Promise<Outcome>;
   /** It is a WebSocket or a read's event stream, and so may be closed at any planned moment. */
   isStream = false;
@@ -53,17 +53,17 @@ export abstract class Leg implements OpenLeg {
   protected isOver = false;
   /** It is counted in looks, so a stall of this process does not time anything out. */
   protected ageMs = 0;
-  readonly #options: LegOptions;
+  readonly #options: UpstreamOptions;
   #resolve: ((outcome: Outcome) => void) | undefined;
   #isAnnounced = false;
   #orphanedAtMs = Infinity;
   #settledAtMs = Infinity;
 
-  constructor(call: Call, options: LegOptions) {
+  constructor(call: Call, options: UpstreamOptions) {
     this.call = call;
     this.#options = options;
     this.outcome = new Promise((resolve) => (this.#resolve = resolve));
-    call.leg = this;
+    call.upstream = this;
     call.passRejection = undefined;
     if (options.admitted === undefined) return;
     options.admitted.isMovable = call.isMovable;
@@ -185,7 +185,7 @@ export abstract class Leg implements OpenLeg {
   protected end(): void {
     this.isOver = true;
     this.#options.admitted?.finish();
-    this.call.onLegEnded();
+    this.call.onUpstreamEnded();
   }
 
   /** The caller may repeat the request, and only the connection shows when the service is done. */

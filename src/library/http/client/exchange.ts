@@ -1,0 +1,217 @@
+/**
+ * One HTTP request and its response (decision 0110). undici sends it on a connection of the pool.
+ * WebSocket handshakes and the requests that undici cannot express, such as `OPTIONS *`, go through
+ * `node:http` on a connection of their own. No request that may have left is ever sent again.
+ */
+
+import { ClientRequest, type IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { type Connection, type ConnectionUser, hangUp } from "./connection.ts";
+import { keepEarlyResponse } from "./early-response.ts";
+import type { Pool } from "./pool.ts";
+import { fieldsToTexts, type ResponseHead, toResponseHead } from "./response-head.ts";
+import type { Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
+import { HAS_UNDICI } from "./undici.ts";
+import { Upload } from "./upload.ts";
+
+/** The codes with which undici rejects a request before it sends anything. */
+const UNSUPPORTED: ReadonlySet<unknown> = new Set([
+  "UND_ERR_INVALID_ARG",
+  "UND_ERR_NOT_SUPPORTED",
+  // undici asserts that a Host header is well formed.
+  "ERR_ASSERTION",
+]);
+const NO_CONTENT = 204;
+const NOT_MODIFIED = 304;
+
+export class HttpExchange implements ConnectionUser {
+  /** The handler has held the response back. */
+  isPaused = false;
+  readonly #pool: Pool;
+  readonly #endpoint: Endpoint;
+  readonly #request: OutgoingRequest;
+  readonly #handler: ExchangeHandler;
+  readonly #upload: Upload | undefined;
+  /** undefined once the exchange is over. */
+  #connection: Connection | undefined;
+  /** It outlasts the exchange, because a WebSocket goes on reading from it. */
+  #socket: Duplex | undefined;
+  #isSent = false;
+  #resume: (() => void) | undefined;
+  #head: ResponseHead | undefined;
+  /** What is left of a response body that has a length. */
+  #restBytes = NaN;
+  #lastChunk: Buffer | undefined;
+
+  constructor(pool: Pool, endpoint: Endpoint, request: OutgoingRequest, handler: ExchangeHandler) {
+    this.#pool = pool;
+    this.#endpoint = endpoint;
+    this.#request = request;
+    this.#handler = handler;
+    if (request.isStreamed === true) this.#upload = new Upload(() => this.#sendHeadersAlone());
+  }
+
+  /** The whole request has been given to the connection. */
+  get isWritten(): boolean {
+    return this.#upload?.isEnded ?? this.#isSent;
+  }
+
+  get hasResponse(): boolean {
+    return this.#head !== undefined;
+  }
+
+  get bytesRead(): number {
+    return (this.#socket as Socket | undefined)?.bytesRead ?? 0;
+  }
+
+  /** Throws a TypeError if the method, the path or a header is not valid HTTP. */
+  start(): void {
+    const { isUnrepeatable = false, isUpgrade = false } = this.#request;
+    if (isUpgrade || !HAS_UNDICI) this.#sendWithNode();
+    else this.#sendWithUndici(this.#pool.take(this.#endpoint, isUnrepeatable));
+  }
+
+  resume(): void {
+    if (!this.isPaused || this.#connection === undefined) return;
+    this.isPaused = false;
+    this.#resume?.();
+  }
+
+  abort(): void {
+    this.#leave()?.close();
+  }
+
+  onConnect(): void {
+    this.#socket = this.#connection?.socket;
+    if (this.#upload !== undefined) keepEarlyResponse(this.#socket);
+    const sink = this.#isSent ? undefined : this.#upload;
+    this.#isSent = true;
+    this.#handler.onSending(sink);
+  }
+
+  onHeaders(status: number, fields: Buffer[], resume: () => void, statusText: string): boolean {
+    const head = toResponseHead(status, statusText, fields);
+    if (status < 200) {
+      this.#handler.onInterim?.(head);
+      return true;
+    }
+    this.#restBytes = Number(head.headers["content-length"]);
+    this.#onResponse(head, resume);
+    // These have no body whatever length they state, but undici would report it as missing.
+    if ((status === NOT_MODIFIED || status === NO_CONTENT) && this.#restBytes > 0) this.#end([]);
+    return true;
+  }
+
+  onData(chunk: Buffer): boolean {
+    this.#restBytes -= chunk.length;
+    // If undici paused at the last chunk, it would take a closing connection for a broken body.
+    if (this.#restBytes === 0) this.#lastChunk = chunk;
+    else if (!this.#handler.onData(chunk)) this.isPaused = true;
+    return !this.isPaused;
+  }
+
+  onComplete(trailers: unknown): void {
+    const connection = this.#leave();
+    if (connection === undefined) return;
+    if (this.isWritten) this.#pool.release(connection, this.#head?.headers["keep-alive"]);
+    else connection.close();
+    this.#handler.onEnd(this.#lastChunk, fieldsToTexts(trailers as Buffer[]));
+  }
+
+  onError(error: NodeJS.ErrnoException): void {
+    const connection = this.#leave();
+    if (connection === undefined) return;
+    connection.close();
+    if (!this.#isSent && UNSUPPORTED.has(error.code)) this.#sendWithNode();
+    // The server has closed an idle connection just before the request was to be written.
+    else if (!this.#isSent && connection.isReused)
+      this.#sendWithUndici(this.#pool.add(this.#endpoint));
+    else this.#handler.onError(error);
+  }
+
+  #sendWithUndici(connection: Connection): void {
+    this.#use(connection).dispatch(this.#request, this.#upload?.newStream());
+  }
+
+  /** undici has written nothing, because it holds the headers back until the body begins. */
+  #sendHeadersAlone(): void {
+    this.abort();
+    this.#sendWithNode();
+  }
+
+  #sendWithNode(): void {
+    const { body, headers, isUpgrade, method, path } = this.#request;
+    const stream = this.#upload?.newStream();
+    const createConnection = (
+      _: unknown,
+      done: (error: null, socket: Duplex) => void,
+    ): undefined => {
+      const connection = this.#use(this.#pool.add(this.#endpoint));
+      connection.open((socket) => {
+        this.onConnect();
+        if (this.#connection === undefined) return;
+        // From here on, the request reports failures. It may outlast its socket.
+        connection.user = undefined;
+        done(null, socket);
+        if (stream === undefined) outgoing.end(typeof body === "string" ? Buffer.from(body) : body);
+        else stream.pipe(outgoing).write(EMPTY_BYTES);
+        this.#upload?.stopWaiting();
+      });
+    };
+    const { maxHeaderSize } = this.#pool;
+    // Tracing agents wrap `http.request`, and would damage a list of headers.
+    const outgoing = new ClientRequest({ createConnection, headers, maxHeaderSize, method, path });
+    this.#listenTo(outgoing);
+    if (isUpgrade !== true) return;
+    outgoing.on("upgrade", (incoming, socket, rest) => {
+      if (rest.length > 0) socket.unshift(rest);
+      const connection = this.#leave();
+      connection?.detach();
+      if (connection !== undefined) this.#handler.onUpgrade?.(incoming as ResponseHead, socket);
+    });
+  }
+
+  #listenTo(outgoing: ClientRequest): void {
+    let response: IncomingMessage | undefined;
+    const onClose = (): void => this.onError(hangUp());
+    outgoing.on("error", (error) => response?.complete === true || this.onError(error));
+    outgoing.on("close", () => response !== undefined || onClose());
+    outgoing.on("information", (head) => this.#connection && this.#handler.onInterim?.(head));
+    outgoing.on("response", (incoming) => {
+      response = incoming;
+      incoming.on("data", (chunk: Buffer) => {
+        if (this.#connection !== undefined && !this.onData(chunk)) incoming.pause();
+      });
+      incoming.on("end", () => this.#end(incoming.rawTrailers)).on("close", onClose);
+      if (this.#connection) this.#onResponse(incoming as ResponseHead, () => incoming.resume());
+    });
+  }
+
+  #onResponse(head: ResponseHead, resume: () => void): void {
+    this.#upload?.stopWaiting();
+    this.#head = head;
+    this.#resume = resume;
+    this.#handler.onResponse(head);
+  }
+
+  /** Ends a complete response whose connection cannot be used again. */
+  #end(rawTrailers: readonly string[]): void {
+    if (this.#connection === undefined) return;
+    this.abort();
+    this.#handler.onEnd(undefined, rawTrailers);
+  }
+
+  #use(connection: Connection): Connection {
+    connection.user = this;
+    return (this.#connection = connection);
+  }
+
+  #leave(): Connection | undefined {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    this.#upload?.stopWaiting();
+    return connection;
+  }
+}
