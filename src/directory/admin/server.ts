@@ -10,7 +10,7 @@ import {
 } from "node:http";
 import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { collectDefaultMetrics, Registry } from "prom-client";
+import { Registry } from "prom-client";
 import { assert, InvariantError } from "../../common/base/assert.ts";
 import { reasonRow, type Reason } from "../../common/wire/errors.ts";
 import { livenessChecks, readinessChecks, type HealthCheck } from "./checks.ts";
@@ -20,6 +20,7 @@ import { listenErrorOf } from "./listen-error.ts";
 import { metricsText } from "./metrics.ts";
 import type { AdminPort, VerdictMetrics } from "./port.ts";
 import { statusToJson } from "./status-json.ts";
+import { addProcessMetrics } from "./process-metrics.ts";
 import { promptVerdict } from "./verdict-metrics.ts";
 
 export interface AdminServerOptions {
@@ -230,7 +231,11 @@ function addMetricsRoute(
 ): void {
   // A set of its own: several servers may live in one process.
   const series = new Registry();
-  collectDefaultMetrics({ register: series });
+  const stopSampling = addProcessMetrics(series);
+  app.addHook("onClose", (_app, done) => {
+    stopSampling();
+    done();
+  });
   app.get("/metrics", async (_request, reply) => {
     await surface.refresh?.();
     const text = `${await series.metrics()}\n${surface.metricsText()}${guard?.metricsText() ?? ""}`;
