@@ -128,6 +128,10 @@ export class ForwardStream {
       const open = this.#open.get(id);
       if (open !== undefined) this.#settle(open, answer);
     }
+    if (this.#open.size > 0 || this.#isRetired) return;
+    // An idle server would wake up once more after each probe.
+    this.#cancelSweep?.();
+    this.#cancelSweep = undefined;
   }
 
   #planSweep(): void {

@@ -20,6 +20,8 @@ import type { PeerTuning } from "../tuning.ts";
 
 /** So much is part of a large frame. Pings alone never add up to it. */
 const PROGRESS_BYTES = 16 * 1024;
+/** A keep-alive that is nearly due is sent at once, which saves a timer. */
+const EARLY_SHARE = 0.9;
 
 type ServerList = NonNullable<Hello["servers"]>;
 
@@ -57,6 +59,7 @@ export class PeerStream {
   #countedBytes = 0;
   #lastWrittenMs: MonotonicMs;
   #cancelTimer: () => void = () => {};
+  #armedAtMs: MonotonicMs;
   #cancelNotice: (() => void) | undefined;
   /** Of the newest list of servers that either end has told the other. */
   #listRevision: number;
@@ -68,6 +71,7 @@ export class PeerStream {
     const nowMs = options.clock.nowMs();
     this.#lastReceivedMs = nowMs;
     this.#lastWrittenMs = nowMs;
+    this.#armedAtMs = nowMs;
     this.#listRevision = options.peerServers?.revision ?? -1;
     this.#listen();
     this.#watch();
@@ -120,6 +124,18 @@ export class PeerStream {
     this.#cancelNotice?.();
     this.#cancelNotice = undefined;
     this.#write(envelopes);
+    this.#postponeTimer();
+  }
+
+  /** While frames flow both ways, the timer is moved before it fires, which saves a wake-up. */
+  #postponeTimer(): void {
+    const { keepAliveMs, silenceMsMax } = this.#options.tuning;
+    const nowMs = this.#lastWrittenMs;
+    if (!this.#isOpen || nowMs - this.#armedAtMs < (1 - EARLY_SHARE) * keepAliveMs) return;
+    if (nowMs + keepAliveMs >= this.#lastReceivedMs + silenceMsMax) return;
+    this.#cancelTimer();
+    this.#noteProgress(this.#armedAtMs);
+    this.#watch();
   }
 
   #write(envelopes: readonly Envelope[]): void {
@@ -185,17 +201,21 @@ export class PeerStream {
     this.#options.onServers(list);
   }
 
-  /** Looks twice per keep-alive interval, so that neither bound is missed by much. */
+  /** Sets one timer for the next keep-alive or the end of the allowed silence, if that is first. */
   #watch(wasSilent = false): void {
     const { clock, timers, tuning } = this.#options;
-    const armedAtMs = clock.nowMs();
-    this.#cancelTimer = timers.after(tuning.keepAliveMs / 2, () => {
+    const armedAtMs = (this.#armedAtMs = clock.nowMs());
+    const keepAliveAtMs = this.#lastWrittenMs + tuning.keepAliveMs;
+    const dueMs = Math.min(keepAliveAtMs, this.#lastReceivedMs + tuning.silenceMsMax);
+    // Both can be overdue: a write may hang, and a silence may be due to a stall of this process.
+    const waitMs = dueMs > armedAtMs ? Math.ceil(dueMs - armedAtMs) : tuning.keepAliveMs / 2;
+    this.#cancelTimer = timers.after(waitMs, () => {
       if (!this.#isOpen) return;
       const idleMs = clock.nowMs() - this.#lastWrittenMs;
-      if (!this.#isWriting && idleMs >= tuning.keepAliveMs / 2) this.#write([]);
+      if (!this.#isWriting && idleMs >= EARLY_SHARE * tuning.keepAliveMs) this.#write([]);
       // After a stall of this process the silence is ours: the answers lie in the socket, unread.
       // The peer may also have shared the stall, as on one host, so it gets until the next look.
-      const hasStalled = clock.nowMs() - armedAtMs > 2 * tuning.keepAliveMs;
+      const hasStalled = clock.nowMs() - armedAtMs - waitMs > tuning.keepAliveMs;
       this.#noteProgress(armedAtMs);
       const isSilent = this.#isSilent();
       if (isSilent && (wasSilent || !hasStalled)) {

@@ -21,7 +21,7 @@ import { ConnectionLimit } from "../connection-limit.ts";
 import { systemClock } from "../system.ts";
 import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
 import { Budget } from "./budget.ts";
-import { Crowding } from "./crowding.ts";
+import { Crowding, mayCrowd } from "./crowding.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./streams/waiting-frames.ts";
@@ -73,8 +73,10 @@ export class ClientConnections {
   readonly #answers: Budget<Connection>;
   readonly #waiting: WaitingFrames;
   readonly #sweeper: NodeJS.Timeout;
-  readonly #reviewer = setInterval(() => this.#review(), REVIEW_MS).unref();
+  /** Runs only while a review could change something, so that it wakes no idle server. */
+  #reviewer: NodeJS.Timeout | undefined;
   #refusedCount = 0;
+  #isClosed = false;
 
   constructor(
     http2: Http2Server,
@@ -123,6 +125,7 @@ export class ClientConnections {
   close(): void {
     clearInterval(this.#sweeper);
     clearInterval(this.#reviewer);
+    this.#isClosed = true;
   }
 
   #open(socket: Socket, session: ServerHttp2Session): void {
@@ -145,12 +148,14 @@ export class ClientConnections {
       },
     };
     this.#all.add(connection);
+    this.#startReviews();
     for (const budget of [this.#streams, this.#requests, this.#answers]) budget.open(connection);
     session.once("close", () => this.#forget(connection));
     // Before grpc-js sees the stream, its headers or its data.
     session.prependListener("stream", (stream, headers) => {
       const isRefused = this.#refuseEarly(stream, headers, connection.flow);
       if (connection.flow.calls > 0 && this.#all.has(connection)) this.#flows.add(connection.flow);
+      this.#startReviews();
       if (isRefused) return this.#onRefused();
       // Idle clients poll the status, and leaked ones must not lock others out by that.
       if (!isInUse && headers[":path"] !== METHODS.cluster.getStatus.path) {
@@ -163,10 +168,20 @@ export class ClientConnections {
     });
   }
 
+  #startReviews(): void {
+    if (this.#isClosed) return;
+    this.#reviewer ??= setInterval(() => this.#review(), REVIEW_MS).unref();
+  }
+
   #review(): void {
+    const flows = [...this.#flows];
+    const isQuiet = flows.every(({ calls, streamsMax }) => calls === 0 && streamsMax === Infinity);
     this.#refusedCount = 0;
-    review([...this.#flows], systemClock.nowMs());
+    review(flows, systemClock.nowMs());
     this.crowding.review(this.#all.size, performance.eventLoopUtilization());
+    if (!isQuiet || mayCrowd(this.#all.size)) return;
+    clearInterval(this.#reviewer);
+    this.#reviewer = undefined;
   }
 
   #onRefused(): void {

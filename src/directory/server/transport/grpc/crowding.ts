@@ -21,6 +21,11 @@ export interface LoopTimes {
   readonly idle: number;
 }
 
+/** Whether so many connections can make a server ask for patience. */
+export function mayCrowd(connectionCount: number): boolean {
+  return PATIENCE_MS_PER_CONNECTION * connectionCount > PATIENCE_MS_MIN;
+}
+
 export class Crowding {
   /** For the header of each answer. undefined: clients need no more patience than usual. */
   patienceMs: number | undefined;
@@ -38,6 +43,6 @@ export class Crowding {
       this.#since = now;
     }
     const wantedMs = Math.min(PATIENCE_MS_MAX, PATIENCE_MS_PER_CONNECTION * connectionCount);
-    this.patienceMs = this.#isBusy && wantedMs > PATIENCE_MS_MIN ? wantedMs : undefined;
+    this.patienceMs = this.#isBusy && mayCrowd(connectionCount) ? wantedMs : undefined;
   }
 }
