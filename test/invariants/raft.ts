@@ -4,7 +4,8 @@
  * Basic checks look at one state (R6, R8, R9, R12, R19, R21), delta checks at what a step did (R2,
  * R3, R4, R5, R7, R10, R11 to R14, R22, R23, R25 to R28, R30, R31). A group's invariants (R1,
  * R15, R16, R17, R18, R20, R24, R29) need the other replicas and the simulated disks:
- * raft-checkers.ts and raft-electable.ts in test/sim.
+ * raft-checkers.ts and raft-electable.ts in test/sim. Those of idle groups (R33, R34) need earlier
+ * steps: idle-groups.ts there.
  */
 
 import { assert } from "../../src/common/base/assert.ts";

@@ -224,7 +224,12 @@ export function rejected(fields: {
   return { kind: "appendEntriesReply", term, result: { kind: "rejected", ...result } } as Message;
 }
 
-export function heartbeat(fields: { term: number; commitIndex?: number; round?: number }): Message {
+export function heartbeat(fields: {
+  term: number;
+  commitIndex?: number;
+  round?: number;
+  idleMs?: number;
+}): Message {
   return { kind: "heartbeat", commitIndex: 0, round: 1, ...fields } as Message;
 }
 

@@ -67,7 +67,7 @@ test("a configuration that contradicts itself is a bug", () => {
 });
 
 test("reads that wait are bounded, at the leader and at followers (R19)", () => {
-  const leader = readyLeader({}, { pendingReadsMax: 2 });
+  const leader = readyLeader({}, { pendingReadsMax: 2, voters: [1, 2, 3, 4, 5].map(replica) });
   leader.read(1);
   leader.read(2);
   expect(leader.read(3).refused).toEqual([
@@ -233,4 +233,12 @@ test("the canonical form tells states apart that differ in one field", () => {
   leader.read(5);
   note(leader);
   expect(forms.size).toBe(11);
+});
+
+test("a request confirms no read before the first commit, or in an old term", () => {
+  const request = (term: number): never => ({ kind: "readIndexRequest", term, readId: 9 }) as never;
+  expect(leaderWith({ term: 1 }).receive(2, request(2)).sendNow).toEqual([]);
+  expect(readyLeader({ term: 1 }).receive(2, request(1)).sendNow).toMatchObject([
+    { message: { readIndex: undefined } },
+  ]);
 });

@@ -117,8 +117,10 @@ export function messageToText(message: Message): string {
       const hint = `${result.hintTerm}/${result.hintIndex}`;
       return `appendReply t${term} rejected prev=${result.prevIndex} hint=${hint}`;
     }
-    case "heartbeat":
-      return `heartbeat t${term} commit=${message.commitIndex} round=${message.round}`;
+    case "heartbeat": {
+      const idle = message.idleMs === undefined ? "" : ` idle=${message.idleMs}`;
+      return `heartbeat t${term} commit=${message.commitIndex} round=${message.round}${idle}`;
+    }
     case "heartbeatReply":
       return `heartbeatReply t${term} round=${message.round}`;
     case "readIndexRequest":

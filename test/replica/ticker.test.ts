@@ -72,3 +72,42 @@ test("a stopped ticker is silent, also when its timer has fired already", async 
   expect(ticks).toEqual([100]);
   expect(clock.pendingCount).toBe(0);
 });
+
+function idleTicker(): { clock: VirtualClock; ticks: number[][]; set: (ticks: number) => void } {
+  const clock = new VirtualClock();
+  const ticks: number[][] = [];
+  const sleeper = { sleepTicks: 4, onSleepChange: undefined as (() => void) | undefined };
+  const onTick = (plannedMs: number): void => void ticks.push([clock.nowMs(), plannedMs]);
+  startTicker({ tickMs: 100, clock, timers: clock, onTick, sleeper });
+  const set = (sleepTicks: number): void => {
+    sleeper.sleepTicks = sleepTicks;
+    sleeper.onSleepChange?.();
+  };
+  return { clock, ticks, set };
+}
+
+test("work ends a sleep at the next interval, unless it is done by then", async () => {
+  const { clock, ticks, set } = idleTicker();
+  await clock.advance(210);
+  set(1);
+  await clock.advance(10);
+  set(4);
+  await clock.advance(400);
+  set(1);
+  await clock.advance(200);
+  expect(ticks).toEqual([
+    [100, 100],
+    [500, 400],
+    [700, 200],
+    [800, 100],
+  ]);
+});
+
+test("work that arrives after a stall does not hide it", async () => {
+  const { clock, ticks, set } = idleTicker();
+  await clock.advance(100);
+  clock.freeze(1_050);
+  set(1);
+  await clock.advance(0);
+  expect(ticks.at(-1)).toEqual([1_150, 400]);
+});

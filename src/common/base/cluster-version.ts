@@ -19,6 +19,8 @@ export const GROWTH_VERSION = 5;
 export const NODE_NAMES_VERSION = 6;
 export const HEARTBEAT_VERSION = 6;
 export const GRANT_EACH_VERSION = 6;
+/** Idle groups send fewer heartbeats. */
+export const IDLE_GROUPS_VERSION = 6;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 

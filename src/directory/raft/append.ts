@@ -42,7 +42,11 @@ export function onHeartbeat(state: RaftState, from: ReplicaId, heartbeat: Heartb
     sendInTerm(state, from, { kind: "heartbeatReply", term, round: 0 });
     return;
   }
-  followLeader(state, from);
+  const follower = followLeader(state, from);
+  if (heartbeat.idleMs !== undefined) {
+    follower.isLeaderIdle = true;
+    follower.electionElapsedTicks = -Math.ceil(heartbeat.idleMs / state.config.tickMs);
+  }
   advanceFollowerCommit(state, heartbeat.commitIndex);
   const { round } = heartbeat;
   if (round === 0) return;

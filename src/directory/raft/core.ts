@@ -25,6 +25,7 @@ import {
   tickElection,
 } from "./election.ts";
 import { noticeCommit } from "./leader/heartbeat.ts";
+import { beginSleep, countSkippedTicks, isIdle } from "./idle.ts";
 import type { Input, MessageInput, PersistedInput } from "./input.ts";
 import { propose, tickLeader } from "./leader/leadership.ts";
 import { changeMembership, isHeard, onRemoved, settleMembership } from "./membership.ts";
@@ -77,6 +78,7 @@ export class RaftCore {
     state.nowMs = input.nowMs;
     inheritPromise(state);
     if (state.role.kind === "leader") state.role.clock.read(input.nowMs);
+    countSkippedTicks(state, input.kind === "tick");
     dispatch(state, input);
     settleMembership(state);
     return finish(state);
@@ -110,6 +112,11 @@ export class RaftCore {
   get isLeaderReady(): boolean {
     const { role } = this.#state;
     return role.kind === "leader" && role.isReady;
+  }
+
+  /** The host may sleep through the ticks that it announced with the last one (idle.ts). */
+  get isIdle(): boolean {
+    return isIdle(this.#state);
   }
 
   /** Log time as of the last input, as an entry appended then would carry; only while leading. */
@@ -185,7 +192,8 @@ function dispatch(state: RaftState, input: Input): void {
     case "tick":
       state.pace = input.pace ?? FAST_PACE;
       state.durability.tick();
-      if (role.kind === "leader") tickLeader(state, role);
+      beginSleep(state, input);
+      if (role.kind === "leader") tickLeader(state, role, input);
       else if (!state.isPast) tickElection(state, role);
       return;
     case "message":

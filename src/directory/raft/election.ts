@@ -73,6 +73,7 @@ export function tickElection(state: RaftState, role: FollowerRole | CandidateRol
 /** The connection to the leader broke: believe it gone, and stand soon if nobody else does. */
 export function onLeaderUnreachable(state: RaftState, role: FollowerRole): void {
   role.leaderId = undefined;
+  role.isLeaderIdle = false;
   role.electionElapsedTicks = 0;
   role.electionTimeoutTicks = state.prng.nextInteger(1, UNREACHABLE_TIMEOUT_TICKS_MAX);
   refuseReadsOf(state, role);

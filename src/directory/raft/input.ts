@@ -1,6 +1,7 @@
 /**
  * Everything that can happen to a core. Each input carries the host's monotonic reading, which the
- * core uses for log time (law 7) and lease reads only: timeouts are counted in ticks.
+ * core uses for log time (law 7), lease reads, and to count the ticks that an idle host has slept
+ * through. Timeouts are counted in ticks.
  */
 
 import type { Bytes } from "../../common/base/bytes.ts";
@@ -28,6 +29,13 @@ export interface TickInput {
   readonly nowMs: MonotonicMs;
   /** What the host has measured. Default: nothing takes as long as a tick. */
   readonly pace?: Pace | undefined;
+  /** Nothing waits for log time, and every member understands idle heartbeats. Default: false. */
+  readonly mayIdle?: boolean | undefined;
+  /**
+   * While the core is idle, the next tick may come only after this many intervals, which is at most
+   * `ticksPerSleep` its config. Once it is not, the host ticks at each interval again. Default: 1.
+   */
+  readonly sleepTicks?: number | undefined;
 }
 
 /** A message arrived whose group and receiver are this replica. */

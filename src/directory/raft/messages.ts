@@ -110,6 +110,8 @@ export interface Heartbeat {
    * tells the commit index, and wants no answer.
    */
   readonly round: number;
+  /** The group is idle: the next heartbeat comes this much later than usual (R33). Never 0. */
+  readonly idleMs?: number;
 }
 
 export interface HeartbeatReply {

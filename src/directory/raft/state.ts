@@ -28,8 +28,13 @@ export interface FollowerRole {
   readonly kind: "follower";
   /** Who leads this term, once it has been heard as a leader and while it is believed in. */
   leaderId: ReplicaId | undefined;
-  /** Since the leader was heard, a vote was granted, or the role began. */
+  /**
+   * Since the leader was heard, a vote was granted, or the role began. It is negative during the
+   * silence that an idle leader has announced.
+   */
   electionElapsedTicks: number;
+  /** The leader's last message was an idle heartbeat. */
+  isLeaderIdle: boolean;
   /** Drawn when the stickiness window has passed: most timeouts never get that far. */
   electionTimeoutTicks: number | undefined;
   /** Reads that the leader has been asked about, oldest first. */
@@ -60,6 +65,8 @@ export interface LeaderRole {
   /** An entry of this term is committed: the commit index is current (§8). Never unset. */
   isReady: boolean;
   heartbeatElapsedTicks: number;
+  /** Ticks for which the group has had nothing to do, up to the shortest election timeout. */
+  quietTicks: number;
   /** Bytes of the entries above the commit index. */
   uncommittedBytes: number;
   readonly reads: ReadRounds;
@@ -98,6 +105,13 @@ export interface ReadRounds {
   waiting: PendingRead[];
 }
 
+/** The time since the last tick, if the host said that it might sleep through some. */
+export interface Sleep {
+  readonly sinceMs: MonotonicMs;
+  readonly skippedTicksMax: number;
+  readonly countedTicks: number;
+}
+
 export type Role = FollowerRole | CandidateRole | LeaderRole;
 
 export interface RaftState {
@@ -119,6 +133,7 @@ export interface RaftState {
   promisedUntilMs: number | undefined;
   /** As the host told it with the last tick. */
   pace: Pace;
+  sleep: Sleep | undefined;
   /** Terms in which it has voted since it last knew a leader, up to a bound. */
   electionRounds: number;
   /** How often it has let another go first since it last voted or knew a leader. */
@@ -169,6 +184,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     isCountedOn: false,
     promisedUntilMs: undefined,
     pace: FAST_PACE,
+    sleep: undefined,
     electionRounds: 0,
     deferrals: 0,
     prng: Prng.fromSeed(config.seed),
@@ -228,6 +244,7 @@ export function newFollower(leaderId: ReplicaId | undefined): FollowerRole {
     kind: "follower",
     leaderId,
     electionElapsedTicks: 0,
+    isLeaderIdle: false,
     electionTimeoutTicks: undefined,
     forwardedReads: [],
   };

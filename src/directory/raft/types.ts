@@ -56,7 +56,7 @@ export interface RaftConfig {
   readonly self: ReplicaId;
   /** Length of a tick in ms; log time advances at most two of these per tick (law 7). */
   readonly tickMs: number;
-  /** Ticks between heartbeats. At least 10 fit into the shortest election timeout. */
+  /** Ticks between heartbeats, unless the group is idle. 10 fit into the shortest timeout. */
   readonly heartbeatTicks: number;
   /**
    * The stickiness window, and the shortest election timeout less one tick: a follower that heard

@@ -11,7 +11,7 @@ import {
   type ServerId,
 } from "../../common/base/brands.ts";
 import type { Envelope, Message } from "../raft/messages.ts";
-import type { Logger } from "./ports.ts";
+import type { Idling, Logger } from "./ports.ts";
 import { type Configuration, membersOf } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/core.ts";
 import type { Pace } from "../raft/types.ts";
@@ -24,7 +24,10 @@ export interface HostedReplica {
   peerUnreachable(peer: ReplicaId): void;
   /** Without it, every server is taken to hold its first replica. */
   readonly core?: Pick<RaftCore, "configuration">;
-  tick(pace?: Pace): void;
+  /** Whether it can do without some ticks. */
+  readonly isIdle?: boolean;
+  onActivity?: (() => void) | undefined;
+  tick(pace?: Pace, idling?: Idling): void;
   /** Answers those whose deadline has passed; a tick does so, too. */
   expire(): void;
   stop(): void;
@@ -41,6 +44,10 @@ export class ReplicaHost {
   onUnhosted: ((envelope: Envelope) => void) | undefined;
   /** Learns of every message that arrives. */
   onHeard: ((from: ServerId) => void) | undefined;
+  /** Called when {@link sleepTicks} may have changed. */
+  onSleepChange: (() => void) | undefined;
+  /** As the replicas were told with the last tick. */
+  #announcedTicks = 1;
 
   /**
    * While this server takes no part, messages and ticks are dropped: no replica does anything, and
@@ -54,6 +61,20 @@ export class ReplicaHost {
   add(replica: HostedReplica): void {
     assert(!this.#replicas.has(replica.group), "a server has one replica of a group");
     this.#replicas.set(replica.group, replica);
+    replica.onActivity = () => {
+      if (this.#announcedTicks > 1) this.onSleepChange?.();
+    };
+    replica.onActivity();
+  }
+
+  get isIdle(): boolean {
+    for (const replica of this.#replicas.values()) if (replica.isIdle !== true) return false;
+    return true;
+  }
+
+  /** The tick intervals from the last tick to the next, as things stand now. */
+  get sleepTicks(): number {
+    return this.#announcedTicks > 1 && this.isIdle ? this.#announcedTicks : 1;
   }
 
   get isStopped(): boolean {
@@ -94,10 +115,11 @@ export class ReplicaHost {
     }
   }
 
-  tick(pace?: Pace): void {
+  tick(pace?: Pace, idling?: Idling): void {
+    this.#announcedTicks = idling?.sleepTicks ?? 1;
     const takesPart = this.#takesPart();
     for (const replica of this.#replicas.values()) {
-      if (takesPart) replica.tick(pace);
+      if (takesPart) replica.tick(pace, idling);
       else replica.expire();
     }
   }

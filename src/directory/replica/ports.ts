@@ -238,3 +238,9 @@ export interface SnapshotChunk {
   /** Checked against the chunk's own CRC already. */
   readonly bytes: Bytes;
 }
+
+/** Given with a tick if groups may go idle, which takes cluster version 6. */
+export interface Idling {
+  /** The tick intervals until the next tick, if every replica stays idle. */
+  readonly sleepTicks: number;
+}

@@ -17,7 +17,7 @@ import type { GroupMachine } from "../machine/group.ts";
 import { RaftCore } from "../raft/core.ts";
 import type { Input } from "../raft/input.ts";
 import type { Message } from "../raft/messages.ts";
-import type { Outbound, Output, Persist, Transition } from "../raft/output.ts";
+import type { Output } from "../raft/output.ts";
 import type { LogPosition, Pace } from "../raft/types.ts";
 import { Applier } from "./apply/applier.ts";
 import { Expiry } from "./apply/expiry.ts";
@@ -25,7 +25,7 @@ import { GroupSnapshots } from "./snapshots/group-snapshots.ts";
 import { Memberships, TAKES_NO_CHANGES } from "./requests/memberships.ts";
 import type { MembershipOutcome, WantedChange } from "./requests/memberships.ts";
 import { OutputQueue } from "./output-queue.ts";
-import type { ForwardFailure } from "./ports.ts";
+import type { ForwardFailure, Idling } from "./ports.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { type Encoded, type Manner, Proposals, type ProposeOutcome } from "./requests/proposals.ts";
 import { ReadBatches, type ReadFailure } from "./requests/reads.ts";
@@ -46,6 +46,8 @@ export class Replica<Request, Answer, Event> {
   /** Of the entries handed out before this process took part: all applied, it has caught up. */
   readonly replayedIndex: LogIndex;
   readonly snapshots: GroupSnapshots;
+  /** Called whenever {@link isIdle} may have changed. */
+  onActivity: (() => void) | undefined;
   readonly #options: ReplicaOptions<Request, Answer, Event>;
   readonly #outputs: OutputQueue;
   readonly #proposals: Proposals<Answer, Request>;
@@ -78,8 +80,14 @@ export class Replica<Request, Answer, Event> {
     this.#outputs = new OutputQueue({
       group,
       store: options.store,
-      send: (messages) => this.#send(messages),
-      onPersisted: (step) => this.#onPersisted(step),
+      send: (messages) => {
+        if (!this.#isStopped) for (const { to, message } of messages) options.send(to, message);
+      },
+      onPersisted: (step) => {
+        const { lastTerm, lastIndex } = step;
+        this.snapshots.reported(step);
+        this.#post({ kind: "persisted", nowMs: this.#now(), lastTerm, lastIndex });
+      },
     });
     this.#applier = new Applier({
       ...options,
@@ -109,6 +117,11 @@ export class Replica<Request, Answer, Event> {
   /** False while the machine does not hold the state that this replica starts from. */
   get isRestored(): boolean {
     return this.#isRestored;
+  }
+
+  /** Deadlines are checked at ticks, so a replica with waiting readers needs every tick. */
+  get isIdle(): boolean {
+    return this.core.isIdle && !this.#applier.hasWaiters;
   }
 
   get pendingProposals(): number {
@@ -146,11 +159,12 @@ export class Replica<Request, Answer, Event> {
   }
 
   /** One tick interval has passed; a host that stalled calls it once. */
-  tick(pace?: Pace): void {
+  tick(pace?: Pace, idling?: Idling): void {
     const nowMs = this.#now();
     this.expire();
     this.snapshots.tick(this.appliedIndex);
-    this.#post({ kind: "tick", nowMs, pace });
+    const mayIdle = idling !== undefined && this.#expiry.hasNoDeadline;
+    this.#post({ kind: "tick", nowMs, pace, mayIdle, sleepTicks: idling?.sleepTicks });
     this.#expiry.tick(nowMs);
   }
 
@@ -222,7 +236,10 @@ export class Replica<Request, Answer, Event> {
 
   /** Resolves "ready" when the entry at `index` is applied here, whoever leads. */
   waitApplied(index: LogIndex, deadlineMs: MonotonicMs): Promise<ReadOutcome> {
-    return new Promise((resolve) => this.#applier.whenApplied(index, deadlineMs, resolve));
+    return new Promise((resolve) => {
+      this.#applier.whenApplied(index, deadlineMs, resolve);
+      this.onActivity?.();
+    });
   }
 
   /** Who waits for a proposal is told to repeat it elsewhere. */
@@ -250,10 +267,8 @@ export class Replica<Request, Answer, Event> {
   async #restore(position: LogPosition): Promise<void> {
     const restored = await this.snapshots.restore();
     if (this.#isStopped) return;
-    if (!restored.ok) {
-      this.#halt(`its snapshot at index ${position.index} cannot be restored: ${restored.error}`);
-      return;
-    }
+    const what = `its snapshot at index ${position.index}`;
+    if (!restored.ok) return this.#halt(`${what} cannot be restored: ${restored.error}`);
     this.#applier.replaced(position);
     this.#isRestored = true;
     this.#options.onReplaced();
@@ -330,6 +345,7 @@ export class Replica<Request, Answer, Event> {
       }
     }
     this.#isFlushing = false;
+    this.onActivity?.();
     if (!mayApply() && this.#applier.hasWork) this.#planFlush();
   }
 
@@ -349,30 +365,16 @@ export class Replica<Request, Answer, Event> {
       if (kind === "read") this.#reads.refused(id, reason);
     }
     this.#outputs.push(output);
-    for (const transition of output.transitions) this.#onTransition(transition);
+    for (const transition of output.transitions) {
+      this.#transfers.note(transition);
+      this.#options.onTransition(transition);
+    }
     if (input.kind === "transfer") this.#transfers.stepped(output.transitions);
     const fetched = this.snapshots.stepped(input, output);
     if (fetched !== undefined) this.#replace(fetched);
     this.#applier.add(output.committed);
     this.#memberships.look(this.core);
     for (const { readId, readIndex } of output.readsReady) this.#reads.confirmed(readId, readIndex);
-  }
-
-  #send(messages: readonly Outbound[]): void {
-    if (this.#isStopped) return;
-    for (const { to, message } of messages) this.#options.send(to, message);
-  }
-
-  #onPersisted(step: Persist): void {
-    const { lastTerm, lastIndex } = step;
-    this.snapshots.reported(step);
-    this.#post({ kind: "persisted", nowMs: this.#now(), lastTerm, lastIndex });
-  }
-
-  #onTransition(transition: Transition): void {
-    if (transition.kind === "steppedDown") this.#transfers.settleRunning("moved");
-    if (transition.kind === "transferAborted") this.#transfers.settleRunning("aborted");
-    this.#options.onTransition(transition);
   }
 
   #replace(fetched: FetchedSnapshot): void {

@@ -37,7 +37,7 @@ export const idle: Scenario = {
       what: "CPU of an idle server without nodes, the mean of three",
       unit: "% of a core",
       against: "etcd",
-      floor: atMost(3, "peer"),
+      floor: atMost(2.5, "peer"),
       aim: atMost(1, "peer"),
     },
   ],

@@ -431,7 +431,8 @@ export class VirtualCluster {
     });
     hosted.core = core;
     const { tickMs } = config.raft;
-    const ticker = startTicker({ tickMs, clock, timers: clock, onTick: () => core.tick() });
+    const onTick = (plannedMs: number): void => core.tick(plannedMs);
+    const ticker = startTicker({ tickMs, clock, timers: clock, onTick, sleeper: core.host });
     this.#running.set(id, { core, store, snapshots, ticker, drain });
   }
 

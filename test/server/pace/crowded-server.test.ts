@@ -14,6 +14,8 @@ async function withCrowdedLeader(leaseMs: number) {
   };
   const placed = new VirtualNodes({ coreOf });
   await placed.create({ leaseMs }, "demo");
+  // Without a lease the shard would be idle, and its followers would wait longer.
+  await placed.join("a");
   await placed.pass(20_000);
   const { cluster } = placed;
   const leader = await cluster.leader(SHARD);

@@ -86,10 +86,10 @@ function slowedCore(id: ServerId, delays: ReadonlyMap<ServerId, Delay>): typeof 
       },
     });
     let tickedMs = -Infinity;
-    const tick = (): void => {
+    const tick = (plannedMs?: number): void => {
       if (clock.nowMs() - tickedMs < (delays.get(id)?.stepMs ?? 0)) return;
       tickedMs = clock.nowMs();
-      core.tick();
+      core.tick(plannedMs);
     };
     return { ...core, tick };
   };

@@ -8,6 +8,7 @@
 
 import { assert } from "../../../src/common/base/assert.ts";
 import type { LogIndex, ReplicaId, Term } from "../../../src/common/base/brands.ts";
+import { GUARD_MS } from "../../../src/common/base/time/lease-timing.ts";
 import {
   bytesToConfiguration,
   type Configuration,
@@ -40,7 +41,8 @@ export interface Observation {
 
 export class RaftCheckers {
   readonly #disks: ReadonlyMap<ReplicaId, SimDisk>;
-  readonly #tickMs: number;
+  /** The most that log time gains by one jump of a clock. */
+  readonly #jumpGainMs: number;
   readonly #leaders = new Map<number, ReplicaId>();
   readonly #votesSent = new Map<string, ReplicaId>();
   readonly #termsSent = new Map<ReplicaId, number>();
@@ -58,10 +60,15 @@ export class RaftCheckers {
   #forwardJumps = 0;
   readonly #reads = new Map<number, number>();
 
-  constructor(disks: ReadonlyMap<ReplicaId, SimDisk>, first: Configuration, tickMs: number) {
+  constructor(
+    disks: ReadonlyMap<ReplicaId, SimDisk>,
+    first: Configuration,
+    tickMs: number,
+    sleeps = false,
+  ) {
     this.#disks = disks;
     this.#configuration = first;
-    this.#tickMs = tickMs;
+    this.#jumpGainMs = sleeps ? GUARD_MS - 1 : 2 * tickMs;
   }
 
   get committedCount(): number {
@@ -172,7 +179,7 @@ export class RaftCheckers {
         continue;
       }
       assert(after.role === "leader" && entry.term === after.term, "only leaders make entries");
-      const driftMs = entry.timeMs - trueMs - this.#forwardJumps * 2 * this.#tickMs;
+      const driftMs = entry.timeMs - trueMs - this.#forwardJumps * this.#jumpGainMs;
       this.#known.set(key, { entry, prevTerm, driftMs });
     }
   }

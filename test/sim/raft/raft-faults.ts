@@ -64,12 +64,14 @@ export interface FaultMix {
   readonly readEveryMs: number;
   /** Whether crashes and cuts are noticed by the peers' transports. */
   readonly noticesBreaks: boolean;
+  /** Whether proposals are rare until the faults heal, and the hosts of idle replicas sleep. */
+  readonly idles: boolean;
 }
 
 export function drawFaultMix(prng: Prng): FaultMix {
   const faults = FAULT_KINDS.filter(() => prng.chance(0.5));
   const logHeldBytesMax = prng.pick([2_000, 20_000, AMPLE_LOG_BYTES]);
-  return {
+  const mix = {
     voters: prng.chance(0.25) ? 5 : 3,
     tickMs: 50,
     // They rely on clocks.
@@ -92,7 +94,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     delayMsMax: prng.pick([1, 5, 30, 120]),
     diskMsMax: prng.pick([0, 2, 20, 200]),
     diskStepsMax: prng.pick([1, 3, 1_000]),
-    faults: faults.length === 0 ? ["crash"] : faults,
+    faults: faults.length === 0 ? (["crash"] as const) : faults,
     huntsLeaders: prng.chance(0.5),
     faultEveryMs: prng.pick([300, 700, 1_500]),
     changeEveryMs: prng.pick([0, 150, 600, 2_000]),
@@ -101,6 +103,7 @@ export function drawFaultMix(prng: Prng): FaultMix {
     readEveryMs: prng.pick([20, 100, 400]),
     noticesBreaks: prng.chance(0.5),
   };
+  return { ...mix, idles: mix.proposeEveryMs === 200 && mix.proposeBurst > 1 };
 }
 
 /** Each lasting condition with what a mix has in its absence. */

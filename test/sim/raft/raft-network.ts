@@ -13,6 +13,7 @@ import {
   NO_CONFIGURATION,
 } from "../../../src/directory/raft/configuration.ts";
 import { RaftCore } from "../../../src/directory/raft/core.ts";
+import { ticksPerSleep } from "../../../src/directory/raft/idle.ts";
 import type { Input } from "../../../src/directory/raft/input.ts";
 import { checkStep } from "../../invariants/raft.ts";
 import type { Fetch, Outbound, Output } from "../../../src/directory/raft/output.ts";
@@ -24,6 +25,7 @@ import {
   type SnapshotPoint,
 } from "../../../src/directory/raft/types.ts";
 import type { Given } from "../../raft/checked-core.ts";
+import { IdleChecker } from "../checkers/raft/idle-groups.ts";
 import { RaftCheckers } from "./raft-checkers.ts";
 import { SimDisk } from "./raft-disk.ts";
 import { checkElectable } from "./raft-electable.ts";
@@ -42,11 +44,18 @@ export const CALM_DISK_MS = 2;
 
 const CLIENT_INPUTS: readonly Given["kind"][] = ["readIndex", "propose", "changeMembership"];
 
+interface Running {
+  readonly core: RaftCore;
+  readonly config: RaftConfig;
+  readonly idleChecker: IdleChecker;
+  /** As the last step has left the core. */
+  status: RaftStatus;
+}
+
 export interface SimReplica {
   readonly id: ReplicaId;
   readonly disk: SimDisk;
-  /** `status`: as the last step has left the core. */
-  running: { readonly core: RaftCore; readonly config: RaftConfig; status: RaftStatus } | undefined;
+  running: Running | undefined;
   /** Counts starts and stops: what was meant for an earlier one is lost. */
   incarnation: number;
   isPaused: boolean;
@@ -101,7 +110,7 @@ export class RaftNetwork {
       disks.set(id, disk);
       return newReplica(id, disk, mix.diskMsMax);
     });
-    this.checkers = new RaftCheckers(disks, first, mix.tickMs);
+    this.checkers = new RaftCheckers(disks, first, mix.tickMs, mix.idles);
   }
 
   /** A new replica that knows nothing, and is told of nothing until a leader speaks to it. */
@@ -149,7 +158,7 @@ export class RaftNetwork {
     replica.isCheckpointing = false;
     this.checkers.restarted(replica.id, core);
     replica.incarnation++;
-    replica.running = { core, config, status: core.status() };
+    replica.running = { core, config, idleChecker: new IdleChecker(config), status: core.status() };
     const { incarnation } = replica;
     // A host's measurements may be wrong, so this one keeps them after the faults have healed.
     const pace = {
@@ -158,10 +167,16 @@ export class RaftNetwork {
       standsLast: this.#mix.diskStepsMax === 1 && replica.id === 1,
       crowdTicks: this.#mix.diskStepsMax === 3 ? replica.id : 0,
     };
+    let skippableTicks = 0;
     const tick = (): void => {
       if (replica.incarnation !== incarnation) return;
-      if (replica.isPaused) replica.missedTick = true;
-      else this.give(replica, { kind: "tick", pace });
+      if (skippableTicks-- > 0 && core.isIdle) this.coverage.ticksSkipped++;
+      else if (replica.isPaused) replica.missedTick = true;
+      else {
+        const sleepTicks = core.isIdle ? ticksPerSleep(config) : 1;
+        skippableTicks = sleepTicks - 1;
+        this.give(replica, { kind: "tick", pace, mayIdle: this.#mix.idles, sleepTicks });
+      }
       this.#queue.after(this.#mix.tickMs, tick);
     };
     this.#queue.after(this.#upToMs(this.#mix.tickMs), tick);
@@ -238,6 +253,7 @@ export class RaftNetwork {
     running.status = after;
     this.trace.digest(traced, after);
     this.checkers.observe({ core, before, after, output, trueMs });
+    running.idleChecker.onStep({ core, before, after, input, output, trueMs });
     countStep(this.coverage, output, after.role === "leader");
     countMembers(this.coverage, before, after);
     if (output.persist?.snapshot === undefined) {

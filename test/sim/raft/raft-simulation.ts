@@ -40,6 +40,8 @@ const CATCH_UP_MS = 6;
 /** Election timeouts for which it keeps that leader afterwards. */
 const STABLE_TIMEOUTS = 5;
 const MISHAPS = 4;
+/** Long enough for a group to go idle, and to meet a fault then. */
+const LULL_MS = 2_500;
 /** About what a transfer takes in a healed group: a mishap strikes at any point of it. */
 const TRANSFER_MS = 3;
 
@@ -152,7 +154,9 @@ class RaftSimulation {
   // ---- Clients
 
   #scheduleProposals(): void {
-    this.#queue.after(this.#exponentialMs(this.#mix.proposeEveryMs), () => {
+    const { idles, proposeEveryMs } = this.#mix;
+    const isRare = idles && !this.#isHealed && this.#prng.chance(0.3);
+    this.#queue.after(isRare ? LULL_MS : this.#exponentialMs(proposeEveryMs), () => {
       const burst = this.#isHealed ? 1 : this.#prng.nextInteger(1, this.#mix.proposeBurst);
       const replica = this.#replicaToAsk();
       for (let i = 0; i < burst; i++) this.#propose(replica);

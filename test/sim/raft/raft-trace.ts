@@ -81,6 +81,7 @@ export interface RaftCoverage {
   oldMessages: number;
   clockJumps: number;
   pauses: number;
+  ticksSkipped: number;
   checkpoints: number;
   checkpointsTooLate: number;
   compactions: number;
@@ -120,6 +121,7 @@ export function newCoverage(): RaftCoverage {
     oldMessages: 0,
     clockJumps: 0,
     pauses: 0,
+    ticksSkipped: 0,
     checkpoints: 0,
     checkpointsTooLate: 0,
     compactions: 0,

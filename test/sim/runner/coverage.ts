@@ -9,6 +9,8 @@ import type { Chosen } from "../shape.ts";
 const HAPPENED = [
   "elections",
   "stepDowns",
+  "idleHeartbeats",
+  "sleeps",
   "transfersStarted",
   "transfersAborted",
   "leadersSpread",

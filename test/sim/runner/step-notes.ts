@@ -4,6 +4,7 @@
 
 import { isJoint, isVoter } from "../../../src/directory/raft/configuration.ts";
 import { inputToText, outputToText } from "../../raft/step-text.ts";
+import { hasIdleHeartbeat } from "../checkers/raft/idle-groups.ts";
 import type { Step } from "../properties/group-history.ts";
 import type { Trace } from "./trace.ts";
 
@@ -31,6 +32,8 @@ export function countStep(trace: Trace, { input, output, after }: Noted): void {
   const { configuration, self } = after;
   const isReadAtOnce = input.kind === "readIndex" && output.readsReady.length > 0;
   if (isReadAtOnce && configuration.voters.length > 1) trace.count("leaseReads");
+  if (hasIdleHeartbeat(output)) trace.count("idleHeartbeats");
+  if (input.kind === "tick" && (input.sleepTicks ?? 1) > 1) trace.count("sleeps");
   if (output.install !== undefined) {
     trace.count("snapshotsInstalled");
     if (!isVoter(configuration, self)) trace.count("learnersFromSnapshots");

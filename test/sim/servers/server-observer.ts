@@ -3,6 +3,8 @@
  * applies passes the checkers, and the points at which it can be made to die.
  */
 
+import { assert } from "../../../src/common/base/assert.ts";
+import { IDLE_GROUPS_VERSION } from "../../../src/common/base/cluster-version.ts";
 import type { GroupId } from "../../../src/common/base/brands.ts";
 import type { EventHistory } from "../../../src/directory/fanout/history.ts";
 import { Digest } from "../../../src/directory/machine/common/digest.ts";
@@ -20,6 +22,7 @@ import type { ProcessClock } from "../../../src/testing/virtual/process-clock.ts
 import type { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { ROOT } from "../../kit/virtual/cluster.ts";
 import type { StoresChecker } from "../checkers/raft/p09-stores.ts";
+import { hasIdleHeartbeat, IdleChecker } from "../checkers/raft/idle-groups.ts";
 import { checkHistory } from "../checkers/p22-bounds.ts";
 import type { GroupProperties, Properties } from "../properties/group-properties.ts";
 import type { Shape } from "../shape.ts";
@@ -95,9 +98,10 @@ export class ServerObserver {
   groups(server: SimServer, clock: ProcessClock, core: ServerCore, config: ServerConfig): void {
     if (this.#options.stores.isFallen(server.id)) return;
     const { root, shards } = core.groups;
-    this.#replica(server, clock, root.replica, config);
+    const host = { raft: config.raft, version: () => core.groups.rootState.version };
+    this.#replica(server, clock, root.replica, host);
     for (const { access, history } of shards.values()) {
-      this.#replica(server, clock, access.replica, config);
+      this.#replica(server, clock, access.replica, host);
       this.#history(server, access.replica.machine, history);
       this.#work(server, access.replica.snapshots);
     }
@@ -130,7 +134,7 @@ export class ServerObserver {
     server: SimServer,
     clock: ProcessClock,
     replica: Replica<Request, Answer, Event>,
-    { raft }: ServerConfig,
+    { raft, version }: Pick<ServerConfig, "raft"> & { readonly version: () => number },
   ): void {
     const { world, shape, stores, trace, onPassed } = this.#options;
     const { core, group, self } = replica;
@@ -147,6 +151,7 @@ export class ServerObserver {
     if (isJoint(core.configuration.configuration)) trace.count("jointRestarts");
     const runStep = core.step.bind(core);
     let before = core.status();
+    const idleChecker = new IdleChecker(config);
     core.step = (input) => {
       const output = runStep(input);
       if (clock.isKilled) return output;
@@ -155,6 +160,8 @@ export class ServerObserver {
       const step = { server: server.id, group, core, before, after, input, output, trueMs };
       trace.note(stepToNumbers(step), () => stepToText(step));
       properties.onStep(step);
+      idleChecker.onStep(step);
+      if (hasIdleHeartbeat(output)) checkMayIdle(version(), replica.machine.nextDueMs());
       countStep(trace, step);
       const isLeader = after.role === "leader";
       if (isLeader && after.commitIndex > before.commitIndex) {
@@ -228,6 +235,11 @@ export class ServerObserver {
     const { root, shard } = this.#options.properties();
     return group === ROOT ? root : shard;
   }
+}
+
+function checkMayIdle(version: number, dueMs: number | undefined): void {
+  assert(version >= IDLE_GROUPS_VERSION, "R33: no group idles before every server can follow");
+  assert(dueMs === undefined, "R33: no group idles while a lease runs");
 }
 
 /** The same cut, which tells at its end what it has given. */

@@ -328,7 +328,8 @@ export class SimServers {
     });
     this.#observer.groups(server, clock, core, config);
     hosted.core = core;
-    startTicker({ tickMs: shape.tickMs, clock, timers: clock, onTick: () => core.tick() });
+    const onTick = (plannedMs: number): void => core.tick(plannedMs);
+    startTicker({ tickMs: shape.tickMs, clock, timers: clock, onTick, sleeper: core.host });
     server.process = { clock, core, services: core.services, applyLine };
   }
 

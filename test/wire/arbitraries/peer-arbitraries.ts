@@ -103,7 +103,10 @@ export const MESSAGES: { readonly [K in Message["kind"]]: fc.Arbitrary<Message> 
     term,
     result: appendResult,
   }),
-  heartbeat: fc.record({ kind: kind("heartbeat"), term, commitIndex: index, round: integer() }),
+  heartbeat: fc.record(
+    { kind: kind("heartbeat"), term, commitIndex: index, round: integer(), idleMs: integer(1) },
+    { requiredKeys: ["kind", "term", "commitIndex", "round"] },
+  ),
   heartbeatReply: fc.record(
     {
       kind: kind("heartbeatReply"),

@@ -9,7 +9,7 @@ export const CLOCK_RATE_ERROR = 0.01;
 /**
  * Safety margin: an owner stops serving this long before its lease expires. It must cover the
  * longest time between a lease check and the action that the check allowed, and exceed the most
- * that a leader's log time can jump in one tick.
+ * that a leader's log time can jump from one tick to the next.
  */
 export const GUARD_MS = 250;
 /**

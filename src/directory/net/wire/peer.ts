@@ -87,7 +87,7 @@ const envelopeFields = inferred({
       rejected: present(inferred({ prevIndex: index, hintIndex: index, hintTerm: term })),
     }),
   ),
-  heartbeat: present(inferred({ commitIndex: index, round: uint64() })),
+  heartbeat: present(inferred({ commitIndex: index, round: uint64(), idleMs: present(uint64()) })),
   heartbeatReply: present(
     inferred({ round: uint64(), promiseMs: present(uint64()), appliedIndex: present(index) }),
   ),
@@ -151,7 +151,10 @@ function toMessage(wire: Wire): Message | Flaw {
   const { term } = wire;
   if (wire.appendEntries) return toAppend(wire.appendEntries, term);
   if (wire.appendEntriesReply) return toAppendReply(wire.appendEntriesReply, term);
-  if (wire.heartbeat) return { kind: "heartbeat", term, ...wire.heartbeat };
+  if (wire.heartbeat) {
+    const { commitIndex, round, idleMs = 0 } = wire.heartbeat;
+    return { kind: "heartbeat", term, commitIndex, round, ...(idleMs > 0 && { idleMs }) };
+  }
   if (wire.heartbeatReply) {
     const { round, promiseMs = 0, appliedIndex } = wire.heartbeatReply;
     const promise = promiseMs > 0 && { promiseMs };

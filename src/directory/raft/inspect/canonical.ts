@@ -32,6 +32,9 @@ export function canonicalForm(state: RaftState): string {
     state.pace.syncTicks,
     Number(state.pace.standsLast),
     state.pace.crowdTicks,
+    state.sleep?.sinceMs ?? -1,
+    state.sleep?.skippedTicksMax ?? -1,
+    state.sleep?.countedTicks ?? -1,
     state.electionRounds,
     state.deferrals,
     written.term,
@@ -66,6 +69,7 @@ function followerForm(role: FollowerRole): string {
   const numbers = [
     voteNumber(role.leaderId),
     role.electionElapsedTicks,
+    Number(role.isLeaderIdle),
     role.electionTimeoutTicks ?? -1,
   ];
   for (const read of role.forwardedReads) numbers.push(read.readId, read.waitedTicks);
@@ -84,6 +88,7 @@ function leaderForm(role: LeaderRole): string {
   const numbers = [
     Number(role.isReady),
     role.heartbeatElapsedTicks,
+    role.quietTicks,
     role.uncommittedBytes,
     ...role.clock.parts,
     reads.round,

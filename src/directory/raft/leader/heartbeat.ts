@@ -7,6 +7,8 @@
  */
 
 import type { LogIndex } from "../../../common/base/brands.ts";
+import { addedHeartbeatTicks } from "../idle.ts";
+import type { Heartbeat } from "../messages.ts";
 import type { Progress } from "./progress.ts";
 import type { LeaderRole, RaftState } from "../state.ts";
 
@@ -14,7 +16,13 @@ import type { LeaderRole, RaftState } from "../state.ts";
 const COMMIT_NOTICE_ROUND = 0;
 
 export function broadcastHeartbeats(state: RaftState, leader: LeaderRole): void {
-  for (const progress of leader.progress) sendHeartbeat(state, progress, leader.reads.round);
+  const idleMs = addedHeartbeatTicks(state, leader) * state.config.tickMs;
+  // In an idle group, a read round takes the place of the next heartbeat.
+  if (idleMs > 0) leader.heartbeatElapsedTicks = 0;
+  for (const progress of leader.progress) {
+    progress.owesAnswer = idleMs > 0;
+    sendHeartbeat(state, progress, leader.reads.round, idleMs);
+  }
 }
 
 /**
@@ -29,15 +37,11 @@ export function noticeCommit(state: RaftState, leader: LeaderRole): void {
   }
 }
 
-function sendHeartbeat(state: RaftState, progress: Progress, round: number): void {
+function sendHeartbeat(state: RaftState, progress: Progress, round: number, idleMs = 0): void {
   const commitIndex = tellableCommitIndex(state, progress);
   if (commitIndex > progress.toldCommitIndex) progress.toldCommitIndex = commitIndex;
-  state.outbox.sendNow(progress.peer, {
-    kind: "heartbeat",
-    term: state.term,
-    commitIndex,
-    round,
-  });
+  const heartbeat: Heartbeat = { kind: "heartbeat", term: state.term, commitIndex, round };
+  state.outbox.sendNow(progress.peer, idleMs > 0 ? { ...heartbeat, idleMs } : heartbeat);
 }
 
 /** A follower is told of no more than it is known to hold of our log (§5.3). */

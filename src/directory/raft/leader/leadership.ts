@@ -11,7 +11,8 @@ import type { LogIndex, ReplicaId } from "../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import { isMember, membersOf } from "../configuration.ts";
 import { broadcastHeartbeats } from "./heartbeat.ts";
-import type { ProposeInput } from "../input.ts";
+import { addedHeartbeatTicks, countQuietTick, leadsIdleGroup } from "../idle.ts";
+import type { ProposeInput, TickInput } from "../input.ts";
 import type { Refused } from "../output.ts";
 import { LogTimeClock } from "./log-time.ts";
 import { endElectionRounds, exchangeTicks } from "../pace.ts";
@@ -49,6 +50,7 @@ export function becomeLeader(state: RaftState, { isTransfer }: CandidateRole): v
     clock,
     isReady: false,
     heartbeatElapsedTicks: 0,
+    quietTicks: 0,
     uncommittedBytes: state.log.bytesAfter(state.commitIndex),
     reads: newReadRounds(),
     lease: state.config.leaseReads ? { roundsBeganMs: [] } : undefined,
@@ -105,9 +107,10 @@ export function propose(state: RaftState, { proposalId, payloads }: ProposeInput
   if (entries.length > 0) appendAsLeader(state, role, entries);
 }
 
-export function tickLeader(state: RaftState, leader: LeaderRole): void {
-  leader.clock.startTick();
-  const { electionTimeoutTicksMin, heartbeatTicks } = state.config;
+export function tickLeader(state: RaftState, leader: LeaderRole, tick: TickInput): void {
+  countQuietTick(state, leader, tick);
+  leader.clock.startTick(state.sleep !== undefined && leadsIdleGroup(state, leader));
+  const { electionTimeoutTicksMin } = state.config;
   const inContact = new Set([state.self]);
   for (const progress of leader.progress) {
     progress.contactElapsedTicks++;
@@ -131,9 +134,18 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   tickTransfer(state, leader);
   if (state.role !== leader) return;
   leader.heartbeatElapsedTicks++;
-  if (leader.heartbeatElapsedTicks < heartbeatTicks) return;
+  if (!isHeartbeatDue(state, leader)) return;
   leader.heartbeatElapsedTicks = 0;
   for (const progress of leader.progress) progress.heartbeatSent();
   renewLease(state, leader);
   broadcastHeartbeats(state, leader);
+}
+
+/** An idle leader sends at the last tick before the time that it has announced is over. */
+function isHeartbeatDue(state: RaftState, leader: LeaderRole): boolean {
+  const addedTicks = addedHeartbeatTicks(state, leader);
+  const lateTicks = leader.heartbeatElapsedTicks - state.config.heartbeatTicks;
+  if (addedTicks === 0 || leader.progress.some(({ owesAnswer }) => owesAnswer))
+    return lateTicks >= 0;
+  return lateTicks + (state.sleep?.skippedTicksMax ?? 0) >= addedTicks;
 }

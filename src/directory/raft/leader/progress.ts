@@ -41,8 +41,13 @@ export class Progress {
   #resendDue = false;
   /** An append was acknowledged since the last heartbeat was sent. */
   #heardAck = false;
-  /** Ticks since the follower last answered in this term, or since the term began. */
+  /**
+   * Ticks since the follower last answered in this term, or since the term began. It is negative
+   * while an idle leader asks for no answer.
+   */
   contactElapsedTicks = 0;
+  /** In an idle group: it has yet to answer the last heartbeat. */
+  owesAnswer = false;
   /** It has answered in this term. */
   hasAnswered = false;
   /** Its connection has broken since it last answered. */
@@ -62,9 +67,10 @@ export class Progress {
     this.#nextIndex = nextIndex;
   }
 
-  /** An answer of this term. */
-  answered(): void {
-    this.contactElapsedTicks = 0;
+  /** An answer of this term. The next one is expected `addedTicks` later than usual. */
+  answered(addedTicks = 0): void {
+    this.contactElapsedTicks = 0 - addedTicks;
+    this.owesAnswer = false;
     this.hasAnswered = true;
     this.isDisconnected = false;
   }
@@ -247,6 +253,7 @@ export class Progress {
       Number(this.#resendDue),
       Number(this.#heardAck),
       this.contactElapsedTicks,
+      Number(this.owesAnswer),
       Number(this.hasAnswered),
       Number(this.isDisconnected),
       this.ackedRound,
@@ -268,6 +275,7 @@ export class Progress {
     copy.#resendDue = this.#resendDue;
     copy.#heardAck = this.#heardAck;
     copy.contactElapsedTicks = this.contactElapsedTicks;
+    copy.owesAnswer = this.owesAnswer;
     copy.hasAnswered = this.hasAnswered;
     copy.isDisconnected = this.isDisconnected;
     copy.ackedRound = this.ackedRound;

@@ -11,6 +11,7 @@ import { assert, defined } from "../../../common/base/assert.ts";
 import type { LogIndex, ReplicaId } from "../../../common/base/brands.ts";
 import { advanceLeaderCommit } from "./commit.ts";
 import { noticeCommit } from "./heartbeat.ts";
+import { addedHeartbeatTicks } from "../idle.ts";
 import type { AppendEntries, AppendEntriesReply, HeartbeatReply } from "../messages.ts";
 import { appendToLog } from "../log/own-log.ts";
 import type { Progress } from "./progress.ts";
@@ -26,6 +27,7 @@ export function appendAsLeader(
   leader: LeaderRole,
   entries: readonly Entry[],
 ): void {
+  leader.quietTicks = 0;
   appendToLog(state, entries);
   for (const entry of entries) leader.uncommittedBytes += entryBytes(entry);
   let shared: AppendEntries | undefined;
@@ -41,6 +43,8 @@ export function onAppendEntriesReply(
   const progress = progressOf(leader, from);
   if (progress === undefined) return;
   progress.answered();
+  // The append has ended the follower's longer wait for a heartbeat.
+  leader.quietTicks = 0;
   const { result } = reply;
   if (result.kind === "rejected") {
     // Where the logs agree may lie below our base: then a snapshot is what it needs.
@@ -66,7 +70,7 @@ export function onHeartbeatReply(
   assert(reply.round <= leader.reads.round, "followers answer rounds that we started");
   const progress = progressOf(leader, from);
   if (progress === undefined) return;
-  progress.answered();
+  progress.answered(addedHeartbeatTicks(state, leader));
   if (reply.round > 0) progress.appliedIndex = reply.appliedIndex;
   if (reply.round > progress.ackedRound) progress.ackedRound = reply.round;
   countPromise(leader, progress, reply);

@@ -37,6 +37,7 @@ export function transfer(state: RaftState, input: Omit<TransferInput, "kind" | "
   // the election that it starts passes every promise (R31).
   role.lease = undefined;
   role.transfer = { target: progress.peer, orResigns, elapsedTicks: 0 };
+  role.quietTicks = 0;
   outbox.transition({ kind: "transferStarted", term, target: progress.peer });
   tellWhenCaughtUp(state, role);
 }

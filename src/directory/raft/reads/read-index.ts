@@ -6,7 +6,8 @@
  * while it is out wait for the next, so one round serves all that came before it was sent. No round
  * starts before an entry of the term is committed: until then the commit index may be old (§8).
  * Followers ask the leader; only the present leader's answer in the present term counts.
- * A leader that holds a lease (read-lease.ts) needs no round.
+ * A leader that holds a lease (read-lease.ts) needs no round. Neither does a follower's read if
+ * that follower and the leader are a quorum, as two of three voters are.
  */
 
 import { assert } from "../../../common/base/assert.ts";
@@ -130,7 +131,7 @@ export function tickForwardedReads(state: RaftState, follower: FollowerRole): vo
 
 /** False: the bound on waiting reads is reached. */
 function takeRead(state: RaftState, leader: LeaderRole, read: PendingRead): boolean {
-  if (hasLease(state, leader)) {
+  if (hasLease(state, leader) || isConfirmedByAsker(state, leader, read)) {
     answerRead(state, read, state.commitIndex);
     return true;
   }
@@ -139,6 +140,16 @@ function takeRead(state: RaftState, leader: LeaderRole, read: PendingRead): bool
   waiting.push(read);
   startRound(state, leader);
   return true;
+}
+
+/**
+ * A follower sends its request after its read has begun. A request of this term therefore proves
+ * what an answer to a round would: the follower had voted in no later term by then (R18).
+ */
+function isConfirmedByAsker(state: RaftState, leader: LeaderRole, { from }: PendingRead): boolean {
+  if (from === undefined || !leader.isReady) return false;
+  const { configuration } = state.configurations.current;
+  return isQuorum(configuration, (voter) => voter === state.self || voter === from);
 }
 
 function answerRead(state: RaftState, { readId, from }: PendingRead, readIndex: LogIndex): void {

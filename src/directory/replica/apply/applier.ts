@@ -55,6 +55,10 @@ export class Applier<Request, Answer, Event> {
     return this.#position;
   }
 
+  get hasWaiters(): boolean {
+    return !this.#waiters.isEmpty;
+  }
+
   beginTurn(): void {
     this.#sliceEndMs = this.#options.clock.nowMs() + APPLY_SLICE_MS;
   }

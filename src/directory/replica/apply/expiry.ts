@@ -37,6 +37,11 @@ export class Expiry<Request> {
     this.#propose = propose;
   }
 
+  /** This replica leads, and no lease, session or move of its group waits for log time. */
+  get hasNoDeadline(): boolean {
+    return this.#core.isLeaderReady && this.#machine.nextDueMs() === undefined;
+  }
+
   tick(nowMs: MonotonicMs): void {
     if (this.#isUnderWay || !this.#core.isLeaderReady) return;
     const dueMs = this.#machine.nextDueMs();

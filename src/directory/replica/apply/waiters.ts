@@ -19,6 +19,10 @@ export class AppliedWaiters {
   /** At most the lowest index that is waited for: most entries are nobody's, and cost nothing. */
   #lowestIndex = Number.POSITIVE_INFINITY;
 
+  get isEmpty(): boolean {
+    return this.#waiters.length === 0;
+  }
+
   add(waiter: IndexWaiter): void {
     this.#waiters.push(waiter);
     this.#lowestIndex = Math.min(this.#lowestIndex, waiter.index);

@@ -27,12 +27,18 @@ export class Transfers {
     else this.#running.push(settle);
   }
 
-  settleRunning(outcome: TransferOutcome): void {
-    for (const settle of this.#running.splice(0)) settle(outcome);
+  /** A transition of any step may end the transfer that runs. */
+  note({ kind }: Transition): void {
+    if (kind === "steppedDown") this.#settleRunning("moved");
+    if (kind === "transferAborted") this.#settleRunning("aborted");
   }
 
   settleAll(outcome: TransferOutcome): void {
     for (const settle of this.#asked.splice(0)) settle(outcome);
-    this.settleRunning(outcome);
+    this.#settleRunning(outcome);
+  }
+
+  #settleRunning(outcome: TransferOutcome): void {
+    for (const settle of this.#running.splice(0)) settle(outcome);
   }
 }

@@ -94,15 +94,19 @@ export class DutyRunner {
     for (const duty of duties) this.#duties.set(duty, new Map());
   }
 
-  tick(): void {
-    for (const [duty, lanes] of this.#duties) this.#look(duty, lanes);
+  /**
+   * A server that has slept through ticks will probably do so again. It passes their length, and
+   * background tasks that would be due at those ticks run now.
+   */
+  tick(skippedMs = 0): void {
+    for (const [duty, lanes] of this.#duties) this.#look(duty, lanes, skippedMs);
   }
 
   onRootApplied(): void {
     for (const [duty, lanes] of this.#duties) if (duty.followsRoot) this.#look(duty, lanes);
   }
 
-  #look(duty: Duty, lanes: Map<unknown, Lane>): void {
+  #look(duty: Duty, lanes: Map<unknown, Lane>, earlyMs = 0): void {
     const subjects = duty.where();
     if (subjects.length + lanes.size === 0) return;
     const look = ++this.#lookCount;
@@ -114,7 +118,7 @@ export class DutyRunner {
       lane.look = look;
       seenCount++;
       if (lane.isBusy) continue;
-      const isDue = nowMs >= lane.dueAtMs || duty.wakesOn?.(subject) !== lane.seen;
+      const isDue = nowMs + earlyMs >= lane.dueAtMs || duty.wakesOn?.(subject) !== lane.seen;
       if (isDue) this.#run(duty, subject, lane);
     }
     if (seenCount === lanes.size) return;

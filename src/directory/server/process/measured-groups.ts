@@ -5,10 +5,11 @@
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
+import { IDLE_GROUPS_VERSION } from "../../../common/base/cluster-version.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { votersOf } from "../../raft/configuration.ts";
-import type { Pace } from "../../raft/types.ts";
+import { ticksPerSleep } from "../../raft/idle.ts";
 import { serversOf } from "../../replica/host.ts";
 import { accessesOf } from "../features/cluster/operated-group.ts";
 import { Vitals } from "../features/problems/vitals.ts";
@@ -23,8 +24,8 @@ const ELECTION_PATIENCE_MS_MAX = 1_000;
 export interface MeasuredGroups extends ServerGroups {
   readonly pace: PaceGauge;
   readonly vitals: Vitals;
-  /** One tick interval has passed. Returns the pace for the groups' own tick. */
-  tick(takesPart: boolean): Pace;
+  /** Ticks the gauges and the groups. The tick was due `plannedMs` after the last one. */
+  tick(takesPart: boolean, plannedMs: number): void;
 }
 
 export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGroups {
@@ -47,9 +48,13 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
   const { transport } = vitals;
   const started = startGroups({ ...options, pace, store: vitals.store, transport });
   started.host.onHeard = (from) => vitals.onHeard(from);
-  const tick = (takesPart: boolean): Pace => {
-    vitals.tick();
-    return pace.tick(loadOf(started.groups), takesPart);
+  const tick = (takesPart: boolean, plannedMs: number): void => {
+    const { groups, host } = started;
+    vitals.tick(plannedMs);
+    const measured = pace.tick(loadOf(groups), takesPart, plannedMs);
+    if (groups.rootState.version < IDLE_GROUPS_VERSION) return host.tick(measured);
+    const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);
+    host.tick(measured, { sleepTicks });
   };
   return { ...started, pace, vitals, tick };
 }

@@ -336,12 +336,12 @@ class ServerProcess implements RunningServer {
   #startTicking(serving: Serving, health: HealthService): void {
     const { tickMs } = this.#config.raft;
     const timing = { tickMs, clock: systemClock, timers: systemTimers };
-    const onTick = (): void => {
-      serving.tick();
+    const onTick = (plannedMs: number): void => {
+      serving.tick(plannedMs);
       this.#schedule?.tick();
       health.refresh();
     };
-    const ticker = startTicker({ ...timing, onTick });
+    const ticker = startTicker({ ...timing, onTick, sleeper: serving.sleeper });
     this.#closers.push(() => ticker.stop());
   }
 

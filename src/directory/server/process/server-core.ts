@@ -79,8 +79,8 @@ export interface ServerCore extends ServerGroups {
   readonly vitals: Vitals;
   /** Answers commands that other servers forward here. */
   readonly onForward: (call: ForwardCall) => Promise<ForwardAnswer>;
-  /** One tick interval has passed. */
-  tick(): void;
+  /** A tick that was due `plannedMs` after the last one; by default, one tick interval. */
+  tick(plannedMs?: number): void;
   /** Watch streams that are open. */
   watches(): number;
   /** Renewals of sessions, by how they ended. */
@@ -100,7 +100,7 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
   const stopped = (): Abstention | undefined => options.abstention?.() ?? fence.abstention;
   const own = { ...options, servers, fence, abstention: stopped };
   const measured = startMeasured({ ...own, onRootApplied, onDigestMark });
-  const { groups, host, pace, vitals } = measured;
+  const { groups, pace, vitals } = measured;
   const renewals = renewalBatchers(groups);
   const placement = placements(groups, logger);
   const backups = backupDuties(own, groups, placement.views);
@@ -143,12 +143,12 @@ export function createServerCore(options: ServerCoreOptions): ServerCore {
     heartbeat: heartbeats(serving, options),
     clusterFacts,
     onForward: forwardsTo(serving),
-    tick: () => {
+    tick: (plannedMs = config.raft.tickMs) => {
       // Also of a server that was removed: calls under way wait for their answer.
-      host.tick(measured.tick(takesPart()));
+      measured.tick(takesPart(), plannedMs);
       if (!takesPart()) return;
       measured.lifecycle.reconcile();
-      runner.tick();
+      runner.tick(plannedMs - config.raft.tickMs);
     },
     watches: () => serving.watches.open.count,
     placementMetrics: () => placement.metrics(),

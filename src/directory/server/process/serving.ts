@@ -11,6 +11,7 @@ import type { OpenedLog, Standing, ToldRefusal } from "../../net/connect/standin
 import type { Envelope } from "../../raft/messages.ts";
 import { serverOf } from "../../replica/host.ts";
 import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
+import type { Sleeper } from "../../replica/ticker.ts";
 import { StorageError } from "../../../common/disk/errors.ts";
 import type { OpenedLogStore } from "../../storage/log/log-store.ts";
 import type { ClusterStatus } from "../../../common/wire/api.ts";
@@ -35,7 +36,8 @@ export interface Serving {
   onEnvelope(from: ServerId, envelope: Envelope): void;
   onPeerUnreachable(peer: ServerId): void;
   onForward(call: ForwardCall): Promise<ForwardAnswer>;
-  tick(): void;
+  tick(plannedMs: number): void;
+  readonly sleeper?: Sleeper;
   /** Leadership of the groups moves to other servers, where it can. */
   handOver(): Promise<void>;
   /** Ends what is under way in the groups; nothing begins any more. Idempotent. */
@@ -62,7 +64,8 @@ export function servingGroups(
     onEnvelope: (from, envelope) => core.host.onEnvelope(from, envelope),
     onPeerUnreachable: (peer) => core.host.onPeerUnreachable(peer),
     onForward: (call) => core.onForward(call),
-    tick: () => core.tick(),
+    tick: (plannedMs) => core.tick(plannedMs),
+    sleeper: core.host,
     handOver: () => handOverAll(core.groups, core.pace),
     stop: () => core.host.stop(),
   };

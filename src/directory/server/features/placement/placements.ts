@@ -23,6 +23,8 @@ export interface Placements {
 
 /** Waits and residence times run out, so rounds go on while no range or registration changes. */
 const IDLE_MS = 250;
+/** A shard without sessions has no node to give a range to. */
+const NO_SESSIONS_MS = 1_000;
 
 /** The root's leader ends a pause by an entry, so that all servers agree on whether it is over. */
 function pauseEnder(groups: ClusterGroups): Duty {
@@ -44,9 +46,16 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
   const rounds: Duty<PlacementController> = {
     where,
     everyMs: IDLE_MS,
-    wakesOn: ({ shard: { history } }) =>
-      `${history.lastEventAt(history.revision)} ${groups.rootState.revision}`,
-    next: (one, schedule) => one.runRound(schedule),
+    wakesOn: ({ shard: { history, state } }) => {
+      // Without a session, no renewals are logged, so each entry may be news.
+      const hasSessions = state.sessions.size > 0;
+      const newsAt = hasSessions ? history.lastEventAt(history.revision) : state.revision;
+      return `${hasSessions} ${newsAt} ${groups.rootState.revision}`;
+    },
+    next: (one, schedule) => {
+      if (one.shard.state.sessions.size === 0) schedule.dueIn(NO_SESSIONS_MS);
+      return one.runRound(schedule);
+    },
   };
   return {
     views: groups.perShard(({ access }) => {

@@ -84,7 +84,6 @@ export interface VitalsOptions extends Omit<PeerPorts, "holders"> {
   readonly isReachable: (server: ServerId) => boolean;
   /** The clock that stands still during a pause. */
   readonly awakeMs: () => number;
-  readonly tickMs: number;
   readonly store: LogStore;
   readonly transport: Transport;
 }
@@ -121,9 +120,9 @@ export class Vitals {
     };
   }
 
-  tick(): void {
+  tick(plannedMs: number): void {
     const nowMs = this.#options.clock.nowMs();
-    const ms = nowMs - this.#tickedAtMs - this.#options.tickMs;
+    const ms = nowMs - this.#tickedAtMs - plannedMs;
     this.#tickedAtMs = nowMs;
     if (ms >= SLOW_MS) this.#pauses = [...this.#recentPauses(), { endMs: nowMs, ms }];
   }

@@ -29,6 +29,7 @@ export class OwnTime {
   readonly #idlePauses = new Delays();
   #tickedAtMs: number;
   #ranMs = 0;
+  #sleepTicks = 1;
   #counted = { atMs: 0, requests: 0 };
   #busyAtMs = -Infinity;
   #lateAtMs = -Infinity;
@@ -39,16 +40,28 @@ export class OwnTime {
     this.#tickedAtMs = clock.nowMs();
   }
 
-  /** It advances by at most two tick intervals from one tick to the next. */
+  /** From one tick to the next, it advances by at most one tick interval more than was planned. */
   nowMs(): number {
-    return this.#ranMs + Math.min(this.#clock.nowMs() - this.#tickedAtMs, 2 * this.#tickMs);
+    const advanceMaxMs = (this.#sleepTicks + 1) * this.#tickMs;
+    return this.#ranMs + Math.min(this.#clock.nowMs() - this.#tickedAtMs, advanceMaxMs);
   }
 
-  tick({ groups, requests }: Load): void {
+  /** The next tick may come only after this many intervals. */
+  sleep(ticks: number): void {
+    this.#sleepTicks = ticks;
+  }
+
+  /** A sleep could hide a short pause, so a server that is busy or has paused takes none. */
+  get maySleep(): boolean {
+    return this.#tickedAtMs - this.#busyAtMs >= BUSY_MS && this.pausedMs === 0;
+  }
+
+  tick({ groups, requests }: Load, plannedMs: number): void {
     const atMs = this.#clock.nowMs();
-    const lateMs = atMs - this.#tickedAtMs - this.#tickMs;
+    const lateMs = atMs - this.#tickedAtMs - plannedMs;
     this.#ranMs = this.nowMs();
     this.#tickedAtMs = atMs;
+    this.#sleepTicks = 1;
     if (requests - this.#counted.requests >= BUSY_REQUESTS + 2 * groups) this.#busyAtMs = atMs;
     if (atMs - this.#counted.atMs >= 1_000) this.#counted = { atMs, requests };
     if (lateMs >= this.#tickMs / 2) this.#lateAtMs = atMs;

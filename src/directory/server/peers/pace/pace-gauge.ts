@@ -147,8 +147,18 @@ export class PaceGauge {
     };
   }
 
-  tick(load: Load, takesPart: boolean): Pace {
-    this.#time.tick(load);
+  /**
+   * Called after a tick. Returns how many tick intervals the server may sleep: as many as it wants,
+   * unless something is slow or a probe is being timed.
+   */
+  allowSleep(wantedTicks: number): number {
+    if (wantedTicks === 1 || !this.#isCalm || !this.#time.maySleep) return 1;
+    this.#time.sleep(wantedTicks);
+    return wantedTicks;
+  }
+
+  tick(load: Load, takesPart: boolean, plannedMs: number): Pace {
+    this.#time.tick(load, plannedMs);
     const nowMs = this.#time.nowMs();
     const isAskDue = nowMs - this.#askedMs >= ASK_EVERY_MS.calm;
     // Time alone only makes old delays fade, so most ticks of an idle server end here.

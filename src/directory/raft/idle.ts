@@ -1,0 +1,102 @@
+/**
+ * Idle groups send fewer heartbeats and need fewer ticks (R33, R34; decision 0109).
+ *
+ * A leader that has had nothing to do for an election timeout says in each heartbeat how much later
+ * than usual the next one comes. The wait for a heartbeat, and the leader's wait for its quorum,
+ * begin only after that time, and an unanswered heartbeat is repeated at the usual interval. So an
+ * idle group tolerates as long a stall, and as many lost heartbeats, as a busy one.
+ */
+
+import type { TickInput } from "./input.ts";
+import type { LeaderRole, RaftState } from "./state.ts";
+import type { RaftConfig } from "./types.ts";
+
+/** Log time must gain less than the guard time in one sleep, even if the timer is a little late. */
+const SLEEP_MS_MAX = 200;
+
+type Timing = Pick<RaftConfig, "electionTimeoutTicksMin" | "heartbeatTicks" | "tickMs">;
+
+/** The most tick intervals that may pass between two ticks of an idle replica. */
+export function ticksPerSleep(config: Timing): number {
+  return Math.max(1, Math.min(thirdOfTimeout(config), Math.floor(SLEEP_MS_MAX / config.tickMs)));
+}
+
+/** Whether the leader's heartbeats are further apart than `heartbeatTicks`. */
+export function leadsIdleGroup({ config }: RaftState, leader: LeaderRole): boolean {
+  return leader.quietTicks >= config.electionTimeoutTicksMin;
+}
+
+/**
+ * How much later than usual the leader's next heartbeat comes. The whole interval is two thirds of
+ * the shortest election timeout, so a read lease lasts from one heartbeat to the next (R31).
+ */
+export function addedHeartbeatTicks(state: RaftState, leader: LeaderRole): number {
+  if (!leadsIdleGroup(state, leader)) return 0;
+  return 2 * thirdOfTimeout(state.config) - state.config.heartbeatTicks;
+}
+
+/** Called at each of the leader's ticks. An append or a transfer resets the count by itself. */
+export function countQuietTick(state: RaftState, leader: LeaderRole, tick: TickInput): void {
+  const isQuiet = tick.mayIdle === true && isSettled(state, leader);
+  if (!isQuiet) leader.quietTicks = 0;
+  if (!isQuiet || leadsIdleGroup(state, leader)) return;
+  leader.quietTicks++;
+  if (!leadsIdleGroup(state, leader)) return;
+  // Heartbeats keep their usual interval until every follower has answered an idle one.
+  for (const progress of leader.progress) progress.owesAnswer = true;
+}
+
+/** Whether no timeout can run out, and nothing has to be repeated, during a sleep. */
+export function isIdle(state: RaftState): boolean {
+  const { role, config } = state;
+  if (role.kind === "leader") {
+    return leadsIdleGroup(state, role) && role.progress.every(({ owesAnswer }) => !owesAnswer);
+  }
+  if (role.kind !== "follower" || !role.isLeaderIdle) return false;
+  return role.forwardedReads.length === 0 && role.electionElapsedTicks <= thirdOfTimeout(config);
+}
+
+/** Ends the sleep that a tick interrupts, and begins the one that it announces. */
+export function beginSleep(state: RaftState, { nowMs, sleepTicks = 1 }: TickInput): void {
+  const skippedTicksMax = sleepTicks - 1;
+  state.sleep =
+    skippedTicksMax > 0 ? { sinceMs: nowMs, skippedTicksMax, countedTicks: 0 } : undefined;
+}
+
+/**
+ * Counts the ticks that the host has slept through so far. It runs before each input, because an
+ * input may reset a timeout, and the ticks before that must not count against the new one.
+ */
+export function countSkippedTicks(state: RaftState, isTick: boolean): void {
+  const { sleep, role, nowMs, config } = state;
+  if (sleep === undefined || !isIdle(state)) return;
+  const intervals = (nowMs - sleep.sinceMs) / config.tickMs;
+  const passedTicks = isTick ? Math.round(intervals) - 1 : Math.floor(intervals);
+  const countedTicks = Math.min(passedTicks, sleep.skippedTicksMax);
+  const ticks = countedTicks - sleep.countedTicks;
+  if (ticks <= 0) return;
+  state.sleep = { ...sleep, countedTicks };
+  if (role.kind !== "leader") {
+    role.electionElapsedTicks += ticks;
+    return;
+  }
+  role.heartbeatElapsedTicks += ticks;
+  for (const progress of role.progress) progress.contactElapsedTicks += ticks;
+}
+
+/** The whole log is applied here, and every member has it and keeps answering. */
+function isSettled(state: RaftState, leader: LeaderRole): boolean {
+  const { lastIndex } = state.log;
+  if (!leader.isReady || leader.transfer !== undefined) return false;
+  if (state.appliedIndex < lastIndex) return false;
+  return leader.progress.every(
+    (progress) =>
+      progress.mode === "replicate" &&
+      progress.matchIndex === lastIndex &&
+      progress.isHeardWithin(thirdOfTimeout(state.config)),
+  );
+}
+
+function thirdOfTimeout({ electionTimeoutTicksMin }: Timing): number {
+  return Math.floor(electionTimeoutTicksMin / 3);
+}
