@@ -11,7 +11,7 @@ const SEEDS_USUAL = 30;
 const SEEDS_COVERING = 200;
 const FIRST_TEST = 'npx vitest run -c test/vitest.config.ts raft-network -t "and heal"';
 /** Its clocks jump often, and its load is light. */
-const SEED_OF_JUMPS = 26;
+const SEED_OF_JUMPS = 155;
 
 test("groups under faults keep every invariant, and heal", { timeout: 86_400_000 }, async () => {
   const total = newCoverage();

@@ -10,7 +10,6 @@ const HAPPENED = [
   "elections",
   "stepDowns",
   "idleHeartbeats",
-  "sleeps",
   "transfersStarted",
   "transfersAborted",
   "leadersSpread",

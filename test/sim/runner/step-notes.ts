@@ -33,7 +33,6 @@ export function countStep(trace: Trace, { input, output, after }: Noted): void {
   const isReadAtOnce = input.kind === "readIndex" && output.readsReady.length > 0;
   if (isReadAtOnce && configuration.voters.length > 1) trace.count("leaseReads");
   if (hasIdleHeartbeat(output)) trace.count("idleHeartbeats");
-  if (input.kind === "tick" && (input.sleepTicks ?? 1) > 1) trace.count("sleeps");
   if (output.install !== undefined) {
     trace.count("snapshotsInstalled");
     if (!isVoter(configuration, self)) trace.count("learnersFromSnapshots");
