@@ -36,6 +36,8 @@ class SilentLines {
   deadEnds = 0;
   probes = 0;
   patienceMs: number | undefined;
+  /** What progress frames announce. */
+  nextFrameMs: number | undefined;
 
   constructor(endpoints: readonly string[]) {
     const { clock } = this;
@@ -88,10 +90,13 @@ class SilentLines {
       await pass(this.clock, pauseMs + orderMs + this.roundTripMs + workMs);
       if (line.isForgotten) await NEVER;
     };
+    const { nextFrameMs } = this;
+    const progress = ok({ ...progressFrame(10), nextFrameMs });
     async function* watch(request: { resumeToken?: unknown }): AsyncGenerator<Answer> {
       await arrive(0);
       yield ok(request.resumeToken === undefined ? snapshotFrame(10, []) : progressFrame(10));
-      for (;;) yield await arrive(2_000 - 2).then(() => ok(progressFrame(10)));
+      for (let inMs = 2_000; ; inMs = nextFrameMs ?? 2_000)
+        yield await arrive(inMs - 2).then(() => progress);
     }
     const call = (isProbe: boolean, { timeoutMs }: CallContext): Promise<Answer> => {
       if (isProbe) this.probes++;
@@ -143,6 +148,18 @@ test.each([
   await world.clock.advance(1_000);
   expect(world.lines).toHaveLength(2 * count);
   expect(world.lines.filter((line) => line.isForgotten !== line.isClosed)).toEqual([]);
+});
+
+test("a watch's announced pause starts no check, but it moves over with a call", async () => {
+  const world = new SilentLines(ONE);
+  world.nextFrameMs = 20_000;
+  const timesMs = world.watch();
+  await world.clock.advance(45_000);
+  expect([timesMs.length, world.probes]).toEqual([4, 0]);
+  world.forget();
+  await world.lookUp();
+  await world.clock.advance(500);
+  expect(timesMs).toHaveLength(5);
 });
 
 test.each([[ONE], [THREE]])("a quiet watch of %j moves over", async (endpoints) => {

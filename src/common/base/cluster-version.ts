@@ -21,6 +21,7 @@ export const HEARTBEAT_VERSION = 6;
 export const GRANT_EACH_VERSION = 6;
 /** Idle groups send fewer heartbeats. */
 export const IDLE_GROUPS_VERSION = 6;
+export const SPARSE_PROGRESS_VERSION = 6;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 

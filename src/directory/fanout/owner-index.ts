@@ -27,13 +27,13 @@ export class OwnerIndex<R extends Watched> {
     return INDEXES.get(history) as OwnerIndex<R>;
   }
 
-  /** Whether an entry above the revision has a range that the node owned before or after it. */
-  hasAfter(nodeId: string, revision: Revision): boolean {
+  /** The last entry with a range that the node owned before or after it, if one is known. */
+  lastOf(nodeId: string): Revision | undefined {
     this.#catchUp();
-    return (this.#revisions.get(nodeId)?.at(-1) ?? 0) > revision;
+    return this.#revisions.get(nodeId)?.at(-1);
   }
 
-  /** Those entries, oldest first. The revision must not be below the history's floor. */
+  /** Such entries above a revision, oldest first. It must not be below the history's floor. */
   *after(nodeId: string, revision: Revision): Generator<RevisionEvents<R>> {
     this.#catchUp();
     const own = this.#revisions.get(nodeId) ?? [];

@@ -166,7 +166,7 @@ export class WatchCursor<R extends Watched = RangeRecord> {
     const [{ filter, history }, { position }] = [this.#options, this];
     const ownerId = ownerIdOf(filter);
     if (ownerId === undefined || position === undefined || position < history.floor) return false;
-    if (OwnerIndex.of(history).hasAfter(ownerId, position)) return false;
+    if ((OwnerIndex.of(history).lastOf(ownerId) ?? 0) > position) return false;
     this.#position = Math.max(position, history.revision) as Revision;
     return true;
   }

@@ -14,7 +14,7 @@
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
 import { failed, type Result } from "../../common/base/result.ts";
 import { type ApiServices, type CallContext, methodOf } from "../../common/wire/api-services.ts";
-import type { ClusterStatus, Refusal } from "../../common/wire/api.ts";
+import type { ClusterStatus, Refusal, WatchFrame } from "../../common/wire/api.ts";
 import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
@@ -43,6 +43,8 @@ class Waiter {
   link: Link | undefined;
   /** Ends the wait as if the connection had been lost. */
   end: (() => void) | undefined;
+  /** The server has announced that the next frame takes long, so silence starts no check. */
+  expectsPause = false;
 }
 
 export interface RedialingOptions {
@@ -64,6 +66,8 @@ export class RedialingChannel implements ServerChannel {
   readonly services: ApiServices;
   readonly #with: RedialingOptions;
   readonly #waiting = new LinkedList<Waiter>();
+  /** The readers that expect a pause. */
+  readonly #pausing = new LinkedList<Waiter>();
   #current: ServerChannel;
   #spare: ServerChannel | undefined;
   #wasHeard = false;
@@ -136,10 +140,16 @@ export class RedialingChannel implements ServerChannel {
         const inner = (frames as AsyncIterable<Outcome>)[Symbol.asyncIterator]();
         this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
         const reader = new Waiter();
+        const isHeard = (next: IteratorResult<Outcome>): boolean => {
+          if (next.done === true) return false;
+          const frame = next.value.ok ? (next.value.value as Partial<WatchFrame>) : undefined;
+          reader.expectsPause = frame?.nextFrameMs !== undefined;
+          return true;
+        };
         return {
           next: () =>
             channel === this.#current
-              ? this.#wait(reader, inner.next(), lost, ({ done }) => done !== true)
+              ? this.#wait(reader, inner.next(), lost, isHeard)
               : Promise.resolve(lost()),
           return: async () => {
             if (leave(reader) && this.#waiting.isEmpty) this.#endCheck();
@@ -159,7 +169,7 @@ export class RedialingChannel implements ServerChannel {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#waiting.isEmpty) this.#quietSinceMs = this.#nowMs;
-      waiter.link ??= this.#waiting.push(waiter);
+      waiter.link ??= (waiter.expectsPause ? this.#pausing : this.#waiting).push(waiter);
       waiter.end = () => resolve(lost());
       this.#planLook();
       arrival.then(
@@ -270,7 +280,8 @@ export class RedialingChannel implements ServerChannel {
   }
 
   #replace(spare: ServerChannel): void {
-    const [silent, waiting] = [this.#current, this.#waiting.toArray()];
+    const silent = this.#current;
+    const waiting = [...this.#waiting.toArray(), ...this.#pausing.toArray()];
     this.#current = spare;
     this.#spare = undefined;
     this.#replacedAtMs = this.#nowMs;

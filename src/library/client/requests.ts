@@ -81,6 +81,11 @@ export interface WatchInput {
    */
   readonly ownerIncarnation?: number | undefined;
   /**
+   * With `ownerIncarnation`: lets the server send progress only every 20 s. The caller must notice
+   * a stuck watch by itself, from `changedRevision` in the answers to its renewals.
+   */
+  readonly sparseProgress?: boolean | undefined;
+  /**
    * Only this metadata shard; `handedOn` then tells of spans that leave it. By default the watch
    * covers every shard that the filter touches, and revisions rise per `header.group`.
    */

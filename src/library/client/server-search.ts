@@ -39,6 +39,7 @@ export class ServerSearch {
   /** When an answer last showed that the known list is the cluster's. */
   #confirmedAtMs = -Infinity;
   #state: "unused" | "waiting" | "hurrying" | "polling" | "resting" = "unused";
+  #plannedAtMs = -Infinity;
   #cancelPoll: (() => void) | undefined;
 
   constructor(context: Context, readStatus: GetStatus) {
@@ -77,7 +78,11 @@ export class ServerSearch {
     if (serversDigest === undefined) return;
     const isSame = serversDigest === servers.members.digest;
     this.#confirmedAtMs = isSame ? clock.nowMs() : -Infinity;
-    if (!isSame && this.#state === "waiting") this.#plan("hurrying", SEARCH_INTERVAL_MS);
+    if (this.#state !== "waiting") return;
+    if (!isSame) this.#plan("hurrying", SEARCH_INTERVAL_MS);
+    // Moving the timer now and then costs less than waking up to find that no poll is needed.
+    else if (this.#confirmedAtMs - this.#plannedAtMs >= JITTER_MS)
+      this.#plan("waiting", MEMBERSHIP_POLL_MS);
   }
 
   close(): void {
@@ -85,9 +90,10 @@ export class ServerSearch {
   }
 
   #plan(state: "waiting" | "hurrying" | "resting", delayMs: number): void {
-    const { closed, prng, servers, timers } = this.#with;
+    const { clock, closed, prng, servers, timers } = this.#with;
     if (closed.aborted) return;
     this.#state = state;
+    this.#plannedAtMs = clock.nowMs();
     this.#cancelPoll?.();
     const spreadMs = Math.ceil(JITTER_MS + PATIENCES_PER_SEARCH * servers.patience.ms);
     const inMs = Math.max(1, delayMs - JITTER_MS + prng.nextInteger(0, spreadMs));

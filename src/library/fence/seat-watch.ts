@@ -53,6 +53,7 @@ export class SeatWatch {
         nodeId: owner.nodeId,
         ownerIncarnation: owner.incarnation,
         everyRevision: true,
+        sparseProgress: true,
         group,
       };
       try {

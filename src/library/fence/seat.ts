@@ -13,7 +13,7 @@ import { Prng } from "../../common/base/prng.ts";
 import type { Result } from "../../common/base/result.ts";
 import { asCoordinationError, CoordinationError } from "../client/errors.ts";
 import { untilAvailable } from "../client/until-available.ts";
-import { type LinkedAbort, linkAborts, sleep } from "../client/wait.ts";
+import { type LinkedAbort, linkAborts, sleep, Waker } from "../client/wait.ts";
 import type { Owner, RangeRecord, Refusal, RegisterAnswer } from "../../common/wire/api.ts";
 import type { Reason } from "../../common/wire/errors.ts";
 import { forgetDeletedKeyspaces } from "./forgetting.ts";
@@ -75,6 +75,7 @@ export class Seat {
   readonly #options: SeatOptions;
   readonly #groups: readonly GroupSeat[];
   readonly #queue = new SeatEventQueue();
+  readonly #renewed = new Waker();
   readonly #stopping = new AbortController();
   /** Aborted with that, or when another process turns out to be this incarnation. */
   readonly #acting: LinkedAbort = linkAborts(this.#stopping.signal);
@@ -135,7 +136,8 @@ export class Seat {
     this.#emit({ kind: "registered", nodeId, ...registration });
     const forgetting = { ...world, ...seat, tables: this.#positions, onGone: options.onGone };
     const runs = [groups.run(), forgetDeletedKeyspaces(forgetting)];
-    if (meter) runs.push(reportLoads(options, { meter, groups: this.#groups, owner, stopped }));
+    const reporting = { groups: this.#groups, owner, stopped, renewed: this.#renewed };
+    if (meter) runs.push(reportLoads(options, { meter, ...reporting }));
     this.#running = Promise.all([unknown.run(), this.#positions.run(), ...runs]);
     const { signal } = options;
     if (signal?.aborted === true) this.#stopByProcess();
@@ -371,6 +373,7 @@ export class Seat {
     this.#queue.push(timed);
     this.#options.onEvent?.(timed);
     if (event.kind === "renewed") this.#judgePauses();
+    if (event.kind === "renewed") this.#renewed.wake();
   }
 
   /** A lease must outlast three pauses: one at each end of a renewal, and one in the next. */

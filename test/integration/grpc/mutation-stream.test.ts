@@ -152,6 +152,32 @@ test("renewals keep a stream of their own, although they come one at a time", as
   expect(signals.map((signal) => signal === signals[1])).toEqual([false, true, true, false, false]);
 });
 
+test("a node's small reports use the stream of its renewals, and large ones do not", async () => {
+  const signals: unknown[] = [];
+  const note = <T>({ signal }: CallContext, answer: T): Promise<T> => {
+    signals.push(signal);
+    return Promise.resolve(answer);
+  };
+  const heard = { header: HEADER, isLeader: true };
+  const harness = await startHarness({
+    ownership: {
+      renew: (_, call) => note(call, ok({ header: HEADER, durations: [], changes: [] })),
+      reportReadiness: (_, call) => note(call, ok({ ...heard, nextReportMs: 500, asks: [] })),
+    },
+  });
+  const { ownership } = harness.channel().services;
+  const [from, wait] = [{ owner: OWNER, group: GROUP }, { timeoutMs: 20_000 }];
+  const view = { asOf: HEADER.revision, except: [], pair: { sequence: 1, nonce: 1 }, known: [] };
+  for (let count = 0; count < 2; count++) await ownership.renew({ ...from, ...view }, wait);
+  for (const length of [1, 1_000]) {
+    const counts = { keyspace: "keyspace", ready: 1, preparing: 0, unready: 0 };
+    const keyspaces = Array.from({ length }, () => counts);
+    const report = { ...from, sequence: 1, keyspaces, unready: [], handOvers: [] };
+    expect((await ownership.reportReadiness(report, wait)).ok).toBe(true);
+  }
+  expect(signals.map((signal) => signal === signals[1])).toEqual([false, true, true, false]);
+});
+
 test("an invalid call is rejected by its field, and its neighbours are served", async () => {
   const { channel } = await start();
   expect(await Promise.all([2, 0, 3].map((count) => commit(channel, count)))).toMatchObject([

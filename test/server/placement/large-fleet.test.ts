@@ -1,10 +1,11 @@
 // What keeps a large fleet from overloading its cluster (decision 0092), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
+import { GROWTH_VERSION } from "../../../src/common/base/cluster-version.ts";
 import { AGENDA_TUNING } from "../../../src/directory/balancer/agenda/agenda.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
 import { localError } from "../../../src/library/client/errors.ts";
-import { SHARD } from "../../kit/virtual/cluster.ts";
+import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { pass } from "../../kit/virtual/time.ts";
 import { there } from "../../there.ts";
@@ -103,10 +104,10 @@ test("a node that has never had load sends one empty report, and then rests", as
   expect(load).toHaveBeenCalledTimes(1);
 });
 
-function crowdedBy(patienceMs: number | undefined) {
+function crowdedBy(patienceMs: number | undefined, more: VirtualClusterOptions = {}) {
   const coreOf = (): typeof createServerCore => (options) =>
     createServerCore({ ...options, patienceMs: () => patienceMs });
-  return VirtualNodes.with(["a"], { leaseMs: 10_000 }, { coreOf });
+  return VirtualNodes.with(["a"], { leaseMs: 10_000 }, { coreOf, ...more });
 }
 
 test.each([
@@ -143,7 +144,8 @@ test.each([
   { patienceMs: undefined, restarts: 1 },
   { patienceMs: 3_000, restarts: 0 },
 ])("a view that is too old waits for a crowded server's next frame: %j", async (given) => {
-  const placed = await crowdedBy(given.patienceMs);
+  // The refusal is made up, so a watch with sparse progress would see no reason for a frame.
+  const placed = await crowdedBy(given.patienceMs, { versionOf: () => GROWTH_VERSION });
   await placed.pass(10_000);
   const watches = vi.spyOn(placed.client, "watch");
   refuseOneRenewal(placed, "VIEW_TOO_OLD");

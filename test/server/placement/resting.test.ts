@@ -71,7 +71,8 @@ test("a node does not rest while its watch is silent", async () => {
   await placed.pass(10_000);
   const readiness = vi.spyOn(placed.client.ownership, "reportReadiness");
   isSilent = true;
-  await placed.pass(6_000);
+  // The last frame has announced a pause of 20 s.
+  await placed.pass(24_000);
   expect(readiness.mock.calls.length).toBeGreaterThanOrEqual(6);
   expect(readiness.mock.calls.filter(([{ mayRest }]) => mayRest)).toEqual([]);
 });

@@ -80,6 +80,11 @@ export function watchPair({ nameOrNone, span, header, range, owner, addresses, r
     fc.record({
       ...frameHead,
       kind: fc.constant("progress" as const),
+      nextFrameMs: fc.constant(9),
+    }),
+    fc.record({
+      ...frameHead,
+      kind: fc.constant("progress" as const),
       addresses: list(fc.record({ owner, addresses, revision }), 1),
       moreAddresses: fc.constant(true as const),
     }),

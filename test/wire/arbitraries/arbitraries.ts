@@ -382,17 +382,14 @@ export const SAMPLES: Samples = {
       answer: fc.record({
         header,
         durations,
+        changedRevision: orNone(whole<Revision>(1)),
+        summonedRevision: orNone(whole<Revision>(1)),
         changes: list(
           fc.record({
             revision: whole<Revision>(1),
             kind: fc.constantFrom<api.HoldChangeKind>(
-              "granted",
-              "released",
-              "expired",
-              "successorSet",
-              "successorLifted",
-              "reshaped",
-              "retired",
+              ...(["granted", "released", "expired", "reshaped", "retired"] as const),
+              ...(["successorSet", "successorLifted"] as const),
             ),
             range,
           }),

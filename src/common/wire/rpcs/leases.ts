@@ -238,6 +238,10 @@ export interface RenewAnswer {
   readonly header: Header;
   readonly durations: readonly LeaseDuration[];
   readonly changes: readonly HoldChange[];
+  /** The last entry that touched a range of the node. A watch with sparse progress must show it. */
+  readonly changedRevision?: Revision | undefined;
+  /** When the node was last asked for a readiness report. Absent if the server is older. */
+  readonly summonedRevision?: Revision | undefined;
 }
 
 /** Nonces are only compared, so one above 2^53 is folded into 53 bits instead of rejected. */
@@ -282,5 +286,11 @@ export const renew: Rpc<"ownership", RenewRequest, RenewAnswer> = unary("ownersh
     known: list(renewalPair, { max: KNOWN_PAIRS_MAX }),
     mayWaitMs: optional(uint32()),
   }),
-  answer: message({ header, durations, changes: list(holdChange) }),
+  answer: message({
+    header,
+    durations,
+    changes: list(holdChange),
+    changedRevision: optional(uint64()),
+    summonedRevision: optional(uint64()),
+  }),
 });

@@ -25,6 +25,7 @@ export interface WatchRequest {
   readonly ownerIncarnation?: number | undefined;
   readonly group?: GroupId | undefined;
   readonly severalShards?: boolean | undefined;
+  readonly sparseProgress?: boolean | undefined;
 }
 
 export type Cause =
@@ -108,6 +109,8 @@ export type WatchFrame = {
   readonly handedOn?: readonly HandedOn[];
   /** On progress with `ownerIncarnation`: when the node was last asked for a readiness report. */
   readonly summonedRevision?: Revision | undefined;
+  /** On progress with `sparseProgress`: unless something happens, the next frame takes so long. */
+  readonly nextFrameMs?: number | undefined;
 } & (
   | ({ readonly kind: "snapshot" } & Snapshot)
   | ({ readonly kind: "changes" } & Changes)
@@ -129,6 +132,7 @@ export const watchRequest: Codec<WatchRequest> = message(
     ownerIncarnation: optional(uint64()),
     group: optional(uint32()),
     severalShards: flag,
+    sparseProgress: flag,
   },
   (request) =>
     request.span !== WHOLE_SPAN && request.keyspace === undefined
@@ -174,6 +178,7 @@ interface FrameFields {
   readonly moreAddresses: boolean | undefined;
   readonly handedOn: readonly HandedOn[] | undefined;
   readonly summonedRevision: Revision | undefined;
+  readonly nextFrameMs: number | undefined;
 }
 
 const handedOn: Codec<HandedOn> = message({
@@ -195,6 +200,7 @@ const frameFields: Codec<FrameFields> = message({
   moreAddresses: flag,
   handedOn: optional(list(handedOn)),
   summonedRevision: optional(uint64()),
+  nextFrameMs: optional(uint32()),
 });
 
 export const watchFrame: Codec<WatchFrame> = mapped(
@@ -207,6 +213,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
       ...(fields.moreAddresses && { moreAddresses: fields.moreAddresses }),
       ...(fields.handedOn && { handedOn: fields.handedOn }),
       ...(fields.summonedRevision && { summonedRevision: fields.summonedRevision }),
+      ...(fields.nextFrameMs && { nextFrameMs: fields.nextFrameMs }),
     };
     if (fields.snapshot) return { ...common, kind: "snapshot", ...fields.snapshot };
     if (fields.changes) return { ...common, kind: "changes", ...fields.changes };
@@ -222,6 +229,7 @@ export const watchFrame: Codec<WatchFrame> = mapped(
     moreAddresses: frame.moreAddresses,
     handedOn: frame.handedOn,
     summonedRevision: frame.summonedRevision,
+    nextFrameMs: frame.nextFrameMs,
   }),
 );
 

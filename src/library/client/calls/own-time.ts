@@ -52,21 +52,3 @@ export function afterListening(
     cancel();
   };
 }
-
-/**
- * Looks at the clock at intervals, and runs once when a look is half an interval late. Returns a
- * function that stops it.
- */
-export function onPause(
-  { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
-  everyMs: number,
-  run: () => void,
-): () => void {
-  let cancel: () => void;
-  const look = (): void => {
-    const lateAtMs = clock.nowMs() + 1.5 * everyMs;
-    cancel = timers.after(everyMs, () => (clock.nowMs() > lateAtMs ? run() : look()));
-  };
-  look();
-  return () => cancel();
-}

@@ -74,6 +74,19 @@ export interface GrpcChannelOptions {
 
 const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
 
+/** A call of this size does not noticeably delay a renewal that follows it. */
+const SMALL_CALL_BYTES = 8 * 1024;
+/**
+ * The calls that use the stream of the renewals, and up to which size. A node keeps that stream
+ * open, and a message on it costs both sides a fraction of a unary call (decision 0111).
+ */
+const WITH_RENEWALS: ReadonlyMap<string, number> = new Map([
+  [METHODS.ownership.renew.path, Infinity],
+  [METHODS.ownership.accept.path, SMALL_CALL_BYTES],
+  [METHODS.ownership.reportLoad.path, SMALL_CALL_BYTES],
+  [METHODS.ownership.reportReadiness.path, SMALL_CALL_BYTES],
+]);
+
 /**
  * Creates a channel to one server, host:port, which connects on first use. Throws only if the TLS
  * files cannot be used.
@@ -208,10 +221,11 @@ export class GrpcChannel implements ServerChannel {
   #unary(row: Row): Unary<unknown, unknown> {
     // Calls that leases depend on must not queue behind other work on the stream.
     const shared = row.mutates && row.admission === "other" ? this.#pipeline : undefined;
-    const pipeline = row.path === METHODS.ownership.renew.path ? this.#renewals : shared;
+    const renewalBytesMax = WITH_RENEWALS.get(row.path) ?? -1;
     return (request, context) => {
       const bytes = encodeRequest(row, request);
       if (!bytes.ok) return Promise.resolve(bytes);
+      const pipeline = bytes.value.length <= renewalBytesMax ? this.#renewals : shared;
       const timeoutMs = boundedTimeoutMs(context.timeoutMs);
       return (
         pipeline?.call(row, bytes.value, timeoutMs, context) ??

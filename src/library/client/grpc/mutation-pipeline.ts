@@ -244,8 +244,12 @@ export class MutationPipeline {
     }
     this.#sent.trim();
     this.#planFlush();
-    if (this.#sent.size === 0)
-      this.#wakeAt(this.#lastCallMs + this.#options.idleMs, performance.now());
+    if (this.#sent.size > 0) return;
+    const idleAtMs = this.#lastCallMs + this.#options.idleMs;
+    // Moving the timer now and then costs less than waking up to find the stream still in use.
+    const isEarly = this.#timerDueMs < idleAtMs - this.#options.idleMs / 4;
+    if (isEarly && this.#unsent.length === 0) this.#timerDueMs = Infinity;
+    this.#wakeAt(idleAtMs, performance.now());
   }
 
   #end(stream: Stream, why: Refusal | "sendAlone"): void {

@@ -53,6 +53,7 @@ export const warnOfWatchInput: OptionCheck = optionCheck<WatchInput>("a watch's 
   withAddresses: true,
   promptProgress: true,
   ownerIncarnation: true,
+  sparseProgress: true,
   group: true,
 });
 

@@ -32,7 +32,10 @@ const ATTEMPTS_KEPT = 16;
 export interface WatchOptions {
   /** Ends the watch, without an error. */
   readonly signal?: AbortSignal | undefined;
-  /** A stream that sends no frame for this long is replaced. Default: 10,000 ms. */
+  /**
+   * A stream that sends no frame for this long is replaced. A pause that the last frame announced
+   * in `nextFrameMs` does not count. Default: 10,000 ms.
+   */
   readonly silenceMs?: number | undefined;
   /** Called whenever a stream ends and the watch resumes on another. */
   readonly onInterrupted?: ((attempt: Attempt) => void) | undefined;
@@ -137,17 +140,18 @@ async function* oneStream(
   const stream = directory.watch(request, { signal: linked.signal })[Symbol.asyncIterator]();
   const assembler = new FrameAssembler(state.positions, state.token === undefined);
   const floors = seen.floors();
+  let limitMs = silenceMs;
   try {
     for (;;) {
-      const next = await limited(stream.next(), timers, silenceMs, signal);
+      const next = await limited(stream.next(), timers, limitMs, signal);
       if (next.kind === "aborted") return interruption(`${address}: cancelled`);
-      if (next.kind === "timedOut") {
-        return interruption(`${address} sent nothing for ${silenceMs} ms`);
-      }
+      if (next.kind === "timedOut")
+        return interruption(`${address} sent nothing for ${limitMs} ms`);
       if (next.value.done === true) return interruption(`${address} ended the watch`);
       const result: Result<WatchFrame, Refusal> = next.value.value;
       if (!result.ok) return result.error;
-      const { header, kind } = result.value;
+      const { header, kind, nextFrameMs = 0 } = result.value;
+      limitMs = nextFrameMs + silenceMs;
       const claim = { presentState: kind === "snapshot", isCurrent: false };
       const verdict = seen.judge(header, floors, claim);
       if (verdict === "otherCluster") return otherCluster(address, header.clusterId);
@@ -224,6 +228,7 @@ function watchRequest(input: WatchInput, resumeToken: Bytes | undefined): WatchR
     ownerIncarnation: input.ownerIncarnation,
     group: input.group,
     severalShards: true,
+    sparseProgress: input.sparseProgress,
   };
 }
 

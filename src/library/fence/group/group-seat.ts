@@ -176,7 +176,10 @@ export class GroupSeat {
     this.#steppedMs = atMs;
     const events = this.keeper.step({ ...input, nowMs: atMs });
     for (const event of events) this.#tell(event, nowMs);
-    if (input.kind === "renewed") this.#handOvers.wake();
+    if (input.kind === "renewed") {
+      this.#handOvers.wake();
+      this.summons.onRenewed(input.answer);
+    }
     if (input.kind === "renewed" || input.kind === "sessionOpened") this.#takeOver.wake();
     this.#armClock(nowMs);
     // A release that began here may name ranges that have been handed on since.

@@ -1,14 +1,16 @@
 /**
- * What a seat's watch says about the wish of the shard's leader for a report (decision 0090). A
- * node may rest from its reports only while the watch keeps saying that there is no new one.
+ * The last request of the shard's leader for a report (decision 0090). The watch brings it at once,
+ * and the answer to each renewal repeats it in case the watch is stuck (decision 0111). A node may
+ * rest from its reports only while its watch sends progress as often as it has announced.
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
-import type { WatchFrame } from "../../../common/wire/api.ts";
+import type { RenewAnswer, WatchFrame } from "../../../common/wire/api.ts";
 import type { Clock } from "../../client/ports.ts";
 
-/** A quiet watch has a frame every 2 s. */
-const HEARD_FOR_MS = 3_000;
+/** The interval of progress frames that announce no other. */
+const PROGRESS_MS = 2_000;
+const LATE_FRAME_MS = 1_000;
 
 export class Summons {
   /** Of the last summons. undefined: no server has said, perhaps because all are too old. */
@@ -26,13 +28,21 @@ export class Summons {
     this.#clock = clock;
   }
 
-  onFrame({ header, summonedRevision }: WatchFrame): void {
-    if (summonedRevision === undefined) return;
-    const nowMs = this.#clock.nowMs();
-    const sinceMs = Math.min(nowMs, this.knownUntilMs);
-    this.knownUntilMs = nowMs + HEARD_FOR_MS;
-    if (summonedRevision === this.revision) return;
-    [this.revision, this.term, this.sinceMs] = [summonedRevision, header.term, sinceMs];
+  onFrame(frame: WatchFrame): void {
+    if (frame.summonedRevision === undefined) return;
+    this.#note(frame);
+    this.knownUntilMs = this.#clock.nowMs() + (frame.nextFrameMs ?? PROGRESS_MS) + LATE_FRAME_MS;
+  }
+
+  onRenewed(answer: RenewAnswer): void {
+    this.#note(answer);
+  }
+
+  /** A replica that has restarted states a later summons than the others, so the highest counts. */
+  #note({ header, summonedRevision }: RenewAnswer | WatchFrame): void {
+    if (summonedRevision === undefined || summonedRevision <= (this.revision ?? -1)) return;
+    this.sinceMs = Math.min(this.#clock.nowMs(), this.knownUntilMs);
+    [this.revision, this.term] = [summonedRevision, header.term];
     this.onChange();
   }
 }

@@ -7,7 +7,7 @@
 
 import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { afterListening } from "../../client/calls/own-time.ts";
-import type { WatchFrame } from "../../../common/wire/api.ts";
+import type { RenewAnswer, WatchFrame } from "../../../common/wire/api.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { GroupContext } from "./group-context.ts";
 
@@ -29,6 +29,8 @@ export class WatchRepair {
   /** The view must come to show this. */
   #wanted = 0;
   #busyAtMs = -Infinity;
+  /** The last frame announced a long pause, so only renewals can show that the watch is stuck. */
+  #isSparse = false;
 
   constructor(context: GroupContext, keeper: LeaseKeeper) {
     this.#with = context;
@@ -43,6 +45,13 @@ export class WatchRepair {
     this.#arm(Math.min(lagMs, this.#shortestLeaseMs() * WATCH_LAG_OF_LEASE));
   }
 
+  /** A watch with ordinary progress may skip an Accept for 2 s, and must not be blamed for that. */
+  onRenewed({ changedRevision, changes }: RenewAnswer): void {
+    const told = changes.at(-1)?.revision;
+    if (told !== undefined) this.expect(told);
+    if (this.#isSparse && changedRevision !== undefined) this.expect(changedRevision);
+  }
+
   /** Restarts the watch now, unless it is busy. */
   restart(): void {
     const isBusy = this.#with.clock.nowMs() - this.#busyAtMs < WATCH_REFRESH_MS_MAX;
@@ -51,6 +60,7 @@ export class WatchRepair {
 
   /** A frame, or a part of one, has arrived or been read. */
   onFrame(frame: WatchFrame): void {
+    this.#isSparse = frame.nextFrameMs !== undefined;
     if (rangeCount(frame) >= BUSY_RANGES) this.#busyAtMs = this.#with.clock.nowMs();
     if ((this.#keeper.asOf ?? 0) >= this.#wanted) this.stop();
   }

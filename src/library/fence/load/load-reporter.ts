@@ -1,11 +1,12 @@
 /**
  * Sends a node's load to the leader of each shard. Reports are best effort: one that fails is
  * dropped silently, as all are by a cluster that is too old for them. A node without load sends
- * few, once the leader's window holds nothing else (decision 0090).
+ * few, once the leader's window holds nothing else (decision 0090), and looks for new load when a
+ * renewal has woken it anyway.
  */
 
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../common/base/usage.ts";
-import { sleep } from "../../client/wait.ts";
+import { sleep, type Waker } from "../../client/wait.ts";
 import type { Owner, ReportLoadRequest } from "../../../common/wire/api.ts";
 import type { GroupSeat } from "../group/group-seat.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
@@ -31,14 +32,18 @@ interface Line {
   summoned: number | undefined;
 }
 
+interface Parts {
+  readonly meter: LoadMeter;
+  readonly groups: readonly (GuardedGroup & Pick<GroupSeat, "session" | "summons">)[];
+  readonly owner: Owner;
+  readonly stopped: AbortSignal;
+  /** Woken by the answer to each renewal. */
+  readonly renewed: Waker;
+}
+
 export async function reportLoads(
   { client, clock, maxRequestsPerSecond = 0, measures, timers }: SeatOptions,
-  parts: {
-    readonly meter: LoadMeter;
-    readonly groups: readonly (GuardedGroup & Pick<GroupSeat, "session" | "summons">)[];
-    readonly owner: Owner;
-    readonly stopped: AbortSignal;
-  },
+  parts: Parts,
 ): Promise<void> {
   const { groups, meter, owner, stopped: signal } = parts;
   const lines = new WeakMap<object, Line>();
@@ -53,8 +58,11 @@ export async function reportLoads(
     for (const rangeId of answer.middlesWanted ?? []) measures?.onMiddleWanted(rangeId);
   };
   let nowMs: number = clock.nowMs();
+  /** When the next empty report is due. -Infinity: some shard gets a report in every round. */
+  let restsUntilMs = -Infinity;
   for (let sequence = 1; ; sequence++) {
-    await sleep(timers, REPORT_EVERY_MS, signal);
+    if (restsUntilMs === -Infinity) await sleep(timers, REPORT_EVERY_MS, signal);
+    else await untilRenewal({ ...parts, clock, timers }, restsUntilMs);
     if (signal.aborted) return;
     const first = {
       rangesWanted: REPORT_RANGES_MAX,
@@ -70,6 +78,7 @@ export async function reportLoads(
     const { nodeRequests } = measured;
     const measuresBytes = measures && true;
     const common = { owner, sequence, nodeRequests, maxRequestsPerSecond, measuresBytes };
+    restsUntilMs = Infinity;
     const sent = groups.flatMap(({ keeper: { group }, session, summons }) => {
       const line = lines.get(summons) ?? { ...first, summoned: undefined };
       lines.set(summons, line);
@@ -81,8 +90,11 @@ export async function reportLoads(
       const isKnown = isSameLeader && line.emptyCount >= (line.hadLoad ? EMPTY_REPORTS : 1);
       // A crowded leader can do without the news that a node is idle, even if it has missed it.
       const mayWait = isKnown || client.patienceMs > 0;
-      if (isEmpty && mayWait && elapsedMs < RESTING_EVERY_MS) return [];
-      [line.sinceMs, line.summoned] = [nowMs, summons.revision];
+      const restMs = isEmpty && mayWait ? RESTING_EVERY_MS : -Infinity;
+      const isDue = elapsedMs >= restMs;
+      if (isDue) [line.sinceMs, line.summoned] = [nowMs, summons.revision];
+      restsUntilMs = Math.min(restsUntilMs, line.sinceMs + restMs);
+      if (!isDue) return [];
       // A shard that has no time for renewals must not spend any on load.
       if (session.isClusterAway) {
         line.emptyCount = 0;
@@ -94,4 +106,15 @@ export async function reportLoads(
     // A shard that does not answer must not delay the next report to the others.
     void Promise.allSettled(sent).then(() => measures?.onReported());
   }
+}
+
+/** Waits for a renewal after half of the reports' interval, but at most for all of it. */
+async function untilRenewal(
+  { clock, renewed, stopped, timers }: Parts & Pick<SeatOptions, "clock" | "timers">,
+  latestMs: number,
+): Promise<void> {
+  const endMs = Math.min(clock.nowMs() + REPORT_EVERY_MS, latestMs);
+  const earliestMs = Math.min(clock.nowMs() + REPORT_EVERY_MS / 2, latestMs);
+  do await renewed.pause(timers, Math.max(1, Math.ceil(endMs - clock.nowMs())), stopped);
+  while (!stopped.aborted && clock.nowMs() < earliestMs);
 }

@@ -6,9 +6,12 @@
  */
 
 import { createHash, randomBytes } from "node:crypto";
-import { closeSync, openSync, readSync } from "node:fs";
+import { openSync, readSync } from "node:fs";
 
 const KERNEL_BYTES = 16;
+
+/** Stays open. Each read still goes to the kernel, so a copied process shares no buffered bytes. */
+let kernelFile: number | undefined;
 
 /** A random number below 2^53. Pass this function as {@link SeatOptions.freshNonce}. */
 export function freshNonce(): number {
@@ -22,12 +25,7 @@ export function freshNonce(): number {
 function kernelBytes(): Uint8Array {
   const bytes = new Uint8Array(KERNEL_BYTES);
   try {
-    const file = openSync("/dev/urandom", "r");
-    try {
-      readSync(file, bytes);
-    } finally {
-      closeSync(file);
-    }
+    readSync((kernelFile ??= openSync("/dev/urandom", "r")), bytes);
   } catch {
     return new Uint8Array(0);
   }

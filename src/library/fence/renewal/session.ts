@@ -11,7 +11,6 @@ import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
 import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
-import { onPause } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { limited, Waker } from "../../client/wait.ts";
@@ -65,6 +64,7 @@ export interface SessionContext extends GroupContext {
 /** See watch-repair.ts. */
 interface ViewRepair {
   expect(revision: number): void;
+  onRenewed(answer: RenewAnswer): void;
   restart(): void;
 }
 
@@ -180,10 +180,9 @@ export class GroupSession {
     while (!stopped.aborted && this.#copied === undefined) {
       const waitMs = (nextMs ?? 0) - clock.nowMs();
       if (nextMs !== undefined && waitMs > 0) {
-        // After one pause of this process more may follow, and delay the next renewal.
-        const stopLooking = onPause(this.#with, this.#shortIntervalMs(), () => this.#waker.wake());
+        const stopLooking = this.#lookForPause(waitMs);
         await this.#waker.pause(timers, waitMs, stopped);
-        stopLooking();
+        stopLooking?.();
       }
       if (isAborted(stopped)) return;
       nextMs = await (nextMs === undefined ? this.#open() : this.#renew());
@@ -192,6 +191,19 @@ export class GroupSession {
     if (message === undefined) return;
     emit({ kind: "sessionClosed", group, message, remainingMs: this.longestRestMs() });
     await onCopied(message);
+  }
+
+  /**
+   * Renews early after a pause of this process, because more may follow. One timer near the middle
+   * of the wait is enough: a pause that misses both it and the renewal's own is short.
+   */
+  #lookForPause(waitMs: number): (() => void) | undefined {
+    const { clock, timers } = this.#with;
+    const shortMs = this.#shortIntervalMs();
+    if (waitMs <= 1.5 * shortMs) return undefined;
+    const lookMs = Math.max(shortMs, (waitMs - shortMs / 2) / 2);
+    const lateAtMs = clock.nowMs() + lookMs + shortMs / 2;
+    return timers.after(lookMs, () => clock.nowMs() > lateAtMs && this.#waker.wake());
   }
 
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
@@ -284,8 +296,7 @@ export class GroupSession {
     this.#failedMeanwhile = undefined;
     this.#retry.reset();
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
-    const told = answer.changes.at(-1)?.revision;
-    if (told !== undefined) this.#repair.expect(told);
+    this.#repair.onRenewed(answer);
     const leases = events.find((event) => event.kind === "extended")?.leases ?? [];
     this.#asked.onRenewed(sent, (rangeId) => leases.some(({ rangeIds }) => rangeIds.has(rangeId)));
     emit({

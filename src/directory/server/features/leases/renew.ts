@@ -6,6 +6,7 @@
 import { generationOf, type Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { joinSpans, type Span } from "../../../../common/base/span.ts";
+import { OwnerIndex } from "../../../fanout/owner-index.ts";
 import type {
   ExceptedSpan,
   LeaseTerm,
@@ -53,6 +54,8 @@ export const renew: Handler<"renew"> = async (groups, request, context) => {
       kind,
       range: toRangeRecord(shard.state, range),
     })),
+    changedRevision: OwnerIndex.of(shard.history).lastOf(nodeId),
+    summonedRevision: shard.summons.revisionOf(nodeId),
   });
 };
 

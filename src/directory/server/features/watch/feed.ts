@@ -25,6 +25,10 @@ export interface Feed<R> {
   readonly addresses: AddressLog;
   /** When the node was last asked for a readiness report. A router does not know. */
   summonedRevision?(nodeId: string): Revision;
+  /** The oldest view with which the node's session can be renewed. A router does not know. */
+  oldestRenewableView?(nodeId: string): Revision | undefined;
+  /** Whether the answers to this process's renewals would soon reveal that its watch is stuck. */
+  renewalsCheckWatch?(nodeId: string, incarnation: number): boolean;
   /** When the history was last known to be complete; undefined: never. */
   currentAtMs(): MonotonicMs | undefined;
   /** Calls back soon after ranges or addresses have changed. The answer stops it. */

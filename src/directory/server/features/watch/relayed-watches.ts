@@ -107,7 +107,9 @@ export function relayWatches(groups: ClusterGroups, local: Watch, drain: Drain):
       const first = await frames.next();
       if (first.done || first.value.ok || !lacksReplica(first.value.error)) return first;
       const group = Number(first.value.error.metadata["group"]) as GroupId;
-      const sent = { request: ROW.encodeRequest(request), peer: context.peer ?? "" };
+      // A pull that gets no frame in time fails, so a relayed watch needs ordinary progress.
+      const relayed = { ...request, sparseProgress: undefined };
+      const sent = { request: ROW.encodeRequest(relayed), peer: context.peer ?? "" };
       const opening = openRemoteCursor(groups, WATCH, { group, request: sent }, PULL);
       return (frames = pulledFrames(opening, news)).next();
     };

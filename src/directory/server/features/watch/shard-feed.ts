@@ -4,7 +4,9 @@
  */
 
 import { FIRST_SHARD, type MonotonicMs } from "../../../../common/base/brands.ts";
+import { SPARSE_PROGRESS_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
+import { LEASE_MS_DEFAULT, renewMsMax } from "../../../../common/wire/limits.ts";
 import { matchesParties, type WatchFilter } from "../../../fanout/filter.ts";
 import type { RecordList } from "../../../fanout/watch-cursor.ts";
 import { rangesOfNode } from "../../../machine/shard/ranges/ranges.ts";
@@ -55,6 +57,10 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     history: shard.history,
     addresses: shard.addresses,
     summonedRevision: (nodeId) => shard.summons.revisionOf(nodeId),
+    oldestRenewableView: (nodeId) => shard.state.sessions.get(nodeId)?.changesFloor,
+    renewalsCheckWatch: (nodeId, incarnation) =>
+      groups.rootState.version >= SPARSE_PROGRESS_VERSION &&
+      renewsOften(shard.state, nodeId, incarnation),
     // A replica that was deleted ends its watches at once.
     currentAtMs: () =>
       groups.shards.get(access.group) === shard
@@ -80,6 +86,20 @@ function feedOf(groups: ClusterGroups, shard: ShardGroup): Feed<RangeRecord> {
     header: (revision) => shardHeader(groups, shard, revision),
     toRangeRecord: (record) => toRangeRecord(shard.state, record),
   };
+}
+
+/** Whether the process has a session, and renews it at least as often as default leases need. */
+function renewsOften(state: ShardState, nodeId: string, incarnation: number): boolean {
+  const session = state.sessions.get(nodeId);
+  if (session?.incarnation !== incarnation) return false;
+  let holdsRanges = false;
+  for (const [keyspaceId, { size }] of session.held.entries()) {
+    const terms = size > 0 ? state.keyspaces.get(keyspaceId)?.terms : undefined;
+    if (terms === undefined) continue;
+    if (terms.renewIntervalMs <= renewMsMax(LEASE_MS_DEFAULT)) return true;
+    holdsRanges = true;
+  }
+  return !holdsRanges;
 }
 
 /** The records that match, by keyspace and key. They are made when their frame is sent. */

@@ -26,7 +26,13 @@ import type { Feed, FindFeed } from "./feed.ts";
 import { coversAllShards } from "./merged-watch.ts";
 import { closingNews, type Drain, News } from "./news.ts";
 import type { OpenWatches } from "./open-watches.ts";
-import { sleepsThrough, summonsOf, type Watching } from "./own-views.ts";
+import {
+  needsProgress,
+  sleepsThrough,
+  sparseIntervalMs,
+  summonsOf,
+  type Watching,
+} from "./own-views.ts";
 import { SharedFrames } from "./shared-frames.ts";
 import { SharedSnapshots } from "./shared-snapshots.ts";
 import { SnapshotBudget } from "./snapshot-budget.ts";
@@ -151,6 +157,7 @@ async function* changes<R extends Watched>(
   const { clock } = options;
   const openedAtMs = clock.nowMs();
   let toldAtMs = openedAtMs;
+  let nextFrameMs: number | undefined;
   while (!news.isClosed) {
     const { tokenAt, toldSummons } = started;
     if (options.drain.hasBegun) {
@@ -183,10 +190,10 @@ async function* changes<R extends Watched>(
         yield failed(cutOff(feed.group));
         return;
       }
-      const quietMs = toldAtMs + PROGRESS_MS - nowMs;
+      const quietMs = toldAtMs + (nextFrameMs ?? PROGRESS_MS) - nowMs;
       const isFading = tokenAt !== undefined && feed.history.isFading(tokenAt);
       const isPrompted = started.promptProgress && cursor.toldTo !== tokenAt;
-      const isDue = lacksNotice || isPrompted || summonsOf(feed, filter) !== toldSummons;
+      const isDue = lacksNotice || isPrompted || needsProgress(started);
       if (quietMs > 0 && !isFading && !isDue && !lacksAddresses(started)) {
         await news.wait(Math.min(quietMs, trustedMs));
         continue;
@@ -194,9 +201,10 @@ async function* changes<R extends Watched>(
     }
     toldAtMs = clock.nowMs();
     let next = frame?.value ?? toWatchFrame(feed, fingerprint, cursor.progress());
+    nextFrameMs = frame === undefined ? sparseIntervalMs(started) : undefined;
     if (frame === undefined && toldSummons !== undefined) {
       started.toldSummons = summonsOf(feed, filter);
-      next = { ...next, summonedRevision: started.toldSummons };
+      next = { ...next, summonedRevision: started.toldSummons, nextFrameMs };
     }
     const told = addressed(started, withNotices(started, next, tokenAt));
     if (next.resumeToken !== undefined) started.tokenAt = cursor.toldTo;
@@ -321,9 +329,10 @@ async function startWatch<R extends Watched>(
     everyRevision: request.everyRevision,
   });
   const addressesToldTo = request.withAddresses ? 0 : Infinity;
-  const { promptProgress } = request;
+  const { promptProgress, sparseProgress = false } = request;
+  const asked = { promptProgress, sparseProgress };
   const told = { addressesToldTo, tokenAt: cursor.toldTo, toldSummons: summonsOf(feed, filter) };
-  return ok({ feed, fingerprint, cursor, watcher, promptProgress, filter, ...told });
+  return ok({ feed, fingerprint, cursor, watcher, filter, ...asked, ...told });
 }
 
 function toWatchFrame<R>(
