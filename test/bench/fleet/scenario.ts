@@ -1,7 +1,7 @@
 /**
  * A fleet of real nodes with default options. They join at once, take their ranges, idle, and live
  * through a killed leader. Then all are frozen until their leases have lapsed, and get their ranges
- * back. A fleet of a tenth of the size does the same before.
+ * back. A fleet of a tenth of the size does the same afterwards.
  */
 
 import { LEASE_MS_DEFAULT, renewMsMax } from "../../../src/common/wire/limits.ts";
@@ -52,8 +52,8 @@ export const fleet: Scenario = {
   runAlone: async (setting): Promise<Finding[]> => {
     const withNodes = (count: number): Promise<Reading> =>
       onOwnCluster((own, cluster) => measure(own, cluster, count))(setting);
-    const small = await withNodes(Math.ceil(setting.sizes.fleetNodes / 10));
     const large = await withNodes(setting.sizes.fleetNodes);
+    const small = await withNodes(Math.ceil(setting.sizes.fleetNodes / 10));
     return ROWS.map((row, at) =>
       "against" in row
         ? findingOf({ ours: [large], peer: [small] }, (one) => one[row.name], at ? "" : large.note)
@@ -113,13 +113,14 @@ async function measure(setting: Setting, cluster: OurCluster, nodeCount: number)
   // A grant may also expire before its node has begun to serve it.
   const metrics = await cluster.metrics(await cluster.leader());
   const expiries = metrics("cadastre_lease_expiries_total", `group="${SHARD}"`);
-  const { lapses } = await nodes.read();
+  const lapses = Math.max(expiries, (await nodes.read()).lapses);
+  say(`fleet: ${nodeCount} nodes: ${failures.length} failed joins, ${lapses} lapses`);
   const outage = await measureOutage(nodes, ranges, sizes.faultMs);
   say(`fleet: ${nodeCount} nodes: the outage ended after ${outage.seconds.toFixed(1)} s`);
   return {
     fleet: cpu.servers,
     "fleet-failed-joins": failures.length,
-    "fleet-lapses": Math.max(expiries, lapses),
+    "fleet-lapses": lapses,
     "fleet-join": joinS,
     "fleet-served": servedS,
     "fleet-idle": 100 * idleCores,
