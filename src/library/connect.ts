@@ -19,6 +19,7 @@ import { checkLimits } from "./errors.ts";
 import { NodeAgent } from "./http/client/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
 import { onSignals } from "./signals.ts";
+import { keepTickShape } from "./tick-shape.ts";
 
 const warnOfConnectOptions = optionCheck<ConnectOptions>("connect", {
   timeoutMs: true,
@@ -69,6 +70,7 @@ export function connect(
     throw new TypeError(`"${bad}" is not a server address; give host:port, as in 127.0.0.1:7400`);
   }
   checkLimits({ timeoutMs });
+  keepTickShape();
   const clock = (ownerClock ??= new OwnerClock());
   const log = openLog(logger, clock, processTimers);
   warnOfConnectOptions(options, log);

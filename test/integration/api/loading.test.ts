@@ -65,6 +65,20 @@ test.each([
   expect(await printedBy(script)).toEqual([false, "served", isLoaded, false]);
 });
 
+test("connect keeps a tick object alive through full collections", async () => {
+  const script = `const { connect } = require("cadastre");
+    const ticks = [];
+    const init = (_id, type, _by, tick) => type === "TickObject" && ticks.push(new WeakRef(tick));
+    const hook = require("node:async_hooks").createHook({ init }).enable();
+    connect("127.0.0.1:1");
+    hook.disable();
+    setImmediate(() => setImmediate(() => {
+      gc();
+      console.log(ticks.filter((tick) => tick.deref()).length);
+    }))`;
+  expect(await printedBy(script, "--expose-gc")).toBe(1);
+});
+
 test("a verb loads only what it uses", async () => {
   const verb = (...words: string[]) =>
     loadedBy(`process.argv = ["", "", ...${JSON.stringify(words)}];
