@@ -3,6 +3,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
+import { createRequire } from "node:module";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -162,7 +163,7 @@ test("a HEAD and a DELETE with a body leave their connection open", async () => 
 });
 
 test("headers go ahead of a body that does not begin, and none of the body is lost", async () => {
-  const { ask, received } = await setUp((socket, text) => {
+  const { ask, dialled, received } = await setUp((socket, text) => {
     if (text.endsWith("0\r\n\r\n")) socket.write(OK);
     else if (text.includes("POST")) there(upload).end();
   });
@@ -179,6 +180,7 @@ test("headers go ahead of a body that does not begin, and none of the body is lo
   await sending.opened;
   vi.advanceTimersByTime(100);
   // The request is between two connections now.
+  expect(dialled).toHaveLength(2);
   there(upload).write(Buffer.from("early"));
   expect(await outcome).toMatchObject({ body: "hi" });
   expect(received.join("")).toMatch(/^POST .*\r\n\r\n5\r\nearly\r\n0\r\n\r\n$/s);
@@ -194,13 +196,21 @@ test("the bytes of a WebSocket count as signs of life", async () => {
   expect(exchange.bytesRead).toBe(`${upgrade}frame`.length);
 });
 
-test("no timer runs for a request that waits for its response", async () => {
-  const arrived = latch();
-  const { start } = await setUp(arrived.open);
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  start();
+test("a request may wait an hour for its headers, and another for its body", async () => {
+  const load = createRequire(import.meta.url);
+  const timers = load("undici/lib/util/timers.js") as { tick(ms: number): void };
+  // undici starts a timer at one tick, and runs it at a later one.
+  const passAnHour = (): void => [0, 3_600_000].forEach((ms) => timers.tick(ms));
+  const [arrived, begun] = [latch(), latch()];
+  const { accepted, ask } = await setUp(arrived.open);
+  const outcome = ask({ handler: { onData: () => (begun.open(), true) } });
   await arrived.opened;
-  expect(vi.getTimerCount()).toBe(0);
+  passAnHour();
+  accepted[0]?.write(OK.slice(0, -1));
+  await Promise.race([begun.opened, outcome]);
+  passAnHour();
+  accepted[0]?.write(OK.slice(-1));
+  expect(await outcome).toMatchObject({ body: "hi" });
 });
 
 test("the header that a tracing agent adds replaces ours", async () => {
