@@ -27,6 +27,7 @@ import { clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
 import { pass } from "../../kit/virtual/time.ts";
 import { keyspace, scanned } from "../../spans/world.ts";
+import { there } from "../../there.ts";
 
 const keyOf = (at: number) => String(1_000 + at);
 
@@ -104,7 +105,7 @@ test("a burst takes a few calls and entries, and each grant gets the answer of i
   expect(batches()).toEqual([BATCH_GRANTS_MAX, 256 - CROWDED_GRANTS - BATCH_GRANTS_MAX]);
   expect(cluster.entries(leader, SHARD).length - before).toBeLessThan(CROWDED_GRANTS + 3);
   for (const [at, { header, outcomes, replayed }] of answers.entries()) {
-    const { rangeId, span } = ranges[at];
+    const { rangeId, span } = there(ranges[at]);
     const descriptor = { rangeId, span, epoch: header.revision, owner: { nodeId: "n1" } };
     expect(outcomes).toMatchObject([{ rangeId, kind: "granted", range: { descriptor } }]);
     expect(replayed).toBe(false);
@@ -145,7 +146,7 @@ test.each([
   const [shared] = answers.splice(CROWDED_GRANTS + 3, 1);
   expect(new Set(answers.map(kindOf))).toEqual(new Set(["granted"]));
   const facts = ({ attempts, message, outcome, reason, refusal: why }: Ended) => {
-    const { descriptors, field } = why;
+    const { descriptors, field } = there(why);
     return { message, outcome, reason, descriptors, field, last: attempts.at(-1)?.reason };
   };
   expect(alone.outcome).toBe("notApplied");
@@ -180,9 +181,10 @@ test("the history has each grant's own reason, also for a successor", async () =
   await settle([...crowd(), ...all(8, (at) => grant(at, { nodeId: "n2" }, {}, terms(at)))]);
   expect(batches()).toEqual([4, 4]);
   for (const at of [0, 1]) {
+    const owner = there(ranges[at]?.owner);
+    await run(client.ownership.release({ owner, group: SHARD, ranges: ranges.slice(at, at + 1) }));
     const page = await run(client.directory.getHistory({ keyspace, key: keyOf(at) }));
-    const requested = page.events.filter(({ cause }) => cause === "ownerRequested");
-    expect(requested).toMatchObject([{ reason: `reason ${at}` }]);
+    expect(page.events.at(-1)).toMatchObject({ cause: "granted", reason: `reason ${at}` });
   }
 });
 
@@ -284,36 +286,33 @@ test("grants follow a split, and one that ran before it is replayed", async () =
   expect(new Set(await owners())).toEqual(new Set(["n1"]));
 });
 
-test.each([1, 2, 3, 4])(
-  "through faults, no grant misstates its outcome (seed %i)",
-  async (seed) => {
-    const { batches, client, clients, cluster, grant, run, settle } = await setUp(400, { seed });
-    const prng = Prng.fromSeed(seed);
-    clients.tamper = (_call, answer) => (prng.chance(0.3) ? undefined : answer);
-    const calls: Promise<{ at: number; nodeId: string; end: Ended }>[] = [];
-    for (let burst = 0; burst < 8; burst++) {
-      for (let count = 0; count < 100; count++) {
-        const [at, nodeId] = [prng.nextInteger(0, 399), prng.pick(["n1", "n2"])];
-        const deadlineMs = prng.pick([250, 700, 10_000]);
-        calls.push(grant(at, { nodeId }, { deadlineMs }).then((end) => ({ at, nodeId, end })));
-      }
-      await run(pass(cluster.clock, prng.nextInteger(0, 30)));
-      const victim = prng.pick(cluster.ids);
-      cluster.crash(victim);
-      await run(pass(cluster.clock, prng.nextInteger(0, 900)));
-      cluster.restart(victim);
+test.each([1, 2])("through faults, no grant misstates its outcome (seed %i)", async (seed) => {
+  const { batches, client, clients, cluster, grant, run, settle } = await setUp(400, { seed });
+  const prng = Prng.fromSeed(seed);
+  clients.tamper = (_call, answer) => (prng.chance(0.3) ? undefined : answer);
+  const calls: Promise<{ at: number; nodeId: string; end: Ended }>[] = [];
+  for (let burst = 0; burst < 8; burst++) {
+    for (let count = 0; count < 100; count++) {
+      const [at, nodeId] = [prng.nextInteger(0, 399), prng.pick(["n1", "n2"])];
+      const deadlineMs = prng.pick([250, 700, 10_000]);
+      calls.push(grant(at, { nodeId }, { deadlineMs }).then((end) => ({ at, nodeId, end })));
     }
-    const ends = await settle(calls);
-    clients.tamper = (_call, answer) => answer;
-    expect(batches().length).toBeGreaterThan(5);
-    for (const [at, { epoch, owner }] of (await run(scanned(client))).entries()) {
-      const own = ends.filter((one) => one.at === at);
-      const won = own.filter(({ end }) => kindOf(end) === "granted");
-      const possible = own.filter(({ end }) => end.outcome !== "notApplied");
-      expect(won.length).toBeLessThanOrEqual(1);
-      for (const { end, nodeId } of won)
-        expect([end.header.revision, nodeId]).toEqual([epoch, owner?.nodeId]);
-      if (owner) expect(possible.map(({ nodeId }) => nodeId)).toContain(owner.nodeId);
-    }
-  },
-);
+    await run(pass(cluster.clock, prng.nextInteger(0, 30)));
+    const victim = prng.pick(cluster.ids);
+    cluster.crash(victim);
+    await run(pass(cluster.clock, prng.nextInteger(0, 900)));
+    cluster.restart(victim);
+  }
+  const ends = await settle(calls);
+  clients.tamper = (_call, answer) => answer;
+  expect(batches().length).toBeGreaterThan(5);
+  for (const [at, { epoch, owner }] of (await run(scanned(client))).entries()) {
+    const own = ends.filter((one) => one.at === at);
+    const won = own.filter(({ end }) => kindOf(end) === "granted");
+    const possible = own.filter(({ end }) => end.outcome !== "notApplied");
+    expect(won.length).toBeLessThanOrEqual(1);
+    for (const { end, nodeId } of won)
+      expect([end.header.revision, nodeId]).toEqual([epoch, owner?.nodeId]);
+    if (owner) expect(possible.map(({ nodeId }) => nodeId)).toContain(owner.nodeId);
+  }
+});

@@ -9,7 +9,7 @@
  * waits briefly for an earlier answer, as in Nagle's algorithm, because each costs a disk sync.
  */
 
-import type { GroupId } from "../../../common/base/brands.ts";
+import { type GroupId, ROOT_GROUP } from "../../../common/base/brands.ts";
 import { failed, type Result } from "../../../common/base/result.ts";
 import type * as api from "../../../common/wire/api.ts";
 import type { ApiServices, CallContext } from "../../../common/wire/api-services.ts";
@@ -35,6 +35,8 @@ export const HOLD_MS = 20;
 const DEADLINE_MS_MIN = 10 * HOLD_MS;
 /** A batch has the earliest deadline of its grants. The others have at most so much more time. */
 const DEADLINE_SPREAD = 1.25;
+/** Bounds the search for a batch when every grant has terms of its own. */
+const OPEN_BATCHES = 16;
 
 type Grant = Draft<api.GrantRequest>;
 
@@ -240,8 +242,8 @@ export class GrantBatches {
 }
 
 function mayShare(request: Grant, { attemptMs, hedgeMs, signal }: CallOptions): boolean {
-  const { items, nowWhy, reOnboard, requireData } = request;
-  const isPlain = nowWhy === undefined && !reOnboard && !requireData;
+  const { group, items, nowWhy, reOnboard, requireData } = request;
+  const isPlain = group !== ROOT_GROUP && nowWhy === undefined && !reOnboard && !requireData;
   const isSingle = Array.isArray(items) && items.length === 1 && Boolean(items[0]);
   return isPlain && isSingle && (attemptMs ?? hedgeMs) === undefined && signal?.aborted !== true;
 }
@@ -275,7 +277,8 @@ function toBatches(grants: readonly PendingGrant[], nowMs: number): PendingGrant
       first.request.reason === reason &&
       first.options.signal?.aborted !== true &&
       classOf(first) === classOf(grant);
-    const batch = grant.options.signal?.aborted ? undefined : batches.findLast(fits);
+    const open = grant.options.signal?.aborted === true ? [] : batches.slice(-OPEN_BATCHES);
+    const batch = open.findLast(fits);
     if (batch === undefined || batch.length === BATCH_GRANTS_MAX) batches.push([grant]);
     else batch.push(grant);
   }
