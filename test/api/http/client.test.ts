@@ -14,6 +14,7 @@ import { there } from "../../there.ts";
 import { type Sending, startExchange } from "./exchange.ts";
 
 const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi";
+const interim = (status: number) => `HTTP/1.1 ${status} Wait\r\n\r\n`;
 const CHUNKED = ["Host", "a", "Transfer-Encoding", "chunked"];
 
 /** `answer` is called for each chunk that arrives. `received` has the text of each connection. */
@@ -69,6 +70,23 @@ test.each<[string, Sending, string]>([
   expect(received).toEqual([expect.stringContaining(`${line}\r\n`)]);
 });
 
+test.each(["GET", "DELETE", "MKCOL", "POST"])("%s keeps a length of 0", async (method) => {
+  const { ask, received } = await setUp();
+  for (const _ of [1, 2]) await ask({ method, headers: ["Host", "a", "Content-Length", "0"] });
+  expect(received.map((text) => text.match(/content-length: 0\r\n/gi)?.length)).toEqual([2]);
+});
+
+test("a response can be resumed while another is being read", async () => {
+  const { ask, start } = await setUp(
+    "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n",
+  );
+  const paused = latch();
+  const first = start({ handler: { onData: () => (paused.open(), false) } });
+  await paused.opened;
+  const second = await ask({ handler: { onData: () => (first.exchange.resume(), true) } });
+  expect([await first.outcome, second]).toMatchObject([{ trailers: [] }, { trailers: [] }]);
+});
+
 test("a header that is not valid HTTP throws, and nothing is dialled", async () => {
   const { dialled, start } = await setUp();
   expect(() => start({ headers: ["Host", "a", "x", "1\r\ny: 2"] })).toThrow(TypeError);
@@ -77,6 +95,7 @@ test("a header that is not valid HTTP throws, and nothing is dialled", async () 
 
 test.each([
   ["status 100 that nobody asked for", `HTTP/1.1 100 Continue\r\n\r\n${OK}`, 200],
+  ["status 100 after others", `${[102, 100, 100].map(interim).join("")}${OK}`, 200],
   ["status 304 with a length", "HTTP/1.1 304 Same\r\ncontent-length: 9\r\n\r\n", 304],
 ])("a response with %s passes", async (_, answer, statusCode) => {
   const { ask } = await setUp(answer);

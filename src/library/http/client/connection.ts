@@ -9,7 +9,8 @@ import { TLSSocket } from "node:tls";
 import type { Dial, Endpoint, OutgoingRequest } from "./types.ts";
 import { type Dispatch, type DispatchHandler, newClient, type OnConnected } from "./undici.ts";
 
-const CONTINUE = /^HTTP\/1\.[01] 100/;
+const INTERIM = /^HTTP\/1\.[01] (1\d\d)/;
+const END_OF_HEAD = "\r\n\r\n";
 const STATUS_AT = "HTTP/1.1 ".length;
 const DIGIT_1 = 0x31;
 
@@ -139,7 +140,12 @@ export class Connection implements DispatchHandler {
    */
   #hideContinue(chunk: Buffer): void {
     if (chunk[STATUS_AT] !== DIGIT_1 || this.user?.hasResponse !== false) return;
-    if (CONTINUE.test(chunk.toString("latin1", 0, STATUS_AT + 3))) chunk.write("109", STATUS_AT);
+    for (let at = 0; ; at += END_OF_HEAD.length) {
+      const status = INTERIM.exec(chunk.toString("latin1", at, at + STATUS_AT + 3))?.[1];
+      if (status === "100") chunk.write("109", at + STATUS_AT);
+      at = status === undefined ? -1 : chunk.indexOf(END_OF_HEAD, at);
+      if (at < 0) return;
+    }
   }
 }
 

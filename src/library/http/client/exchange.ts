@@ -13,7 +13,7 @@ import { keepEarlyResponse } from "./early-response.ts";
 import type { Pool } from "./pool.ts";
 import { fieldsToTexts, type ResponseHead, toResponseHead } from "./response-head.ts";
 import type { Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
-import { HAS_UNDICI } from "./undici.ts";
+import { canRunUndici } from "./undici.ts";
 import { Upload } from "./upload.ts";
 
 /** The codes with which undici rejects a request before it sends anything. */
@@ -69,14 +69,17 @@ export class HttpExchange implements ConnectionUser {
   /** Throws a TypeError if the method, the path or a header is not valid HTTP. */
   start(): void {
     const { isUnrepeatable = false, isUpgrade = false } = this.#request;
-    if (isUpgrade || !HAS_UNDICI) this.#sendWithNode();
+    if (isUpgrade || !canRunUndici()) this.#sendWithNode();
     else this.#sendWithUndici(this.#pool.take(this.#endpoint, isUnrepeatable));
   }
 
+  /** undici runs one parser at a time, and the caller may be in that of another response. */
   resume(): void {
-    if (!this.isPaused || this.#connection === undefined) return;
-    this.isPaused = false;
-    this.#resume?.();
+    process.nextTick(() => {
+      if (!this.isPaused || this.#connection === undefined) return;
+      this.isPaused = false;
+      this.#resume?.();
+    });
   }
 
   abort(): void {

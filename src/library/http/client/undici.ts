@@ -11,13 +11,17 @@ import type { Client } from "undici";
 import type { OutgoingRequest } from "./types.ts";
 
 export const RESPONSE_HEADER_BYTES_MAX: number = Math.max(64 * 1024, processHeaderBytes);
-/** undici's parser is WebAssembly, which `node --jitless` lacks. */
-export const HAS_UNDICI: boolean = "WebAssembly" in globalThis;
 
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const REQUEST_CREATED = channel("undici:request:create");
 /** undici keeps these apart from a request's list of headers. */
 const UNLISTED = /^(?:host|content-length|connection)$/i;
+
+/** undici states a length of 0 only for these. */
+const BODY_METHODS = new Set(["PUT", "POST", "PATCH", "QUERY", "PROPFIND", "PROPPATCH"]);
+
+type WithWebAssembly = { WebAssembly: { Memory: new (size: { initial: number }) => object } };
+type Created = { request: { headers: string[] } };
 
 /** The handler of `dispatch` that gets the headers unparsed. */
 export interface DispatchHandler {
@@ -36,6 +40,20 @@ export type Dispatch = (
 export type OnConnected = (error: Error | null, socket: Duplex | null) => void;
 
 let loaded: typeof Client | undefined;
+let hasWebAssembly: boolean | undefined;
+
+/**
+ * undici's parser is WebAssembly. `node --jitless` lacks that, and a limit on the address space can
+ * deny the gigabytes that V8 reserves for its memory.
+ */
+export function canRunUndici(): boolean {
+  try {
+    const { WebAssembly: wasm } = globalThis as unknown as WithWebAssembly;
+    return (hasWebAssembly ??= Boolean(new wasm.Memory({ initial: 1 })));
+  } catch {
+    return (hasWebAssembly = false);
+  }
+}
 
 /** Makes a client for one connection. `connect` is called once it has accepted a request. */
 export function newClient(
@@ -60,8 +78,13 @@ export function newClient(
     const headers = (isChunked ? given.slice(0, -2) : given) as string[];
     // Without `reset`, undici closes the connection after a HEAD, or a DELETE with a body.
     const options = { method, path, headers, body: stream ?? body ?? null, reset: false };
-    if (!REQUEST_CREATED.hasSubscribers) return void client.dispatch(options, handler);
-    const onCreated = (message: unknown): void => dropReplaced(message, headers);
+    const losesLength = stream === undefined && !BODY_METHODS.has(method) && hasZeroLength(headers);
+    if (!losesLength && !REQUEST_CREATED.hasSubscribers)
+      return void client.dispatch(options, handler);
+    const onCreated = (message: unknown): void => {
+      dropReplaced(message, headers);
+      if (losesLength) (message as Created).request.headers.push("Content-Length", "0");
+    };
     REQUEST_CREATED.subscribe(onCreated);
     try {
       client.dispatch(options, handler);
@@ -83,12 +106,18 @@ function loadClient(): typeof Client {
   return exported as typeof Client;
 }
 
+function hasZeroLength(headers: readonly string[]): boolean {
+  return headers.some(
+    (value, at) => value === "0" && at % 2 === 1 && /^content-length$/i.test(headers[at - 1] ?? ""),
+  );
+}
+
 /**
  * A tracing agent appends its headers to every request of undici. A receiver cannot read a
  * `traceparent` that comes twice, so the agent's headers replace ours.
  */
 function dropReplaced(message: unknown, given: readonly string[]): void {
-  const { headers } = (message as { request: { headers: string[] } }).request;
+  const { headers } = (message as Created).request;
   const ownLength = 2 * given.filter((name, at) => at % 2 === 0 && !UNLISTED.test(name)).length;
   const added = headers.slice(ownLength).filter((_name, at) => at % 2 === 0);
   const names = new Set(added.map((name) => name.toLowerCase()));
