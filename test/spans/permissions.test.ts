@@ -8,10 +8,11 @@ import { guardedServices } from "../../src/directory/server/transport/auth/guard
 import type { Security } from "../../src/directory/server/transport/auth/security.ts";
 import { type CallContext, methodOf, type Unary } from "../../src/common/wire/api-services.ts";
 import { byMethod } from "../../src/common/wire/methods.ts";
+import { clusterWith, join } from "../kit/virtual/calls.ts";
 import { clientOf } from "../kit/virtual/clients.ts";
 import { SHARD, type VirtualCluster } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
-import { grantOf, keyspace, splittable } from "./world.ts";
+import { grantOf, keyspace, scanned, splittable } from "./world.ts";
 
 const SILENT = { logger: { info() {} }, recordDenial() {} } as unknown as Security;
 
@@ -50,6 +51,22 @@ test("calls on moved ranges pass for their keyspace's operator, and for no other
   }
   const { events } = await run(own.directory.getHistory({ rangeId: stale.rangeId }));
   expect(events.at(-1)).toMatchObject({ cause: "granted", actor: "operator/demo" });
+});
+
+test("a grant whose range cannot be checked leaves the others of its batch alone", async () => {
+  const keys = Array.from({ length: 39 }, (_, at) => `k${100 + at}`);
+  const cluster = await clusterWith(keys);
+  await join(cluster, await cluster.leader(SHARD), "n1");
+  const client = operatorOf(cluster, keyspace);
+  const ranges = await cluster.result(scanned(client));
+  await cluster.result(client.newRequestId(SHARD));
+  const calls = ranges.map((range, at) => {
+    const expected = at === 30 ? { ...range, descriptorRevision: 9_999 as never } : range;
+    const { group, items } = grantOf([expected]);
+    return client.ownership.grant({ group, items, onlyUnowned: true }, { deadlineMs: 1_000 });
+  });
+  const ends = await cluster.result(Promise.allSettled(calls));
+  expect(ends.flatMap(({ status }, at) => (status === "rejected" ? [at] : []))).toEqual([30]);
 });
 
 test("a range id that a split shard has yet to make does not pass as one that is gone", async () => {

@@ -115,6 +115,11 @@ export class RedialingChannel implements ServerChannel {
 
   #call(named: NamedRow, request: unknown, context: CallContext): Promise<Outcome> {
     const [channel, sentMs] = [this.#current, this.#nowMs];
+    // A channel that was written for an earlier release lacks the newer methods.
+    if (!(named.method in channel.services[named.service])) {
+      const text = `the channel to ${this.address} has no method ${named.method}; add it`;
+      return Promise.resolve(failed(localRefusal("INVALID", text)));
+    }
     const answer = methodOf(channel.services, named)(request, context);
     this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
     if (named.row.path === METHODS.ownership.renew.path)

@@ -1,6 +1,7 @@
 /** Concurrent grants share a call, and each keeps its own request id, deadline and outcome. */
 
 import { expect, test } from "vitest";
+import { utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { failed, type Result } from "../../../src/common/base/result.ts";
 import type {
@@ -183,7 +184,7 @@ test("the history has each grant's own reason, also for a successor", async () =
   for (const at of [0, 1]) {
     const owner = there(ranges[at]?.owner);
     await run(client.ownership.release({ owner, group: SHARD, ranges: ranges.slice(at, at + 1) }));
-    const page = await run(client.directory.getHistory({ keyspace, key: keyOf(at) }));
+    const page = await run(client.directory.getHistory({ keyspace, key: utf8ToBytes(keyOf(at)) }));
     expect(page.events.at(-1)).toMatchObject({ cause: "granted", reason: `reason ${at}` });
   }
 });
@@ -261,6 +262,28 @@ test("a cluster below version 6 gets only single grants", async () => {
   });
   expect(new Set((await settle(all(60))).map(kindOf))).toEqual(new Set(["granted"]));
   expect(batches()).toEqual([]);
+});
+
+test("a channel of an earlier release, which lacks the call, still gives clear errors", async () => {
+  const { clients, cluster, ranges, run, settle } = await setUp(40);
+  const older = clientOf(
+    cluster.clock,
+    ["server-1:1"],
+    (address) => {
+      const channel = clients.channel(address);
+      Reflect.deleteProperty(channel.services.ownership, "grantEach");
+      return channel;
+    },
+    { seed: 2 },
+  );
+  await run(older.newRequestId(SHARD));
+  const calls = ranges.map((range): Promise<Ended> => {
+    const items = [grantItem(range, { nodeId: "nobody" })];
+    const request = { group: SHARD, items, onlyUnowned: true };
+    return older.ownership.grant(request).catch((error: CoordinationError) => error);
+  });
+  const outcomes = (await settle(calls)).map(({ outcome }) => outcome);
+  expect(new Set(outcomes)).toEqual(new Set(["notApplied"]));
 });
 
 test("grants whose records do not fit in one answer go on alone", async () => {

@@ -297,9 +297,8 @@ function specOf(
     // A grant whose caller has cancelled is left out of later attempts.
     const open = batch.filter(isOpen);
     const [first] = open;
-    // A channel that was written for an earlier release lacks the method.
-    if (first?.requestId === undefined || typeof ownership.grantEach !== "function")
-      return failed(localRefusal("INVALID", "GrantEach was not sent"));
+    if (first?.requestId === undefined)
+      return failed(localRefusal("INVALID", "every grant of the batch was cancelled"));
     const { acknowledgedBelow, clientId, seenRevision } = first.requestId;
     const { handOver, onlyUnowned, reason } = first.request;
     const grants = open.map(({ request, requestId }) => ({

@@ -37,6 +37,12 @@ type Row = MethodRow<unknown, unknown>;
 
 const NO_CALLER: Denied = { cause: "noCredential", message: "the caller is not known" };
 
+const PARTS_CHECK_MS = 100;
+const UNCHECKED_PARTS = refusal(
+  "INVALID",
+  "a range could not be read in time to check its keyspace; repeat the grants one by one",
+);
+
 export function guardedServices(services: ApiServices, security: Security): ApiServices {
   const guard = new Guard(services, security);
   return byMethod((named) => {
@@ -126,8 +132,12 @@ class Guard {
         .then((read) => (read.ok ? decide([], [read.value.move.keyspace]) : read.error));
     }
     if (scope.ranges === undefined) return decide([]);
-    return Promise.all(scope.ranges.map((range) => this.#find(range, context))).then((results) => {
+    // One range that cannot be read must not hold up the independent parts of a call.
+    const timeoutMs = Math.min(PARTS_CHECK_MS, context.timeoutMs / 4);
+    const reading = row.parts === undefined ? context : { caller, timeoutMs };
+    return Promise.all(scope.ranges.map((range) => this.#find(range, reading))).then((results) => {
       const failure = results.find((result) => !result.ok);
+      if (failure !== undefined && row.parts !== undefined) return UNCHECKED_PARTS;
       return failure?.error ?? decide(results.flatMap((one) => (one.ok && one.value) || []));
     });
   }
