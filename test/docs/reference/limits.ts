@@ -75,6 +75,7 @@ export function apiLimits(): string {
     ["one request", bytes(api.REQUEST_BYTES_MAX)],
     ["one response", bytes(api.ANSWER_BYTES_MAX)],
     ["keys of a `LookupBatch`; ranges of a `Grant`, `Accept` or `Release`", count(api.ITEMS_MAX)],
+    ["grants of a `GrantEach`", count(api.SINGLE_GRANTS_MAX)],
     [
       "split keys of one call",
       `${count(api.SPLIT_KEYS_MAX)}, and ${bytes(api.BULK_BYTES_MAX)} together`,

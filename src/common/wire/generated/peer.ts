@@ -288,11 +288,13 @@ export interface ForwardedCommands__Output {
 export interface Heartbeat {
   'commitIndex'?: (number | string | Long);
   'round'?: (number | string | Long);
+  'idleMs'?: (number | string | Long);
 }
 
 export interface Heartbeat__Output {
   'commitIndex': (string);
   'round': (string);
+  'idleMs': (string);
 }
 
 export interface HeartbeatReply {
