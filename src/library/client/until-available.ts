@@ -65,7 +65,7 @@ export async function despiteLoad<T>(
   }
 }
 
-function isFromLoad({ attempts, reason }: CoordinationError): boolean {
+export function isFromLoad({ attempts, reason }: CoordinationError): boolean {
   if (!PASSING.has(reason)) return false;
   // A pause of this process may have left time for one attempt only.
   if (attempts.length <= 1) return true;

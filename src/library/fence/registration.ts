@@ -4,12 +4,15 @@
  */
 
 import { CoordinationError } from "../client/errors.ts";
+import { isFromLoad } from "../client/until-available.ts";
 import { sleep } from "../client/wait.ts";
 import type { RegisterAnswer } from "../../common/wire/api.ts";
 import { dropForeignMarks, replaceableKeyspaces } from "./group/foreign-marks.ts";
 import type { SeatOptions } from "./seat-options.ts";
 
 const REGISTER_DEADLINE_MS = 30_000;
+/** The default deadline starts anew at most so often while the servers are crowded. */
+const CROWDED_REPEATS_MAX = 9;
 /** With less time left, another attempt might end in a timeout that hides the cause. */
 const ATTEMPT_MS = 3_000;
 
@@ -36,14 +39,14 @@ export async function registerProcess(
       if (isHeldLocally(error, local)) return send(endMs);
       throw error;
     });
-  const registered = await outlastingDeadHolder(options, (endMs) =>
+  const attempt = (endMs: number): Promise<RegisterAnswer> =>
     register(endMs).catch((error: unknown) => {
       // A server that has just started tells an old revision, and the request's id is made from it.
       if (error instanceof CoordinationError && error.reason === "EXPIRED_ID")
         return register(endMs);
       throw error;
-    }),
-  );
+    });
+  const registered = await outlastingCrowd(options, () => outlastingDeadHolder(options, attempt));
   if (options.epochs.enterCluster) await options.epochs.enterCluster(registered.header.clusterId);
   // The guard would call early requests stale by the old marks. If this fails, or a keyspace is
   // created later, the take-over drops them and reports what goes wrong.
@@ -55,6 +58,22 @@ export async function registerProcess(
     );
   }
   return registered;
+}
+
+/** A whole fleet that starts at once can keep working servers busy for minutes (decision 0092). */
+async function outlastingCrowd(
+  { client, registerDeadlineMs, signal }: SeatOptions,
+  register: () => Promise<RegisterAnswer>,
+): Promise<RegisterAnswer> {
+  for (let repeats = 0; ; repeats++) {
+    try {
+      return await register();
+    } catch (error) {
+      const mayRepeat = registerDeadlineMs === undefined && repeats < CROWDED_REPEATS_MAX;
+      const isLate = error instanceof CoordinationError && isFromLoad(error);
+      if (!mayRepeat || !isLate || client.patienceMs === 0 || signal?.aborted === true) throw error;
+    }
+  }
 }
 
 /**

@@ -113,7 +113,7 @@ export interface SeatOptions extends WaitOptions {
   readonly onGone?: ((keyspace: string) => void) | undefined;
   /** Set by `cadastre.join`, which measures sizes and bytes for the load reports. */
   readonly measures?: OwnMeasures | undefined;
-  /** Deadline of the registration, in ms. Default: 30,000. */
+  /** Deadline of the registration, in ms. Default: 30,000, or 300,000 on crowded servers. */
   readonly registerDeadlineMs?: number | undefined;
   /** Closes the seat without releasing its ranges. */
   readonly signal?: AbortSignal | undefined;
