@@ -47,7 +47,7 @@ export const replicatedWrites: Scenario = {
     },
     {
       name: "replicated-writes-raw",
-      what: "the same writes, beside etcd's best",
+      what: "writes to three replicas, beside etcd at its best",
       unit: "writes/s",
       against: "etcd Put from raw HTTP/2",
     },

@@ -35,7 +35,7 @@ export const sidecar: Scenario = {
     },
     {
       name: "sidecar-node-http",
-      what: "the same requests through a sidecar",
+      what: "small GETs through a sidecar to its own service",
       unit: "requests/s",
       against: "a bare proxy with the client of `node:http`",
     },
