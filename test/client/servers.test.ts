@@ -8,7 +8,8 @@ import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import { refusal } from "../../src/common/wire/refusal.ts";
 import { ok } from "../../src/common/base/result.ts";
 import { currentEndpoints } from "../../src/library/client/client.ts";
-import { finish } from "../kit/virtual/time.ts";
+import { finish, pass } from "../kit/virtual/time.ts";
+import { there } from "../there.ts";
 import { FakeNetwork, header, refuse } from "./support.ts";
 
 test("a server that failed only for a dead shard is preferred to a silent one (law 41)", () => {
@@ -112,6 +113,34 @@ test("a busy client reads the status once for a change, an idle one every 5 s, a
   client.close();
   await idle(100_000);
   expect(reads()).toBe(0);
+});
+
+test.each([
+  { method: "renew", polls: 0 },
+  { method: "listKeyspaces", polls: 2 },
+])("while $method is late, a client polls $polls times", async ({ method, polls }) => {
+  const { call, client, idle, network } = await following({ 1: "a:1" });
+  await call();
+  const answer = network.handlers.get("a:1");
+  network.serve(["a:1"], async (name, ...rest) => {
+    if (name === method) await pass(network.clock, 12_000);
+    return there(answer)(name, ...rest);
+  });
+  const limits = { deadlineMs: 20_000, attemptMs: 20_000 };
+  const owner = { nodeId: "n", incarnation: 1 };
+  const renewal = { owner, group: 0, asOf: 1, except: [], pair: { sequence: 1, nonce: 1 } };
+  network.calls.length = 0;
+  const late =
+    method === "renew"
+      ? client.ownership.renew({ ...renewal, known: [] }, limits)
+      : client.keyspaces.listKeyspaces({}, limits);
+  await finish(network.clock, late);
+  // The probes of a silent connection have more time than polls.
+  const pollCount = () =>
+    network.callsOf("getStatus").filter(({ timeoutMs }) => timeoutMs === 2_000).length;
+  expect(pollCount()).toBe(polls);
+  await idle(11_000);
+  expect(pollCount()).toBe(polls + 2);
 });
 
 test("polls lead around neither a load balancer nor a router", async () => {

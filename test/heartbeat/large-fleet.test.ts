@@ -1,15 +1,14 @@
-// A fleet above the size from which the planner spaces its rounds, on virtual time.
+// A fleet for which the planner takes its longest rests, on virtual time.
 
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { Blame } from "../../src/directory/balancer/blame/blame.ts";
-import { TUNING } from "../../src/directory/balancer/types.ts";
 import { freshId } from "../kit/virtual/calls.ts";
 import { WAIT } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";
 import { Rig } from "./rig.ts";
 
-const NODES = TUNING.unspacedSessionsMax + 300;
+const NODES = 2_300;
 const RANGES = 2 * NODES;
 const TERMS = { leaseDurationMs: 30_000, renewIntervalMs: 10_000 };
 

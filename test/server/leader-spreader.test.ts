@@ -134,10 +134,12 @@ test.each([
   expect(server.asked).toEqual(moved);
 });
 
-test("a shard with many sessions moves if the root has to stay", async () => {
+test("a shard with many sessions stays until a root that was handed over may move", async () => {
   const server = Object.assign(new Fixture(2), { sessionCount: 101, handedOver: [0 as GroupId] });
-  await server.run(3 * SETTLE_MS);
-  expect(server.asked).toEqual(["1>2"]);
+  await server.run(HANDED_OVER_HOLD_MS - 1_000);
+  expect(server.asked).toEqual([]);
+  await server.run(3_000);
+  expect(server.asked).toEqual(["0>2"]);
 });
 
 test("while one transfer runs, no other is begun; one that failed waits a minute", async () => {

@@ -94,9 +94,7 @@ export class Budget {
   /** Each search has its own time and grants, so that a long one cannot starve the next. */
   startSearch(): void {
     this.#comparisons = 0;
-    this.grantsLeft = Math.min(TUNING.grantsMax, TUNING.comparisonsMax / this.#cluster.nodes.size);
-    if ((this.#source?.shard.sessions.size ?? 0) > TUNING.unspacedSessionsMax)
-      this.grantsLeft = TUNING.grantsMax;
+    this.grantsLeft = TUNING.grantsMax;
   }
 
   #admits(keyspace: KeyspaceView, step: Step): boolean {

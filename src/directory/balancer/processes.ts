@@ -21,7 +21,8 @@ const FAREWELL_MS = 15_000;
 /** Log time that gains so much on the clock shows that this server is replaying the past. */
 const REPLAY_MS = 2_000;
 /** A renewal shows in its session for twice this long, so the last one is never missed. */
-const REST_MS = BASE_DURATION_MS / 2;
+const REST_MS_MAX = BASE_DURATION_MS / 2;
+const REST_MS_PER_RUN = 2.5;
 
 /** The shard and the registry at one moment. */
 export interface Moment {
@@ -82,11 +83,12 @@ export class Processes {
   /** The last look at all the runs, if it found every one of them running. */
   #calm: Moment | undefined;
 
-  /** A very large fleet in which nothing happens but renewals is read only now and then. */
+  /** A large fleet in which nothing happens but renewals is read only now and then. */
   mayRest(moment: Moment): boolean {
     const calm = this.#calm;
     if (calm === undefined || this.runs.size <= TUNING.unspacedSessionsMax) return false;
-    return isUnchanged(moment, calm.stamp) && moment.nowMs - calm.nowMs < REST_MS;
+    const restMs = Math.min(REST_MS_MAX, REST_MS_PER_RUN * this.runs.size);
+    return isUnchanged(moment, calm.stamp) && moment.nowMs - calm.nowMs < restMs;
   }
 
   /** Whether the process was shutting down or being drained when it last gave a range up. */

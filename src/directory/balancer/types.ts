@@ -183,10 +183,10 @@ export const TUNING = {
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,
-  /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
+  /** Nodes compared by one search of a plan, which bounds its time. */
   comparisonsMax: 200_000,
-  /** Every round visits every session, so with more of them the rounds are rarer and larger. */
-  unspacedSessionsMax: 2_000,
+  /** Every round visits every session, so with more of them the rounds are rarer. */
+  unspacedSessionsMax: 200,
   /** Keyspaces times nodes that one round examines for balance: some milliseconds. */
   pairsMax: 5_000,
   /** What reading one range costs, in comparisons of nodes. */

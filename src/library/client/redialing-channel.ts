@@ -82,6 +82,7 @@ export class RedialingChannel implements ServerChannel {
   #cancelLook: (() => void) | undefined;
   #check: AbortController | undefined;
   #isClosed = false;
+  #renewalCount = 0;
 
   constructor(address: string, options: RedialingOptions) {
     this.address = address;
@@ -92,6 +93,11 @@ export class RedialingChannel implements ServerChannel {
         ? (request: unknown, context: CallContext) => this.#call(named, request, context)
         : (request: unknown, context: CallContext) => this.#stream(named, request, context),
     );
+  }
+
+  /** Whether a renewal is waiting for its answer. */
+  get isRenewing(): boolean {
+    return this.#renewalCount > 0;
   }
 
   /** Another connection was forgotten, so this one may be too: skips the waits before the dial. */
@@ -122,8 +128,7 @@ export class RedialingChannel implements ServerChannel {
     }
     const answer = methodOf(channel.services, named)(request, context);
     this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
-    if (named.row.path === METHODS.ownership.renew.path)
-      this.#leaseMs = Math.min(this.#leaseMs, context.timeoutMs);
+    if (named.row.path === METHODS.ownership.renew.path) this.#noteRenewal(answer, context);
     return this.#wait(
       new Waiter(),
       answer,
@@ -134,6 +139,13 @@ export class RedialingChannel implements ServerChannel {
         return !isSilence(outcome, elapsedMs, context);
       },
     );
+  }
+
+  #noteRenewal(answer: Promise<Outcome>, { timeoutMs }: CallContext): void {
+    this.#leaseMs = Math.min(this.#leaseMs, timeoutMs);
+    this.#renewalCount++;
+    const end = (): void => void this.#renewalCount--;
+    answer.then(end, end);
   }
 
   #stream(named: NamedRow, request: unknown, context: CallContext): AsyncIterable<Outcome> {

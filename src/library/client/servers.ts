@@ -160,6 +160,11 @@ export class Servers {
     return false;
   }
 
+  /** Whether a renewal is waiting for the answer of any server. */
+  get isRenewing(): boolean {
+    return [...this.#channels.values()].some(({ isRenewing }) => isRenewing);
+  }
+
   /** Whether the server has answered no call for so long. */
   isSilent(address: string, forMs: number): boolean {
     return this.#clock.nowMs() - (this.#heardAt.get(address) ?? -Infinity) >= forMs;

@@ -27,7 +27,7 @@ async function withUnanswered(count: number, timing = BURSTS) {
     if (batch.ok) batches.push(batch.value.calls);
     process.nextTick(done);
   };
-  const stream = Object.assign(new EventEmitter(), { write });
+  const stream = Object.assign(new EventEmitter(), { write, cancel: vi.fn() });
   const pipeline = new MutationPipeline({
     ...timing,
     address: "server:1",
@@ -89,4 +89,16 @@ test("held calls go alone, once, when the stream ends", async () => {
   expect(await held.answers).toEqual([ok("alone"), ok("alone")]);
   expect(vi.getTimerCount()).toBe(0);
   expect(sizes()).toEqual([16]);
+});
+
+test("the stream of the renewals stays open for 5 s after a slow answer", async () => {
+  const { answerLast, send, stream } = await withUnanswered(1, RENEWALS);
+  await answerLast();
+  await send(1, 10_000);
+  vi.advanceTimersByTime(7_000);
+  await answerLast();
+  vi.advanceTimersByTime(4_999);
+  expect(stream.cancel).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1);
+  expect(stream.cancel).toHaveBeenCalledTimes(1);
 });

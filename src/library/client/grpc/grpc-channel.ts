@@ -227,10 +227,11 @@ export class GrpcChannel implements ServerChannel {
       if (!bytes.ok) return Promise.resolve(bytes);
       const pipeline = bytes.value.length <= renewalBytesMax ? this.#renewals : shared;
       const timeoutMs = boundedTimeoutMs(context.timeoutMs);
-      return (
-        pipeline?.call(row, bytes.value, timeoutMs, context) ??
-        this.#alone(row, bytes.value, { signal: context.signal, timeoutMs })
-      );
+      const streamed = pipeline?.call(row, bytes.value, timeoutMs, context);
+      if (streamed !== undefined) return streamed;
+      const answer = this.#alone(row, bytes.value, { signal: context.signal, timeoutMs });
+      if (pipeline === this.#renewals) void answer.then(pipeline?.noteAnswer);
+      return answer;
     };
   }
 

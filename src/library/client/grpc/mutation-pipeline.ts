@@ -34,11 +34,18 @@ export interface StreamTiming {
   readonly idleMs: number;
   /** The longest that a small batch is held back. */
   readonly holdMs: number;
+  /** The first two times also count from an answer, so that slow answers do not close a stream. */
+  readonly countsAnswers?: boolean;
 }
 
 export const BURSTS: StreamTiming = { busyMs: 100, idleMs: 1_000, holdMs: 20 };
 /** Outlasts the default renewal interval, so that a storage node keeps its stream. */
-export const RENEWALS: StreamTiming = { busyMs: 5_000, idleMs: 5_000, holdMs: 0 };
+export const RENEWALS: StreamTiming = {
+  busyMs: 5_000,
+  idleMs: 5_000,
+  holdMs: 0,
+  countsAnswers: true,
+};
 /** With fewer unanswered calls no batch is held back, so a light load keeps its latency. */
 const CROWDED_CALLS = 16;
 /** Worth a disk sync of its own. Holding larger batches would leave the server waiting for them. */
@@ -127,6 +134,11 @@ export class MutationPipeline {
       this.#wakeAt(endMs, nowMs);
     });
   }
+
+  /** Also for a call that was made alone. */
+  readonly noteAnswer = (): void => {
+    if (this.#options.countsAnswers === true) this.#lastCallMs = performance.now();
+  };
 
   /**
    * A stream is opened only on a ready connection, because it could not tell later that its calls
@@ -243,6 +255,7 @@ export class MutationPipeline {
       call?.settle(error === undefined ? call.row.decodeAnswer(response) : failed(error));
     }
     this.#sent.trim();
+    this.noteAnswer();
     this.#planFlush();
     if (this.#sent.size > 0) return;
     const idleAtMs = this.#lastCallMs + this.#options.idleMs;

@@ -144,9 +144,11 @@ export class LeaderSpreader {
       movable.set(group, successors(status));
     }
     // Otherwise every node would follow a second new leader within seconds of an election.
-    if (movable.size === 2 && movable.has(ROOT_GROUP)) {
-      for (const group of movable.keys())
-        if (this.#options.sessionCount(group) > FEW_SESSIONS) movable.delete(group);
+    // That holds while the root has to stay here, too.
+    const { groups, self, sessionCount } = this.#options;
+    const led = groups().flatMap((one) => (one.leaderServerId === self ? [one.group] : []));
+    if (led.length === 2 && led.includes(ROOT_GROUP)) {
+      for (const group of led) if (sessionCount(group) > FEW_SESSIONS) movable.delete(group);
     }
     return movable;
   }

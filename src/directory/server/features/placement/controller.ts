@@ -34,6 +34,9 @@ import { RootContact } from "./root-contact.ts";
 const UPKEEP_EVERY_MS = 200;
 /** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
 const NODES_PER_MS = 10;
+/** In a large fleet a round is followed by a rest of so many times its length, up to a limit. */
+const RESTS_PER_ROUND = 4;
+const MEASURED_REST_MS_MAX = 1_000;
 
 export class PlacementController {
   readonly shard: ShardGroup;
@@ -100,14 +103,24 @@ export class PlacementController {
   }
 
   runRound(schedule: Schedule): Work {
-    const { history, state } = this.shard;
     this.#schedule = schedule;
-    const [nowMs, { size }] = [this.#groups.clock.nowMs(), state.sessions];
-    if (nowMs < this.#restsUntilMs) {
-      schedule.dueIn(this.#restsUntilMs - nowMs);
+    const { clock } = this.#groups;
+    const [startMs, { size }] = [clock.nowMs(), this.shard.state.sessions];
+    if (startMs < this.#restsUntilMs) {
+      schedule.dueIn(this.#restsUntilMs - startMs);
       return undefined;
     }
-    if (size > TUNING.unspacedSessionsMax) this.#restsUntilMs = nowMs + size / NODES_PER_MS;
+    const work = this.#startRound(schedule);
+    if (size > TUNING.unspacedSessionsMax) {
+      const endMs = clock.nowMs();
+      const restMs = Math.min(MEASURED_REST_MS_MAX, RESTS_PER_ROUND * (endMs - startMs));
+      this.#restsUntilMs = Math.max(startMs + size / NODES_PER_MS, endMs + restMs);
+    }
+    return work;
+  }
+
+  #startRound(schedule: Schedule): Work {
+    const { history, state } = this.shard;
     this.noteRevision();
     this.#observe(this.source());
     if (!this.#contact.check(this.#groups.clock.nowMs())) {
@@ -190,7 +203,7 @@ export class PlacementController {
     const { cursors } = source;
     const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
     const round = { number: this.#round++, source, copies, ...kept };
-    this.#takers.beginPlan(source);
+    this.#takers.beginPlan(source, this.#agenda.lateNodes.pausesGrants(source));
     const draft = plan(cluster, round, this.#policiesDueAtMs);
     const { isPaced, steps, waiting } = draft;
     queueForTurns(source, draft);

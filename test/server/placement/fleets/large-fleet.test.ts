@@ -1,14 +1,14 @@
 // What keeps a large fleet from overloading its cluster (decision 0092), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { ServerId } from "../../../src/common/base/brands.ts";
-import { GROWTH_VERSION } from "../../../src/common/base/cluster-version.ts";
-import { AGENDA_TUNING } from "../../../src/directory/balancer/agenda/agenda.ts";
-import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
-import { localError } from "../../../src/library/client/errors.ts";
-import { SHARD, type VirtualClusterOptions } from "../../kit/virtual/cluster.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { pass } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
+import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";
+import { AGENDA_TUNING } from "../../../../src/directory/balancer/agenda/agenda.ts";
+import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
+import { localError } from "../../../../src/library/client/errors.ts";
+import { SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { pass } from "../../../kit/virtual/time.ts";
+import { there } from "../../../there.ts";
 
 const LONG = { timeout: 120_000 };
 const NEVER = new Promise<never>(() => {});
