@@ -18,6 +18,7 @@ import type { Output } from "../../src/directory/raft/output.ts";
 import { isQuorum } from "../../src/directory/raft/quorum.ts";
 import type { RaftStatus } from "../../src/directory/raft/inspect/status.ts";
 import type { LogPosition, RaftConfig } from "../../src/directory/raft/types.ts";
+import { checkPromptRead } from "./raft-reads.ts";
 
 export interface CheckedStep {
   readonly config: RaftConfig;
@@ -43,6 +44,7 @@ export function checkStep(step: CheckedStep): RaftStatus {
   checkSnapshots(step, after);
   checkSending(step, after);
   checkAnswers(step, after);
+  checkPromptRead(step, after);
   return after;
 }
 

@@ -37,7 +37,7 @@ export class RaftOperator {
     if (running === undefined) return;
     const { configuration } = running.core.configuration;
     const change = this.#draw(configuration);
-    if (change === undefined) return;
+    if (change === undefined || this.#promotesLost(configuration, change)) return;
     const isStale = this.#prng.chance(0.05);
     this.ask(replica, change, configuration.changeCount - (isStale ? 1 : 0));
   }
@@ -87,6 +87,15 @@ export class RaftOperator {
         return { ...NO_CHANGE, promote: [this.#prng.pick(learners)], remove: [gone] };
       }
     }
+  }
+
+  /** A leader cannot know that a learner has just been lost, so the operator has to. */
+  #promotesLost(configuration: Configuration, { promote, remove }: MembershipChange): boolean {
+    const isThere = (id: ReplicaId): boolean => this.#network.find(id)?.isLost !== true;
+    const voters = [...configuration.voters, ...promote].filter((id) => !remove.includes(id));
+    return (
+      !promote.every(isThere) && !isQuorum({ ...configuration, voters, outgoing: [] }, isThere)
+    );
   }
 
   /** The group is not left without voters, nor with a majority of those that are lost. */
