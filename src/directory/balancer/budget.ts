@@ -94,7 +94,18 @@ export class Budget {
   /** Each search has its own time and grants, so that a long one cannot starve the next. */
   startSearch(): void {
     this.#comparisons = 0;
-    this.grantsLeft = TUNING.grantsMax;
+    this.grantsLeft = this.#unpacedGrantsMax();
+  }
+
+  /** Paced grants reach few nodes, so a plan has its full number of them in any fleet. */
+  allowPacedGrants(): void {
+    this.grantsLeft += TUNING.grantsMax - this.#unpacedGrantsMax();
+  }
+
+  #unpacedGrantsMax(): number {
+    if ((this.#source?.shard.sessions.size ?? 0) > TUNING.smallPlansSessionsMax)
+      return TUNING.grantsMax;
+    return Math.min(TUNING.grantsMax, TUNING.comparisonsMax / this.#cluster.nodes.size);
   }
 
   #admits(keyspace: KeyspaceView, step: Step): boolean {

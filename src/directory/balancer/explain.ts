@@ -109,7 +109,7 @@ function explainUnowned(
   verdict: UnownedVerdict,
 ): Explanation {
   const turn = hasLargeOutage(cluster, keyspace)
-    ? "; so many ranges lack an owner that it may have to wait its turn"
+    ? "; so many ranges lack an owner that it may have to wait its turn, or for late nodes"
     : "";
   switch (verdict.kind) {
     case "return":

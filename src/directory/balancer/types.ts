@@ -183,8 +183,10 @@ export const TUNING = {
   drainMovesMax: 256,
   /** Unowned ranges granted by one plan. */
   grantsMax: 1_000,
-  /** Nodes compared by one search of a plan, which bounds its time. */
+  /** Nodes compared by one plan, which bounds its time: each grant compares them all. */
   comparisonsMax: 200_000,
+  /** With more sessions the rounds are so rare that each must grant the full number of ranges. */
+  smallPlansSessionsMax: 2_000,
   /** Every round visits every session, so with more of them the rounds are rarer. */
   unspacedSessionsMax: 200,
   /** Keyspaces times nodes that one round examines for balance: some milliseconds. */

@@ -13,10 +13,10 @@ const FIRST_RENEWAL_MS = (2 * BASE_DURATION_MS) / 3;
 const MEMORY_MS = 60_000;
 /** A fleet is behind if more nodes than both of these have been late within the window. */
 const LATE_COUNT_MAX = 2;
-const LATE_SHARE_MAX = 0.01;
+const LATE_SHARE_MAX = 0.03;
 /** Longer than the default interval, because nodes that started together renew in bursts. */
 const WINDOW_MS = 5_000;
-/** Nodes may be late for ever, so a pause ends after this time, and the next one is as far off. */
+/** Nodes may be late for ever. So grants may pause for this time, and then not for as long. */
 export const PAUSE_MS_MAX = 60_000;
 
 /** A session that was silent when it was last seen. */
@@ -30,9 +30,12 @@ export class LateNodes {
   /** By node id. */
   readonly #silent = new Map<string, Silence>();
   #returns: { readonly count: number; readonly atMs: number }[] = [];
-  #behindSinceMs: number | undefined;
+  #firstPauseAtMs = -Infinity;
 
   note({ nowMs, observations, shard }: NodeSource, upIds: readonly string[]): void {
+    this.#returns = this.#returns.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    for (const [nodeId, { atMs }] of this.#silent)
+      if (nowMs - atMs > MEMORY_MS) this.#silent.delete(nodeId);
     if (this.#silent.size === 0 && upIds.length === shard.sessions.size) return;
     const up = new Set(upIds);
     let count = 0;
@@ -45,18 +48,15 @@ export class LateNodes {
       if (!isUp && observations.ageMs(openedRevision, nowMs) >= FIRST_RENEWAL_MS)
         this.#silent.set(nodeId, { incarnation, openedRevision, atMs: nowMs });
     }
-    for (const [nodeId, { atMs }] of this.#silent)
-      if (nowMs - atMs > MEMORY_MS) this.#silent.delete(nodeId);
     if (count > 0) this.#returns.push({ count, atMs: nowMs });
   }
 
-  /** Whether paced grants wait now. Their leases would lapse, and delay the other renewals. */
+  /** Whether waiting grants pause now. Their leases would lapse, and delay the other renewals. */
   pausesGrants({ nowMs, shard: { sessions } }: NodeSource): boolean {
-    this.#returns = this.#returns.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
-    const count = this.#returns.reduce((sum, one) => sum + one.count, 0);
-    const isBehind = count > Math.max(LATE_COUNT_MAX, LATE_SHARE_MAX * sessions.size);
-    this.#behindSinceMs = isBehind ? (this.#behindSinceMs ?? nowMs) : undefined;
-    if (this.#behindSinceMs === undefined) return false;
-    return (nowMs - this.#behindSinceMs) % (2 * PAUSE_MS_MAX) < PAUSE_MS_MAX;
+    const recent = this.#returns.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
+    const count = recent.reduce((sum, one) => sum + one.count, 0);
+    if (count <= Math.max(LATE_COUNT_MAX, LATE_SHARE_MAX * sessions.size)) return false;
+    if (nowMs - this.#firstPauseAtMs >= 2 * PAUSE_MS_MAX) this.#firstPauseAtMs = nowMs;
+    return nowMs - this.#firstPauseAtMs < PAUSE_MS_MAX;
   }
 }

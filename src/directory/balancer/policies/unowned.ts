@@ -25,6 +25,7 @@ export function placeUnowned(draft: Draft): void {
   const ordinary = keyspaces.filter((one) => !paced.includes(one));
   for (const keyspace of [...ordinary, ...paced.slice(first), ...paced.slice(0, first)]) {
     if (budget.grantsLeft <= 0) return;
+    if (keyspace === paced[first]) budget.allowPacedGrants();
     place(draft, keyspace, paced.includes(keyspace) ? round.takers : undefined);
   }
 }

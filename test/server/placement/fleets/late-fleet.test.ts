@@ -1,9 +1,10 @@
 // How the planner leaves time for the renewals of a large fleet (decision 0113), on virtual time.
 import { expect, test, vi } from "vitest";
 import { Agenda } from "../../../../src/directory/balancer/agenda/agenda.ts";
-import { PAUSE_MS_MAX } from "../../../../src/directory/balancer/agenda/late-nodes.ts";
+import { LateNodes, PAUSE_MS_MAX } from "../../../../src/directory/balancer/agenda/late-nodes.ts";
 import { Blame } from "../../../../src/directory/balancer/blame/blame.ts";
 import { TUNING } from "../../../../src/directory/balancer/types.ts";
+import { Executor } from "../../../../src/directory/server/features/placement/executor.ts";
 import { localError } from "../../../../src/library/client/errors.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
@@ -96,9 +97,62 @@ test("nodes that stay late hold grants up for a minute at most", LONG, async () 
   makeLate(placed, 80);
   await placed.pass(20_000);
   await place();
-  await placed.pass(PAUSE_MS_MAX - 20_000);
+  await placed.pass(PAUSE_MS_MAX - 1_000);
   expect(ownedCount()).toBe(0);
-  await placed.cluster.until(() => ownedCount() > 0, 20_000);
+  await placed.cluster.until(() => ownedCount() > 0, 2_000);
+});
+
+test("grants never pause in a fleet of 100 nodes", LONG, async () => {
+  const { ownedCount, place, placed } = await fleetOf(100);
+  makeLate(placed, 50);
+  await placed.pass(20_000);
+  await place();
+  await placed.cluster.until(() => ownedCount() > 0, 300);
+});
+
+test("a lull in the lateness does not begin another minute of pauses", () => {
+  const late = new LateNodes();
+  const ids = ["a", "b", "c"];
+  const sessions = new Map(ids.map((id) => [id, { nodeId: id, incarnation: 1 }]));
+  const pausedAt: number[] = [];
+  for (let second = 0; second < 130; second++) {
+    const source = {
+      nowMs: 1_000 * second,
+      shard: { sessions },
+      observations: { ageMs: () => 1e6 },
+    };
+    late.note(source, second % 7 === 0 ? [] : ids);
+    if (late.pausesGrants(source)) pausedAt.push(second);
+  }
+  expect(pausedAt.filter((second) => second > 57 && second < 122)).toEqual([58, 59, 60, 121]);
+});
+
+test.each([
+  { unowned: 700, isPaced: false },
+  { unowned: 900, isPaced: true },
+])("among 250 nodes, more than 800 grants are paced: %j", LONG, async (given) => {
+  const { placed } = await fleetOf(250);
+  const starts = vi.spyOn(Executor.prototype, "start");
+  await placed.create({ partitions: given.unowned, leaseMs: 10_000 }, "more");
+  await placed.pass(500);
+  const steps = there(starts.mock.calls.find(([, { length }]) => length > 0))[1];
+  starts.mockRestore();
+  expect(new Set(steps.map(({ toNodeId }) => toNodeId)).size).toBe(given.isPaced ? 16 : 250);
+});
+
+test("a paced plan has 1,000 grants among 250 nodes too", LONG, async () => {
+  const { placed } = await fleetOf(250);
+  const names = ["one", "two"];
+  for (const name of names) await placed.create({ partitions: 10_000, placement: "manual" }, name);
+  const starts = vi.spyOn(Executor.prototype, "start");
+  const { keyspaces } = placed.client;
+  await placed.run(
+    Promise.all(names.map((keyspace) => keyspaces.updateKeyspace({ keyspace, placement: "auto" }))),
+  );
+  await placed.pass(300);
+  const counts = starts.mock.calls.map(([, { length }]) => length);
+  starts.mockRestore();
+  expect(Math.max(...counts)).toBe(TUNING.grantsMax);
 });
 
 test.each(["two are late", "many have died", "many have restarted"])(
