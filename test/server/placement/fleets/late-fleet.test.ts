@@ -15,9 +15,9 @@ const LONG = { timeout: 120_000 };
 const RANGES = 4_000;
 
 /** A fleet on one server, and a map that nobody places yet. */
-async function fleetOf(count: number) {
+async function fleetOf(count: number, capacityOf = (_at: number) => 1) {
   const placed = new VirtualNodes({ count: 1 });
-  for (let at = 0; at < count; at++) await placed.join(`n${at}`);
+  for (let at = 0; at < count; at++) await placed.join(`n${at}`, { capacity: capacityOf(at) });
   await placed.create({ partitions: RANGES, leaseMs: 10_000, placement: "manual" });
   await placed.pass(10_000);
   const { groups } = placed.cluster.core(await placed.cluster.leader(SHARD));
@@ -141,14 +141,9 @@ test.each([
 });
 
 test("a paced plan has 1,000 grants among 250 nodes too", LONG, async () => {
-  const { placed } = await fleetOf(250);
-  const names = ["one", "two"];
-  for (const name of names) await placed.create({ partitions: 10_000, placement: "manual" }, name);
+  const { placed } = await fleetOf(250, (at) => (at < 20 ? 10 : 1));
   const starts = vi.spyOn(Executor.prototype, "start");
-  const { keyspaces } = placed.client;
-  await placed.run(
-    Promise.all(names.map((keyspace) => keyspaces.updateKeyspace({ keyspace, placement: "auto" }))),
-  );
+  await placed.create({ partitions: 10_000, leaseMs: 10_000 }, "more");
   await placed.pass(300);
   const counts = starts.mock.calls.map(([, { length }]) => length);
   starts.mockRestore();
@@ -184,7 +179,7 @@ test.each([
 test.each([
   { count: TUNING.unspacedSessionsMax, roundMs: 150, gapMs: 250 },
   { count: TUNING.unspacedSessionsMax + 1, roundMs: 150, gapMs: 750 },
-  { count: TUNING.unspacedSessionsMax + 1, roundMs: 400, gapMs: 1_400 },
+  { count: TUNING.unspacedSessionsMax + 1, roundMs: 400, gapMs: 1_000 },
 ])("a slow round in a large fleet is followed by a longer rest: %j", LONG, async (given) => {
   const { groups, placed } = await fleetOf(given.count);
   const nowMs = groups.clock.nowMs.bind(groups.clock);

@@ -34,9 +34,9 @@ import { RootContact } from "./root-contact.ts";
 const UPKEEP_EVERY_MS = 200;
 /** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
 const NODES_PER_MS = 10;
-/** In a large fleet a round is followed by a rest of so many times its length, up to a limit. */
-const RESTS_PER_ROUND = 4;
-const MEASURED_REST_MS_MAX = 1_000;
+/** In a large fleet, rounds begin so many times their own length apart, up to a limit. */
+const LENGTHS_PER_GAP = 5;
+const MEASURED_GAP_MS_MAX = 1_000;
 
 export class PlacementController {
   readonly shard: ShardGroup;
@@ -112,9 +112,8 @@ export class PlacementController {
     }
     const work = this.#startRound(schedule);
     if (size > TUNING.unspacedSessionsMax) {
-      const endMs = clock.nowMs();
-      const restMs = Math.min(MEASURED_REST_MS_MAX, RESTS_PER_ROUND * (endMs - startMs));
-      this.#restsUntilMs = Math.max(startMs + size / NODES_PER_MS, endMs + restMs);
+      const gapMs = Math.min(MEASURED_GAP_MS_MAX, LENGTHS_PER_GAP * (clock.nowMs() - startMs));
+      this.#restsUntilMs = startMs + Math.max(size / NODES_PER_MS, gapMs);
     }
     return work;
   }
