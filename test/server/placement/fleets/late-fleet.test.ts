@@ -137,7 +137,10 @@ test.each([
   await placed.pass(500);
   const steps = there(starts.mock.calls.find(([, { length }]) => length > 0))[1];
   starts.mockRestore();
-  expect(new Set(steps.map(({ toNodeId }) => toNodeId)).size).toBe(given.isPaced ? 16 : 250);
+  const nodeIds = steps.flatMap((step) =>
+    step.kind === "merge" || step.kind === "split" ? [] : step.toNodeId,
+  );
+  expect(new Set(nodeIds).size).toBe(given.isPaced ? 16 : 250);
 });
 
 test("a paced plan has 1,000 grants among 250 nodes too", LONG, async () => {
