@@ -55,7 +55,8 @@ test.each([50, 600])("dropping %d values frees their disk space", async (count) 
   const kept = at("", { keyspace: "kv2" });
   await store.put(kept, "kept");
   for (let key = 0; key < count; key++) await store.put(at(String(key)), randomBytes(100_000));
-  expect(bytesOnDisk()).toBeGreaterThan(count * 100_000);
+  // A compaction may delete a file between the listing and the look at its size.
+  await vi.waitFor(() => expect(bytesOnDisk()).toBeGreaterThan(count * 100_000));
   await store.drop(ALL);
   await vi.waitFor(() => expect(bytesOnDisk()).toBeLessThan(500_000), 15_000);
   expect(String(await store.get(kept))).toBe("kept");
