@@ -117,9 +117,10 @@ test("a busy client reads the status once for a change, an idle one every 5 s, a
 
 test.each([
   { method: "renew", polls: 0 },
+  { method: "renew", polls: 2, traits: { serversDigest: undefined } },
   { method: "listKeyspaces", polls: 2 },
-])("while $method is late, a client polls $polls times", async ({ method, polls }) => {
-  const { call, client, idle, network } = await following({ 1: "a:1" });
+])("while $method is late, a client polls $polls times", async ({ method, polls, traits }) => {
+  const { call, client, idle, network } = await following({ 1: "a:1" }, ["a:1"], traits);
   await call();
   const answer = network.handlers.get("a:1");
   network.serve(["a:1"], async (name, ...rest) => {
@@ -140,7 +141,8 @@ test.each([
     network.callsOf("getStatus").filter(({ timeoutMs }) => timeoutMs === 2_000).length;
   expect(pollCount()).toBe(polls);
   await idle(11_000);
-  expect(pollCount()).toBe(polls + 2);
+  // Without a digest the answer does not restart the timer, so a third poll can fit in.
+  expect(pollCount() - polls).toBeOneOf(traits ? [2, 3] : [2]);
 });
 
 test("polls lead around neither a load balancer nor a router", async () => {

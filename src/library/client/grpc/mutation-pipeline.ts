@@ -34,7 +34,7 @@ export interface StreamTiming {
   readonly idleMs: number;
   /** The longest that a small batch is held back. */
   readonly holdMs: number;
-  /** The first two times also count from an answer, so that slow answers do not close a stream. */
+  /** `busyMs` and `idleMs` also count from an answer, so that slow answers close no stream. */
   readonly countsAnswers?: boolean;
 }
 
