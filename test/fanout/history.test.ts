@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Revision } from "../../src/common/base/brands.ts";
+import type { Span } from "../../src/common/base/span.ts";
 import { EventHistory } from "../../src/directory/fanout/history.ts";
 import type { ShardEvent } from "../../src/directory/machine/shard/events.ts";
 import { collectGarbage } from "../collect-garbage.ts";
@@ -48,6 +49,21 @@ test("beyond the bound of changes the oldest revisions go, whole, and the floor 
   expect(history.floor).toBe(1);
   expect(revisionsOf(history, 1)).toEqual([2, 3, 7]);
   expect(() => revisionsOf(history, 0)).toThrow("only kept revisions are read");
+});
+
+test.each([
+  [127, 8],
+  [128, 4],
+  [384, 2],
+  [4_096, 1],
+])("of changes whose bounds have %i bytes, a history of eight keeps %i", (bytes, kept) => {
+  const history = new EventHistory<Span>({ start: at(0), changesMax: 8, revisionsMax: 100 });
+  const span = { startKey: new Uint8Array(bytes), endKey: new Uint8Array(bytes) };
+  const changes = [{ before: span, after: span }];
+  for (let revision = 1; revision <= 20; revision++) {
+    history.add(at(revision), [{ cause: "split", keyspaceId: 1, changes }]);
+  }
+  expect(history.floor).toBe(20 - kept);
 });
 
 test("a revision larger than the bound is kept, alone", () => {

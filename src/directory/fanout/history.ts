@@ -8,7 +8,8 @@
 
 import { assert } from "../../common/base/assert.ts";
 import type { Revision } from "../../common/base/brands.ts";
-import type { ShardEvent } from "../machine/shard/events.ts";
+import type { Span } from "../../common/base/span.ts";
+import type { RecordChange, RecordChanges, ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
 
 export interface HistoryBounds {
@@ -22,10 +23,14 @@ export interface HistoryBounds {
  */
 export const HISTORY: HistoryBounds = { changesMax: 200_000, revisionsMax: 100_000 };
 
+/** Keys of this size count as one more change, so the history holds at most about 100 MB of them. */
+const KEY_BYTES_PER_CHANGE = 512;
+
 /** The events of one entry; entries without any are not listed. */
 export interface RevisionEvents<R = RangeRecord> {
   readonly revision: Revision;
   readonly events: readonly ShardEvent<R>[];
+  /** Changes with long keys count several times. */
   readonly changeCount: number;
   /** What it takes to walk through all entries before it, kept or not. */
   readonly looksBefore: number;
@@ -38,7 +43,7 @@ const DROPPED: RevisionEvents<never> = {
   looksBefore: 0,
 };
 
-export class EventHistory<R = RangeRecord> {
+export class EventHistory<R extends Span = RangeRecord> {
   readonly #changesMax: number;
   readonly #revisionsMax: number;
   #entries: RevisionEvents<R>[] = [];
@@ -72,7 +77,7 @@ export class EventHistory<R = RangeRecord> {
     this.#revision = revision;
     if (events.length === 0) return;
     let changeCount = 0;
-    for (const event of events) changeCount += event.changes.length;
+    for (const event of events) changeCount += countOf(event.changes);
     // A copy: without the room that the entry's own array has for more.
     const looksBefore = this.#looks;
     this.#entries.push({ revision, events: events.slice(), changeCount, looksBefore });
@@ -152,4 +157,18 @@ export class EventHistory<R = RangeRecord> {
       this.#start = 0;
     }
   }
+}
+
+/** Only a list has keys of its own. Packed changes share theirs with the shard's ranges. */
+function countOf<R extends Span>(changes: RecordChanges<R>): number {
+  let count = changes.length;
+  if (!Array.isArray(changes)) return count;
+  for (const { before, after } of changes as readonly RecordChange<R>[]) {
+    count += Math.floor((keyBytesOf(before) + keyBytesOf(after)) / KEY_BYTES_PER_CHANGE);
+  }
+  return count;
+}
+
+function keyBytesOf(span: Span | undefined): number {
+  return span === undefined ? 0 : span.startKey.length + (span.endKey?.length ?? 0);
 }

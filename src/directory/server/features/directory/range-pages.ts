@@ -37,7 +37,7 @@ export const PAGE_BYTES_MAX: number = 1024 * 1024;
 const PAGE_LOOKS_MAX = 10_000;
 
 /** A keyspace's ranges by start key, as of the history's end: a replica's, or a router's. */
-export interface RangeSource<R> {
+export interface RangeSource<R extends Watched> {
   readonly keyspaceId: number;
   readonly ranges: Pick<
     OrderedMap<Bytes, { readonly record: R }>,
@@ -173,7 +173,10 @@ function takePage<R extends Watched>(
   return { records: page, first, next };
 }
 
-function* presentFrom<R>(ranges: RangeSource<R>["ranges"], startKey: Bytes): Generator<R> {
+function* presentFrom<R extends Watched>(
+  ranges: RangeSource<R>["ranges"],
+  startKey: Bytes,
+): Generator<R> {
   const first = ranges.floor(startKey);
   const from = first?.[0] ?? EMPTY_BYTES;
   for (const [, slot] of ranges.entriesFrom(from)) yield slot.record;

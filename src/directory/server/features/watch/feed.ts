@@ -5,7 +5,7 @@
 
 import type { GroupId, MonotonicMs, Revision } from "../../../../common/base/brands.ts";
 import type { Result } from "../../../../common/base/result.ts";
-import type { WatchFilter } from "../../../fanout/filter.ts";
+import type { Watched, WatchFilter } from "../../../fanout/filter.ts";
 import type { EventHistory } from "../../../fanout/history.ts";
 import type { HandedOn, Header, RangeRecord, Refusal } from "../../../../common/wire/api.ts";
 import type { AddressLog } from "../../groups/address-log.ts";
@@ -18,7 +18,7 @@ export interface HandedSpan extends HandedOn {
 }
 
 /** The ranges of one group, as records of the type R, and their recent changes. */
-export interface Feed<R> {
+export interface Feed<R extends Watched> {
   readonly group: GroupId;
   readonly history: EventHistory<R>;
   /** Never behind the history. */
@@ -52,7 +52,7 @@ export interface Feed<R> {
 }
 
 /** Where a keyspace is watched, or without one all of a shard: by default the first. */
-export type FindFeed<R> = (
+export type FindFeed<R extends Watched> = (
   keyspace: string | undefined,
   timeoutMs: number,
   group?: GroupId,

@@ -25,7 +25,10 @@ export interface Watching<R extends Watched> {
 }
 
 /** undefined: the watch is not a node's own view, or the feed is a router's. */
-export function summonsOf<R>(feed: Feed<R>, filter: WatchFilter): Revision | undefined {
+export function summonsOf<R extends Watched>(
+  feed: Feed<R>,
+  filter: WatchFilter,
+): Revision | undefined {
   const ownerId = ownerIdOf(filter);
   return ownerId === undefined ? undefined : feed.summonedRevision?.(ownerId);
 }

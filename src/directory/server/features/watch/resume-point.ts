@@ -4,6 +4,7 @@
 
 import type { Revision } from "../../../../common/base/brands.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
+import type { Watched } from "../../../fanout/filter.ts";
 import { decodeToken } from "../../../fanout/tokens.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -14,7 +15,7 @@ import type { Feed } from "./feed.ts";
  * Where the watch goes on; undefined: with a snapshot. A token of the future waits for the feed
  * to get there, up to the timeout (law 21).
  */
-export async function resumePoint<R>(
+export async function resumePoint<R extends Watched>(
   feed: Feed<R>,
   fingerprint: number,
   request: api.WatchRequest,

@@ -5,17 +5,20 @@
 
 import type { Revision } from "../../../../common/base/brands.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
-import type { WatchFilter } from "../../../fanout/filter.ts";
+import type { Watched, WatchFilter } from "../../../fanout/filter.ts";
 import type { WatchFrame } from "../../../../common/wire/api.ts";
 import type { Feed, HandedSpan } from "./feed.ts";
 
-interface Watching<R> {
+interface Watching<R extends Watched> {
   readonly feed: Feed<R>;
   readonly filter: WatchFilter;
 }
 
 /** The filter's node does not count: a node without ranges in the span may be granted one later. */
-export function noticesAfter<R>({ feed, filter }: Watching<R>, after = 0): readonly HandedSpan[] {
+export function noticesAfter<R extends Watched>(
+  { feed, filter }: Watching<R>,
+  after = 0,
+): readonly HandedSpan[] {
   const all = feed.handedOn();
   if (all.length === 0) return all;
   return all.filter(
@@ -27,7 +30,7 @@ export function noticesAfter<R>({ feed, filter }: Watching<R>, after = 0): reado
 }
 
 /** Adds the notices between the watcher's last token and this frame's. */
-export function withNotices<R>(
+export function withNotices<R extends Watched>(
   watching: Watching<R>,
   frame: WatchFrame,
   tokenAt: Revision | undefined,

@@ -43,7 +43,7 @@ import { noticesAfter, withNotices } from "./split-notices.ts";
 export const PROGRESS_MS = 2_000;
 const FRAME_BYTES_MAX = 512 * 1024;
 
-export interface WatchOptions<R> {
+export interface WatchOptions<R extends Watched> {
   readonly findFeed: FindFeed<R>;
   /** Once there are several, a stream that was meant to cover all of them ends. */
   readonly shardsInUse?: () => readonly GroupId[];
@@ -64,7 +64,7 @@ export interface WatchOptions<R> {
 }
 
 /** What all watches of a process have in common. */
-interface Watches<R> extends WatchOptions<R> {
+interface Watches<R extends Watched> extends WatchOptions<R> {
   readonly sharedFrames: SharedFrames;
   readonly sharedSnapshots: SharedSnapshots<R>;
   readonly snapshotBudget: SnapshotBudget;
@@ -335,7 +335,7 @@ async function startWatch<R extends Watched>(
   return ok({ feed, fingerprint, cursor, watcher, filter, ...asked, ...told });
 }
 
-function toWatchFrame<R>(
+function toWatchFrame<R extends Watched>(
   feed: Feed<R>,
   fingerprint: number,
   frame: Exclude<CursorFrame<R>, { readonly kind: "compacted" }>,
