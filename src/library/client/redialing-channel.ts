@@ -9,6 +9,7 @@
  *      if the connection had been lost, and its caller tries again.
  *
  * Anything that arrives on the first connection ends the check and closes the spare.
+ * calls/leader-search.ts does the same for a server that answers, but is cut off from its peers.
  */
 
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
@@ -18,6 +19,7 @@ import type { ClusterStatus, Refusal, WatchFrame } from "../../common/wire/api.t
 import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
+import { LeaderSearch } from "./calls/leader-search.ts";
 import { type AskedPatience, patienceWithin } from "../../common/wire/asked-patience.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
@@ -65,6 +67,7 @@ export class RedialingChannel implements ServerChannel {
   readonly address: string;
   readonly services: ApiServices;
   readonly #with: RedialingOptions;
+  readonly #leaderSearch: LeaderSearch;
   readonly #waiting = new LinkedList<Waiter>();
   /** The readers that expect a pause. */
   readonly #pausing = new LinkedList<Waiter>();
@@ -88,6 +91,13 @@ export class RedialingChannel implements ServerChannel {
     this.address = address;
     this.#with = options;
     this.#current = options.channels(address);
+    this.#leaderSearch = new LeaderSearch({
+      clock: options.clock,
+      timers: options.timers,
+      current: () => this.#current,
+      dial: () => options.channels(address),
+      replace: (spare) => this.#replace(spare),
+    });
     this.services = byMethod<ApiServices>((named) =>
       named.row.kind === "unary"
         ? (request: unknown, context: CallContext) => this.#call(named, request, context)
@@ -105,6 +115,11 @@ export class RedialingChannel implements ServerChannel {
     if (this.#wasHeard && this.#nowMs - this.#replacedAtMs >= SETTLING_MS) this.#startCheck(0);
   }
 
+  /** A call has failed, and the address may be a load balancer's, with better servers behind it. */
+  seekLeader(): void {
+    this.#leaderSearch.begin();
+  }
+
   /** A status read that leaves nothing behind to keep the process alive, so it dials no spare. */
   async pollStatus(timeoutMs: number): Promise<Result<ClusterStatus, Refusal>> {
     if ((await this.#current.isListening?.()) === false || this.#isClosed)
@@ -114,6 +129,7 @@ export class RedialingChannel implements ServerChannel {
 
   close(): void {
     this.#isClosed = true;
+    this.#leaderSearch.close();
     this.#endCheck();
     this.#planLook();
     this.#current.close();
@@ -300,7 +316,7 @@ export class RedialingChannel implements ServerChannel {
     const silent = this.#current;
     const waiting = [...this.#waiting.toArray(), ...this.#pausing.toArray()];
     this.#current = spare;
-    this.#spare = undefined;
+    if (this.#spare === spare) this.#spare = undefined;
     this.#replacedAtMs = this.#nowMs;
     waiting.forEach(leave);
     this.#endCheck();

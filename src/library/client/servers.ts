@@ -194,6 +194,8 @@ export class Servers {
     this.#failedFor.set(address, refusal.metadata["group"]);
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
+    const stated = [...this.members.stated.values()];
+    if (stated.length > 1 && !stated.includes(address)) this.#channels.get(address)?.seekLeader();
   }
 
   /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */

@@ -1,0 +1,85 @@
+/**
+ * Moves a load balancer's connection away from a server that is cut off from its peers (law 43).
+ * Such a server still answers, so its connection is never silent, and a balancer reroutes only new
+ * connections. The client may have no other way to the cluster.
+ *
+ * If the server knows no leader some time after a failed call, a spare connection is dialled. It
+ * takes over only if it leads to a server that knows more leaders.
+ */
+
+import type { ServerChannel } from "../channel.ts";
+import type { Clock, Timers } from "../ports.ts";
+import { limited, sleep } from "../wait.ts";
+
+/** An election is over by then. The wait doubles while no server knows a leader. */
+const WAIT_MS_MIN = 500;
+const WAIT_MS_MAX = 8_000;
+/** A balancer may give the spare the same server again, until its health check fails. */
+const QUICK_TRIES = 6;
+/** After so long without a failed call, the next one belongs to another outage. */
+const FORGET_MS = 15_000;
+const STATUS_MS = 2_000;
+
+export interface LeaderSearchOptions {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly current: () => ServerChannel;
+  readonly dial: () => ServerChannel;
+  readonly replace: (spare: ServerChannel) => void;
+}
+
+export class LeaderSearch {
+  readonly #with: LeaderSearchOptions;
+  readonly #closed = new AbortController();
+  #isRunning = false;
+  #missCount = 0;
+  #endedAtMs = -Infinity;
+
+  constructor(options: LeaderSearchOptions) {
+    this.#with = options;
+  }
+
+  begin(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { clock } = this.#with;
+    if (clock.nowMs() - this.#endedAtMs > FORGET_MS) this.#missCount = 0;
+    void this.#compare().then((isSettled) => {
+      this.#missCount = isSettled ? 0 : this.#missCount + 1;
+      this.#endedAtMs = clock.nowMs();
+      this.#isRunning = false;
+    });
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  /** False: the connection may still lead to a server without a leader. */
+  async #compare(): Promise<boolean> {
+    const { current, dial, replace, timers } = this.#with;
+    const waitMs = WAIT_MS_MIN * 2 ** Math.max(0, this.#missCount - QUICK_TRIES);
+    await sleep(timers, Math.min(waitMs, WAIT_MS_MAX), this.#closed.signal);
+    const channel = current();
+    const missing = await this.#missingLeaders(channel);
+    if (missing === undefined || missing === 0) return missing === 0;
+    const spare = dial();
+    const isBetter = ((await this.#missingLeaders(spare)) ?? Infinity) < missing;
+    if (isBetter && channel === current()) replace(spare);
+    else spare.close();
+    return isBetter;
+  }
+
+  /** How many of its groups the server knows no leader of. Undefined: no answer, or closed. */
+  async #missingLeaders({ services }: ServerChannel): Promise<number | undefined> {
+    const { signal } = this.#closed;
+    if (signal.aborted) return undefined;
+    const asked = services.cluster.getStatus({}, { timeoutMs: STATUS_MS, signal });
+    const ended = await limited(asked, this.#with.timers, STATUS_MS, signal);
+    if (this.#closed.signal.aborted || ended.kind !== "answered") return undefined;
+    if (!ended.value.ok) return undefined;
+    const { abstention, groups } = ended.value.value;
+    if (abstention !== undefined) return Infinity;
+    return groups.filter(({ leaderServerId }) => leaderServerId === undefined).length;
+  }
+}
