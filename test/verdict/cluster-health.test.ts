@@ -181,3 +181,14 @@ test("a server whose certificate is rejected is not said to need a start", () =>
   const [problem] = clusterHealth([leader, answer(2, { leader: 1 }), rejected]).problems;
   expect(`${problem?.cause}; ${problem?.remedy}`).toMatch(/has expired.*check its certificate/);
 });
+
+test("if no server is reached because of its certificate, the headline names the host", () => {
+  const error =
+    "TlsError: TLS handshake failed: Hostname/IP does not match certificate's altnames: IP: ...";
+  const silent = { ...answer(1), status: undefined, error: "connect ECONNREFUSED" };
+  const rejected = { ...silent, address: "10.0.0.2:7400", error };
+  const { problems } = clusterHealth([silent, rejected]);
+  const problem = problems.find(({ kind }) => kind === "noQuorum");
+  expect(problem?.summary).toContain("certificate of 10.0.0.2:7400 does not name 10.0.0.2");
+  expect(problem?.remedy).toContain("--host 10.0.0.2");
+});

@@ -2,7 +2,9 @@
 // (wire/errors.ts), and with `-o json` an object on stderr. Verbs throw CliError for what they
 // find themselves; refusals of the directory keep their own reason.
 import { printableLine } from "../../common/base/text/printable.ts";
+import { type TlsFailure, tlsFailureIn } from "../../common/tls/failure-words.ts";
 import { EXIT, isReason, reasonRow } from "../../common/wire/errors.ts";
+import type { Attempt } from "../../library/client/errors.ts";
 
 /** BSD's EX_SOFTWARE: a bug in this program, never a state of the world. */
 export const EXIT_BUG = 70;
@@ -97,9 +99,33 @@ function refusalOf(error: unknown): Failure | undefined {
   const row = reasonRow(reason);
   const outcome = "outcome" in error && error.outcome === "unknown" ? "unknown" : row.outcome;
   const message = error.message === "" ? reason : error.message;
-  const remedy = UNKNOWN_CA.test(message) ? CHECK_CA : REMEDIES[row.retry];
+  const isUnanswered = reason === "TRANSIENT" && outcome !== "unknown";
+  const tls = isUnanswered ? tlsFailureOfAll(error) : undefined;
+  if (tls !== undefined) {
+    const remedy = UNKNOWN_CA.test(message) ? CHECK_CA : `${tls.remedy}; ${TLS_SOURCES}`;
+    const cause = `the TLS connection failed: ${tls.cause}`;
+    return { exit: row.exit, reason, message: cause, remedy, outcome };
+  }
+  const usual = NO_CREDENTIAL.test(message) ? TLS_SOURCES : REMEDIES[row.retry];
+  const remedy = UNKNOWN_CA.test(message) ? CHECK_CA : usual;
   return { exit: row.exit, reason, message, remedy, outcome };
 }
+
+/** If TLS failed with every server that a call tried, that is its cause, and a retry is no use. */
+function tlsFailureOfAll(error: Error): TlsFailure | undefined {
+  const { attempts = [] } = error as { readonly attempts?: readonly Attempt[] };
+  const byAddress = new Map<string, TlsFailure | undefined>();
+  for (const { address, message } of attempts) {
+    byAddress.set(address, byAddress.get(address) ?? tlsFailureIn(message, address));
+  }
+  const failures = [...byAddress.values()];
+  return failures.includes(undefined) ? undefined : failures[0];
+}
+
+const NO_CREDENTIAL = /this port requires TLS;|no credential;/;
+const TLS_SOURCES =
+  "this command takes its TLS files from --tls-ca, --tls-cert and --tls-key, or else from " +
+  "CADASTRE_TLS_CA, CADASTRE_TLS_CERT and CADASTRE_TLS_KEY";
 
 /** grpc-js passes the error of a handshake on only as text. */
 const UNKNOWN_CA = /TLS handshake failed: (?:self.signed|unable to (?:get|verify))/;

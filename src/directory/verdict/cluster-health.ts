@@ -10,7 +10,7 @@ import { inactive, unanswered, withoutMembers } from "./no-members.ts";
 import { type Finding, problemsOf } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
-import { TLS_ABSENT, TLS_REQUIRED } from "../../common/tls/mode.ts";
+import { tlsFailureIn } from "../../common/tls/failure-words.ts";
 
 /** What one address answered. */
 export interface ServerAnswer {
@@ -202,22 +202,7 @@ function dialFailure(address: string, error: string): Pick<Finding, "cause" | "r
     const remedy = "start it on its own data directory, or use `cluster replace` if that is lost";
     return { cause: `${OTHER_CLUSTER} (${address})`, remedy };
   }
-  const mismatch = [TLS_ABSENT, TLS_REQUIRED].find((text) => error.includes(text));
-  if (mismatch !== undefined) {
-    const [cause, remedy = ""] = mismatch.split("; ");
-    return { cause: `${cause} (${address})`, remedy };
-  }
-  // grpc-js passes the error of a handshake on only as text.
-  const [, rejected] = /TLS handshake failed: ([\w '/-]+)/.exec(error) ?? [];
-  if (rejected?.includes("certificate") === true) {
-    const remedy = "check its certificate and its issuers, and the CA file and the clock here";
-    return { cause: `${rejected.trim()} (${address})`, remedy };
-  }
-  if (error.includes("the certificate is not trusted")) {
-    const remedy = "if the certificate is from this cluster's CA, add that CA to its tls.ca";
-    return { cause: `it does not trust the caller's certificate (${address})`, remedy };
-  }
-  return { cause: `it does not answer (${address})` };
+  return tlsFailureIn(error, address) ?? { cause: `it does not answer (${address})` };
 }
 
 /** The members by id, as the newest answer names them. */

@@ -3,11 +3,13 @@
  * anything of a quorum: the address may be wrong, and the cluster healthy.
  */
 
+import { tlsFailureIn } from "../../common/tls/failure-words.ts";
 import type { Finding } from "./problems.ts";
 
 interface Server {
   readonly serverId: number | undefined;
   readonly address: string;
+  readonly error: string | undefined;
   readonly abstention: string | undefined;
   readonly isRunning: boolean;
 }
@@ -33,7 +35,11 @@ export function withoutMembers(servers: readonly Server[]): Finding {
   const finding = { kind: "noQuorum", subject: "0" } as const;
   const running = servers.filter(({ isRunning }) => isRunning);
   if (running.length === 0) {
-    const words = unanswered(servers.map(({ address }) => address));
+    const [tls] = servers.flatMap(({ address, error = "" }) => tlsFailureIn(error, address) ?? []);
+    const words =
+      tls === undefined
+        ? unanswered(servers.map(({ address }) => address))
+        : { summary: `the TLS connection failed: ${tls.cause}`, remedy: tls.remedy };
     return { ...finding, ...words, cause: "the state of the cluster is not known" };
   }
   if (running.every(isFounding)) {
