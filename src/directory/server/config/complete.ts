@@ -41,6 +41,7 @@ export function completeConfig(
     ...(merged.cluster.servers === undefined
       ? missing.map((kind) => `listen.${kind}: is missing, and so is cluster.servers`)
       : serverProblems(merged.cluster.servers, merged.server.id)),
+    ...(hasStore ? [] : wildcardsIn(merged.cluster.servers ?? [], ["peer"])),
     ...listenProblems(listen),
     ...raftProblems(merged.raft),
     ...(security.ok ? [] : security.error),
@@ -77,11 +78,12 @@ export function completeConfig(
     backup: merged.backup,
     integrity: merged.integrity,
   };
+  const wildcards = wildcardsIn(servers, KINDS);
   if (security.ok && security.value !== undefined) {
-    return ok({ config: { ...config, security: security.value }, warnings: [] });
+    return ok({ config: { ...config, security: security.value }, warnings: wildcards });
   }
   const unused = merged.tls.mode === undefined ? [] : [MODE_UNUSED];
-  return ok({ config, warnings: [...unused, ...openListenWarnings(addresses)] });
+  return ok({ config, warnings: [...wildcards, ...unused, ...openListenWarnings(addresses)] });
 }
 
 /** What is not said follows from the own entry of the list. */
@@ -125,6 +127,29 @@ export function firstStartProblems({
     );
   }
   return problems;
+}
+
+/**
+ * Whoever dials 0.0.0.0 or [::] reaches its own machine. That works only while all servers share
+ * one, so such an address is reported if the list also names a host that may be another machine.
+ */
+function wildcardsIn(
+  servers: readonly ClusterServer[],
+  kinds: readonly (keyof ServerAddresses)[],
+): string[] {
+  const isWildcard = (address: string): boolean => /^[0.:]+$/.test(splitAddress(address).host);
+  const isLocal = ({ peer }: ClusterServer): boolean =>
+    isWildcard(peer) || isLoopback(splitAddress(peer).host);
+  if (servers.every(isLocal)) return [];
+  return servers.flatMap((server) =>
+    kinds
+      .filter((kind) => isWildcard(server[kind]))
+      .map(
+        (kind) =>
+          `cluster.servers: other machines cannot dial server ${server.id} at ${server[kind]};` +
+          ` list its host name or IP address, and put ${server[kind]} in its listen.${kind}`,
+      ),
+  );
 }
 
 function serverProblems(servers: readonly ClusterServer[], self: number): readonly string[] {
