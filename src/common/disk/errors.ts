@@ -49,7 +49,9 @@ export const STORAGE_ERROR_CODES = [
 export type StorageErrorCode = (typeof STORAGE_ERROR_CODES)[number];
 
 const KEEP =
-  "this server is quarantined, and the others continue without it; keep the directory as it is";
+  "this server is quarantined, and the others continue without it; to replace it, keep the " +
+  "directory aside, start a server with a new id, an empty directory and cluster.join, and run " +
+  "`cadastre cluster replace`";
 
 const REMEDIES: Record<StorageErrorCode, string> = {
   notInitialised: "give the directory that the server was created with, or create the server first",
@@ -65,8 +67,8 @@ const REMEDIES: Record<StorageErrorCode, string> = {
   regressed: `it is an older copy, or the disk lost writes that it confirmed; ${KEEP}`,
   missing: `an empty store in its place would forget what it promised; ${KEEP}`,
   foreign: `restore the files that belong together, and never copy them between servers; ${KEEP}`,
-  disowned: `restore this server's latest data directory, if there is one; ${KEEP}`,
-  diverged: `replace it with a new server, and report this if its hardware is sound; ${KEEP}`,
+  disowned: `if its data still exists, mount that volume, but never an older copy; ${KEEP}`,
+  diverged: `report this if its hardware is sound; ${KEEP}`,
   badSnapshot: "it was dropped and is fetched again; check the network and the sender's disk",
   formatUnknown: "start a version of cadastre that knows this format, or give another directory",
   notADirectory: "give a path that is a directory or does not exist yet",
@@ -109,6 +111,8 @@ export class StorageError extends Error {
   /** The data directory or the store's folder in it. */
   readonly dir: string;
   readonly place: DamagePlace;
+  /** What happened: the message without its remedy. */
+  readonly what: string;
 
   constructor(
     code: StorageErrorCode,
@@ -122,6 +126,7 @@ export class StorageError extends Error {
     super(`${oneLine(details.what)}: ${REMEDIES[code]}`, { cause: details.cause });
     this.code = code;
     this.dir = details.dir;
+    this.what = oneLine(details.what);
     this.place = details.place ?? NO_PLACE;
   }
 }

@@ -164,6 +164,11 @@ test("a server that lost its data directory is kept out under its old id, also b
   await cluster.startServer(2);
   await cluster.waitReady([1, 2]);
   expect(await expectQuarantined(3, "disowned")).toMatch(/known here with another data directory/);
+  await cluster.kill(3);
+  await cluster.startServer(3);
+  const details = await waitForReason(3, "disowned");
+  expect(details.match(/a new id, an empty directory.*?cluster replace/g)).toHaveLength(1);
+  expect(details).not.toContain("restore");
 });
 
 test("new servers take part when all have met, and from then on without any of them", async () => {

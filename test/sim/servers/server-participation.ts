@@ -43,7 +43,7 @@ export function participationOf(
       trace.count("disowned");
       trace.say(`server ${server.id} is disowned: ${error.message}`);
       server.meetsOnly = undefined;
-      void writeDisowned(files, error.message);
+      void writeDisowned(files, error.what);
       core()?.host.stop();
       network.abstain(server.id);
       if (server.process !== undefined) server.process = { ...server.process, core: undefined };

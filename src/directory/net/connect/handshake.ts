@@ -125,8 +125,8 @@ export function notRecorded(peer: ServerId): Refusal {
  */
 export function otherStore(peer: number): Refusal {
   const details =
-    `another store: server ${peer} is known here with another data directory; restore that ` +
-    "directory, and never reuse a server id";
+    `another store: server ${peer} is known here with another data directory, and an id ` +
+    "cannot be used again with a new one";
   return { code: status.FAILED_PRECONDITION, reason: "otherStore", details };
 }
 

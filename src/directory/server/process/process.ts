@@ -314,7 +314,7 @@ class ServerProcess implements RunningServer {
   /** Others hold proof against this store, and may forget it: its directory keeps it in mind. */
   #noteDisowned(error: StorageError): void {
     const files = new NodeFileStore(this.#config.server.dataDir);
-    writeDisowned(files, error.message).catch((failure: unknown) => {
+    writeDisowned(files, error.what).catch((failure: unknown) => {
       this.#logger.error("disownedNotNoted", { error: failure });
     });
   }
