@@ -221,7 +221,12 @@ export class Dispatcher {
 function causeOf({ failure, isDeadly, ownerId }: Call): Refusal {
   if (isDeadly) return localRefusal("UNCERTAIN", "two instances died while they ran the request");
   if (failure === undefined) return localRefusal("TRANSIENT", "no route to the key is known");
-  const { message, reason } = failure.refusal;
+  const { message, metadata, reason } = failure.refusal;
   if (reason === "EXPIRED_ID") return failure.refusal;
+  // A rejection that names another cluster already says more than this.
+  if (reason === "WRONG_NODE" && metadata["clusterId"] === undefined) {
+    const cause = `another instance answers at the address of node ${ownerId}`;
+    return localRefusal(reason, `${cause}, so check the address that it advertises`);
+  }
   return localRefusal(reason, failure.isAnswered ? message : `node ${ownerId} did not answer`);
 }

@@ -40,3 +40,18 @@ test.each([
   await world.grant(b.node, "a test");
   expect((await answer).body).toBe("b");
 });
+
+test("a caller hears that another instance answers at the owner's address", async () => {
+  const { b, world } = await fleet("proxy", undefined, { deadlineMs: 12_000 });
+  await world.grant(await world.join("c", { address: b.address }));
+  let answer: Awaited<ReturnType<typeof send>> | undefined;
+  void send(b).then((one) => (answer = one));
+  await world.until(() => answer !== undefined);
+  expect(answer?.status).toBe(503);
+  expect(answer?.body).toContain(
+    "at the address of node c, so check the address that it advertises",
+  );
+  expect(answer?.body).not.toContain(b.address);
+  const verdict = await world.cadastre.client.directory.getVerdict({});
+  expect(JSON.stringify(verdict)).toContain("node c is unreachable");
+});
