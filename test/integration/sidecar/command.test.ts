@@ -147,3 +147,14 @@ test("a service that keeps crashing is started ever more slowly, and its sidecar
   });
   expect(await one.stop("SIGTERM")).toMatchObject({ code: 0 });
 });
+
+test("a service that waits for its own sidecar is told to listen first", async () => {
+  const cwd = freshFolder();
+  // The warning is due after 10 s.
+  const hurry = `const real = setTimeout;
+    globalThis.setTimeout = (run, ms, ...rest) => real(run, ms === 10000 ? 1000 : ms, ...rest);`;
+  writeFileSync(path.join(cwd, "hurry.cjs"), hurry);
+  const env = { NODE_OPTIONS: "--require ./hurry.cjs" };
+  const sidecar = await spawn("early --keyspace early", cwd, ["sleep", "600"], env);
+  await sidecar.says("must listen before it calls its sidecar");
+});

@@ -251,7 +251,9 @@ export class Supervisor {
       upstream === undefined
         ? "if it does not listen on $PORT, give its address with --upstream"
         : "check --upstream";
-    const problem = `the service has not opened ${addresses[0]} yet; ${remedy}`;
+    const problem =
+      `the service has not opened ${addresses[0]} yet, ` +
+      `and must listen before it calls its sidecar; ${remedy}`;
     const timer = setTimeout(() => logger.warn("waitingForService", { problem }), SLOW_START_MS);
     let address: string | undefined;
     while (address === undefined && !over.aborted) {
