@@ -24,6 +24,7 @@ export async function startStockProxy(
   name: StockProxy,
   { http, listen }: SidecarPorts,
   cleanups: Cleanups,
+  edit: (recipe: string) => string = (recipe) => recipe,
 ): Promise<Running & { readonly port: number }> {
   // An ordinary user's PATH lacks /usr/sbin.
   const program = [name, `/usr/sbin/${name}`].find((one) => versionLine(one, ["-v"]) !== undefined);
@@ -33,7 +34,7 @@ export async function startStockProxy(
     /\b([89])00(\d)\b/g,
     (_, kind: string, at: string) => `${[port, ...(kind === "8" ? listen : http)][Number(at)]}`,
   );
-  writeFileSync(path.join(cwd, "recipe"), recipe);
+  writeFileSync(path.join(cwd, "recipe"), edit(recipe));
   if (name === "nginx") writeFileSync(path.join(cwd, "main"), NGINX_MAIN);
   const args = name === "nginx" ? ["-p", cwd, "-c", "main", "-e", "stderr"] : ["-f", "recipe"];
   const running = startProgram(program, args, { cleanups, cwd, keepsTail: true });

@@ -19,6 +19,8 @@ export const IDS: readonly string[] = ["a", "b", "c"];
 export const BOUNDS: readonly string[] = [-83, -61, -55, -30, -22, -4, 13, 19, 47, 58, 81].map(
   (n) => `${n}${"0".repeat(17)}`,
 );
+/** A request whose URL ends in `?pause` gets two events, with this time between them. */
+const PAUSE_MS = 2_500;
 const STEMS = ["plain", "a@b", "a b", "a+b", "100%", "%41", "why?", "#1", "zoë", "東京"];
 export const KEYS: readonly string[] = Array.from(
   { length: 200 },
@@ -41,6 +43,14 @@ export class Sidecars {
     this.#flags = `--endpoints ${endpoints.join()} --upstream 127.0.0.1:${port} --memory keep`;
     this.service = createServer({ keepAliveTimeout: 600_000 }, (request, response) => {
       const { headers, method, url } = request;
+      if (url?.endsWith("?pause") === true) {
+        response.writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n");
+        setTimeout(
+          () => void text(request).then((body) => response.end(`data: ${body}\n\n`)),
+          PAUSE_MS,
+        );
+        return;
+      }
       const answer = (body: string): void => {
         if (method === "POST") this.posts.push(body);
         const key = decodeURIComponent(String(headers["cadastre-key"]));

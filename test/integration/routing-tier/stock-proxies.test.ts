@@ -121,6 +121,26 @@ test.each(PROXIES)("%s passes WebSockets, and the sidecar's error for a bad key"
   expect([status, headers.get("cadastre-reason")]).toEqual([400, "INVALID"]);
 });
 
+test.each(PROXIES)("%s does not cut a silent stream", async (name) => {
+  // A second stands for HAProxy's timeouts of a minute, and for nginx's default.
+  const shorten = (recipe: string): string =>
+    name === "nginx" ? `proxy_read_timeout 1s;\n${recipe}` : recipe.replaceAll(" 60s", " 1s");
+  const { port } = await startStockProxy(name, sidecars.ports, TEST_PROCESSES, shorten);
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/tenants/k`);
+  await once(socket, "message");
+  const read = (init: RequestInit): Promise<string> =>
+    fetch(`http://127.0.0.1:${port}/tenants/k?pause`, init)
+      .then((response) => response.text())
+      .catch(() => "cut");
+  const bodies = await Promise.all([
+    read({ headers: { accept: "text/event-stream" } }),
+    read({ method: "POST", body: "2", headers: { accept: "application/json, text/event-stream" } }),
+  ]);
+  expect(bodies).toEqual(["data: 1\n\ndata: \n\n", "data: 1\n\ndata: 2\n\n"]);
+  expect(socket.readyState).toBe(WebSocket.OPEN);
+  socket.close();
+});
+
 test("nginx serves although no lookup is answered", async () => {
   const unanswered = { ...sidecars.ports, http: await freePorts(3) };
   const nginx = await startStockProxy("nginx", unanswered, TEST_PROCESSES);
