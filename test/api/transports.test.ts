@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { sendRequest } from "../../src/library/http/fetch.ts";
 import { prepareRequest } from "../../src/library/http/prepare.ts";
 import { toRoutedResponse as present } from "../../src/library/http/received.ts";
+import { ANSWERED_HEADER } from "../../src/library/http/response.ts";
 import { callTarget } from "../../src/library/routes.ts";
 import { Attempt } from "../../src/library/client/routing/attempts/attempt.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
@@ -13,11 +14,11 @@ import { latch } from "../kit/virtual/time.ts";
 const claim = { keyspace: "kv", key: Buffer.from("apple"), epoch: 1 };
 const TO = { address: "a:80", timeoutMs: 60_000, claim } as never;
 
-async function sendTo(listener: RequestListener) {
+async function sendTo(listener: RequestListener, to = TO) {
   const [http, attempt] = [new MemoryHttp(), new Attempt(TO, new VirtualClock())];
   http.serve("a:80", listener);
   const transport = { agent: http.agent(), present, maxResponseBytes: 100 };
-  return { attempt, result: sendRequest(transport, TO, await prepareRequest({}), attempt) };
+  return { attempt, result: sendRequest(transport, to, await prepareRequest({}), attempt) };
 }
 
 test("an HTTP attempt reports a partial response, and disconnects when it is abandoned", async () => {
@@ -29,6 +30,19 @@ test("an HTTP attempt reports a partial response, and disconnects when it is aba
   attempt.abandon();
   await closed.opened;
   expect((await result).ok).toBe(false);
+});
+
+test.each([
+  ["an owner's unfinished response", { [ANSWERED_HEADER]: "1" }, /timed out: .* only whole ones/],
+  ["another program's", {}, /timed out$/],
+])("the timeout of %s says whether a stream may be the cause", async (_, headers, words) => {
+  const to = { address: "a:80", timeoutMs: 500, claim } as never;
+  const { result } = await sendTo(
+    (__, response) => response.writeHead(200, headers).write("a"),
+    to,
+  );
+  const answer = await result;
+  expect(answer.ok ? "answered" : answer.error.refusal.message).toMatch(words);
 });
 
 test.each([

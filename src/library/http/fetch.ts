@@ -74,7 +74,7 @@ export function sendRequest<Value>(
       reader,
     );
     exchange.start();
-    const timer = setTimeout(() => reader.giveUp("timed out"), timeoutMs);
+    const timer = setTimeout(() => reader.timeOut(), timeoutMs);
     control?.onAbandoned(() => reader.giveUp("abandoned"));
   });
 }
@@ -132,6 +132,14 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
 
   giveUp(why: string): void {
     if (this.#report !== undefined) this.#end(this.fail(why));
+  }
+
+  timeOut(): void {
+    if (this.#head?.headers[ANSWERED_HEADER] === undefined) return this.giveUp("timed out");
+    this.giveUp(
+      "timed out: its response began but did not end, and this call returns only whole ones; " +
+        "if it is a stream, read it from a sidecar, middleware or gateway with a plain client",
+    );
   }
 
   onSending(): void {
