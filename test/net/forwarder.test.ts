@@ -4,7 +4,11 @@ import { afterEach, expect, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
 import type { LogIndex } from "../../src/common/base/brands.ts";
-import { openPeerChannel, PEER_SERVICE } from "../../src/directory/net/peer-channel.ts";
+import {
+  openPeerChannel,
+  PEER_SERVICE,
+  type PeerChannel,
+} from "../../src/directory/net/peer-channel.ts";
 import { channelOptions, DEFAULT_TUNING } from "../../src/directory/net/tuning.ts";
 import type { ForwardAnswer, ForwardCall } from "../../src/directory/replica/ports.ts";
 import type { ForwardRequest } from "../../src/common/wire/generated/peer.ts";
@@ -21,6 +25,7 @@ import {
   startServer,
   until,
 } from "../integration/net/support.ts";
+import { quietWindow } from "../kit/processes/waiting.ts";
 
 const proxies: Proxy[] = [];
 
@@ -96,6 +101,40 @@ test("a command to a silent listener is certainly without effect, and lets go of
   expect(await two.network.forwarder.forward(id.server(1), call())).toEqual(UNREACHABLE);
   expect(silent.accepted()).toBe(2);
   await until("its connections are gone", () => silent.connections() === 0);
+});
+
+test("a channel that is given up while a command waits for it is not dialled again", async () => {
+  const silent = await startProxy(undefined);
+  proxies.push(silent);
+  const tuning = { connectTimeoutMs: 100, backoffMsMin: 10, backoffMsMax: 10 };
+  const two = await startServer({ self: 2, peers: { 1: silent.address }, tuning });
+  const forward = () => two.network.forwarder.forward(id.server(1), call());
+  expect(await Promise.all([forward(), forward()])).toEqual([UNREACHABLE, UNREACHABLE]);
+  await quietWindow(300);
+  expect(silent.accepted()).toBe(1);
+});
+
+test.each<[string, (channel: PeerChannel) => unknown]>([
+  [
+    "before its address is resolved",
+    ({ client }) => client.getChannel().getConnectivityState(true),
+  ],
+  [
+    "while a caller waits for it",
+    ({ client }) => {
+      client.waitForReady(Infinity, () => {});
+      return quietWindow(50);
+    },
+  ],
+])("a channel that is closed %s stops dialling", async (_, use) => {
+  const silent = await startProxy(undefined);
+  proxies.push(silent);
+  const tuning = { ...DEFAULT_TUNING, backoffMsMin: 10, backoffMsMax: 10 };
+  const channel = openPeerChannel(silent.address, channelOptions(tuning));
+  await use(channel);
+  channel.close();
+  await quietWindow(300);
+  expect(silent.accepted()).toBeLessThanOrEqual(1);
 });
 
 test("a short wait for a slow connection does not throw it away", async () => {

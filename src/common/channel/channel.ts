@@ -115,7 +115,12 @@ class Sockets {
         this.#note(socket);
         return inner.connect(socket);
       },
-      waitForReady: () => inner.waitForReady(),
+      // grpc-js revives a closed channel if a watcher asks it to connect, or if its address arrives
+      // late, and would then dial for ever. Every dial awaits this first, so it stops here.
+      waitForReady: async () => {
+        await inner.waitForReady();
+        if (this.#isDestroyed) await new Promise(() => {});
+      },
       getCallCredentials: () => inner.getCallCredentials(),
       destroy: () => inner.destroy(),
     };
