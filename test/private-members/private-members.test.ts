@@ -353,6 +353,19 @@ member("grpc-js client call: No connection established", async () => {
   );
 });
 
+member("grpc-js client call: Channel closed before call started", async () => {
+  const { port } = (await echoServer()).address;
+  const client = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure());
+  const same = (bytes: Buffer): Buffer => bytes;
+  const failed = new Promise((resolve) => {
+    client.makeUnaryRequest(ECHO_PATH, same, same, Buffer.alloc(0), resolve);
+  });
+  client.close();
+  expect(await failed).toMatchObject({ details: "Channel closed before call started" });
+  // The channel's address arrives in the next turn, and revives it.
+  setImmediate(() => client.close());
+});
+
 member("grpc-js ChannelCredentials: _createSecureConnector", async () => {
   const credentials = new NotingCredentials();
   expect(await echo((await echoServer()).address, credentials).answer).toBe("hi");

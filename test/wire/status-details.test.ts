@@ -216,6 +216,11 @@ test("a reason of another domain is not ours, whatever its name", () => {
   expect(detailsToRefusal(Buffer.from(foreign, "latin1"))).toBeUndefined();
 });
 
+test("a dial that was given up is not reported as a closed channel", () => {
+  const error = new Error("14 UNAVAILABLE: Channel closed before call started");
+  expect(fromGrpcError(error, CALL).message).toMatch(/\(14 UNAVAILABLE: could not connect\)$/);
+});
+
 test("what grpc-js wraps around a refused connection is left out", () => {
   const wrapped =
     "14 UNAVAILABLE: No connection established. Last error: Error: connect ECONNREFUSED" +

@@ -202,7 +202,9 @@ function fittingDescriptors(
 export function readableCause(text: string): string {
   const wrapped =
     /No connection established\. Last error: (?:Error: )?(.*?)\.? Resolution note:.*$/s;
-  return text.replace(wrapped, "$1");
+  // We close a channel that has not connected in time, and grpc-js reports only the closing.
+  const givenUp = "Channel closed before call started";
+  return text.replace(wrapped, "$1").replace(givenUp, "could not connect");
 }
 
 /** Header-safe: no line ends, no half of a character. */
