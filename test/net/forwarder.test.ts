@@ -95,7 +95,7 @@ test("after a refused connection the peer is found as soon as it is back", async
 test("a command to a silent listener is certainly without effect, and lets go of it", async () => {
   const silent = await startProxy(undefined);
   proxies.push(silent);
-  const tuning = { connectTimeoutMs: 50 };
+  const tuning = { connectTimeoutMs: 250 };
   const two = await startServer({ self: 2, peers: { 1: silent.address }, tuning });
   expect(await two.network.forwarder.forward(id.server(1), call())).toEqual(UNREACHABLE);
   expect(await two.network.forwarder.forward(id.server(1), call())).toEqual(UNREACHABLE);
@@ -106,7 +106,7 @@ test("a command to a silent listener is certainly without effect, and lets go of
 test("a channel that is given up while a command waits for it is not dialled again", async () => {
   const silent = await startProxy(undefined);
   proxies.push(silent);
-  const tuning = { connectTimeoutMs: 100, backoffMsMin: 10, backoffMsMax: 10 };
+  const tuning = { connectTimeoutMs: 250, backoffMsMin: 10, backoffMsMax: 10 };
   const two = await startServer({ self: 2, peers: { 1: silent.address }, tuning });
   const forward = () => two.network.forwarder.forward(id.server(1), call());
   expect(await Promise.all([forward(), forward()])).toEqual([UNREACHABLE, UNREACHABLE]);

@@ -366,6 +366,26 @@ member("grpc-js client call: Channel closed before call started", async () => {
   setImmediate(() => client.close());
 });
 
+member("grpc-js resolver: signal of an address", async () => {
+  const stop = new AbortController();
+  const addresses = [{ ...(await echoServer()).address, signal: stop.signal }];
+  class Resolver {
+    static getDefaultAuthority = (): string => "a";
+    constructor(_: unknown, listener: grpc.experimental.ResolverListener) {
+      setImmediate(() => listener({ ok: true, value: [{ addresses }] }, {}, null, ""));
+    }
+    updateResolution(): void {}
+    destroy(): void {}
+  }
+  grpc.experimental.registerResolver("signalling", Resolver);
+  const credentials = new NotingCredentials();
+  const client = new grpc.Client("signalling:a", credentials);
+  onTestFinished(() => client.close());
+  await new Promise((resolve) => client.waitForReady(Infinity, resolve));
+  stop.abort();
+  expect(credentials.sockets.map(({ destroyed }) => destroyed)).toEqual([true]);
+});
+
 member("grpc-js ChannelCredentials: _createSecureConnector", async () => {
   const credentials = new NotingCredentials();
   expect(await echo((await echoServer()).address, credentials).answer).toBe("hi");

@@ -7,6 +7,7 @@
  * grpc-js is pinned; test/integration/net/broken-connections.test.ts fails if this stops working.
  */
 
+import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import {
   type ChannelCredentials,
@@ -15,6 +16,7 @@ import {
   credentials,
   type experimental,
 } from "@grpc/grpc-js";
+import { abortableDials } from "./abortable-dials.ts";
 import { deferCancel } from "./cancel.ts";
 
 /**
@@ -67,8 +69,9 @@ export function openChannel<Stub extends Client>(
 ): OpenChannel<Stub> {
   const sockets = new Sockets();
   const secured = sockets.wrap(target.credentials ?? credentials.createInsecure());
-  const options = { ...CHANNEL_OPTIONS, ...target.options, interceptors: [deferCancel] };
-  const client = new Service(target.address, secured, options);
+  const dials = abortableDials(target.address, sockets.signal);
+  const options = { ...CHANNEL_OPTIONS, ...target.options, ...dials.options };
+  const client = new Service(dials.target, secured, { ...options, interceptors: [deferCancel] });
   const end = (isDoomed: (socket: Socket) => boolean): void => {
     client.close();
     sockets.destroy(isDoomed);
@@ -88,8 +91,16 @@ export function openChannel<Stub extends Client>(
 /** The sockets of one channel. After destroy() a socket that connects late is destroyed, too. */
 class Sockets {
   readonly #open = new Set<Socket>();
+  readonly #dials = new AbortController();
+  /** Aborts when no socket is to be kept, and so ends the dials that have not connected. */
+  readonly signal: AbortSignal = this.#dials.signal;
   #closedBytes = 0;
   #isDestroyed = false;
+
+  constructor() {
+    // Each address of a host name is dialled with the same signal.
+    setMaxListeners(0, this.signal);
+  }
 
   get bytesRead(): number {
     let bytes = this.#closedBytes;
@@ -100,6 +111,9 @@ class Sockets {
   destroy(isDoomed: (socket: Socket) => boolean): void {
     this.#isDestroyed = true;
     for (const socket of this.#open) if (isDoomed(socket)) socket.destroy();
+    if ([...this.#open].some((socket) => !socket.destroyed)) return;
+    // A dial that has just passed waitForReady must have its socket before the signal aborts.
+    setImmediate(() => this.#dials.abort());
   }
 
   /** The same credentials, whose connectors show their sockets here first. */

@@ -60,8 +60,8 @@ export class Connection {
   }
 
   /**
-   * Tries the address with a socket of its own, unless it is connected. grpc-js cannot give up a
-   * dial, so one to a machine that is gone would keep the process alive for minutes.
+   * Tries the address with a socket of its own, unless it is connected. A channel dials until it
+   * is closed, so one to a machine that is gone would keep the process alive.
    */
   isListening(): Promise<boolean> {
     const [, host, port] = /^\[?([^/]+?)\]?:(\d+)$/.exec(this.target.address) ?? [];

@@ -1,3 +1,6 @@
+import { spawn } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { expect, test } from "vitest";
 import { ok } from "../../../src/common/base/result.ts";
@@ -189,4 +192,32 @@ test("a proxy in the environment is not used", async () => {
   const { directory } = openChannel(server.address).services;
   expect(await directory.lookup(LOOKUP, { timeoutMs: WAIT_MS })).toEqual(ok(answer));
   expect(proxy.sockets).toHaveLength(0);
+});
+
+/** Listens and never accepts. Once two connections wait, Linux drops the packets of the next. */
+const NEVER_ACCEPTS = `const server = require("node:net").createServer();
+server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+  console.log(server.address().port + "");
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000);
+  process.exit();
+});`;
+
+test("closing a channel ends a dial that gets no answer, so the process can exit", async () => {
+  const child = spawn(process.execPath, ["-e", NEVER_ACCEPTS]);
+  onCleanup(() => void child.kill("SIGKILL"));
+  const port = Number((await once(child.stdout, "data"))[0]);
+  const waiting = [0, 1].map(() => connect(port, "127.0.0.1").on("error", () => {}));
+  await Promise.all(waiting.map((socket) => once(socket, "connect")));
+  const dials: Socket[] = [];
+  const note = (message: unknown): void => void dials.push((message as { socket: Socket }).socket);
+  subscribe("net.client.socket", note);
+  onCleanup(() => void unsubscribe("net.client.socket", note));
+
+  const channel = openChannel(`127.0.0.1:${port}`);
+  const call = channel.services.directory.lookup(LOOKUP, { timeoutMs: 100 });
+  await until(() => dials.length > 0);
+  await call;
+  expect(dials.map(({ connecting }) => connecting)).toEqual([true]);
+  channel.close();
+  await until(() => dials.every(({ destroyed }) => destroyed));
 });
