@@ -133,6 +133,22 @@ test.each([REFUSED_CONNECTION, said("WRONG_NODE")])(
   },
 );
 
+test.each([12_000, 21_000, 33_000, 45_000])(
+  "a client that was itself cut off for %i ms reports no owner when it returns",
+  async (ms) => {
+    const { cache, world } = await warmBench();
+    world.isUp = false;
+    world.nodes = () => REFUSED_CONNECTION;
+    const returnMs = world.clock.nowMs() + ms;
+    world.clock.after(ms, () => (world.isUp = true));
+    world.clock.after(ms + 3_000, () => (world.nodes = () => undefined));
+    expect(await world.ask(cache, "a", PATIENT)).toMatchObject({ value: "n1" });
+    await world.clock.advance(20_000);
+    const reports = world.network.callsOf("reportUnreachable");
+    expect(reports.filter(({ atMs }) => atMs >= returnMs)).toEqual([]);
+  },
+);
+
 test("closing the cache ends the attempts that a cancelled operation has left open", async () => {
   const { cache, world } = await warmBench();
   const caller = new AbortController();

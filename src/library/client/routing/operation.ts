@@ -204,8 +204,10 @@ export class Operation<Value> {
       onFailure: ({ refusal }, { sentMs: atMs, to }) =>
         this.#note(refusal, { nodeId, address: to.address, epoch }, atMs),
       onUnreachable: ({ refusal }, { to }) => {
+        const { refresher, unreachable } = this.#with;
         const failure = { group: route.descriptor.group, address: to.address };
-        if (isOwner) this.#with.unreachable.note(target, { ...failure, why: refusal.message });
+        if (refresher.outageAt(position) !== undefined) unreachable.excuse(target);
+        else if (isOwner) unreachable.note(target, { ...failure, why: refusal.message });
       },
     }).result;
     if (!answer.ok) this.#last = answer.error.refusal;

@@ -36,6 +36,14 @@ export class UnreachableOwners {
     this.#report({ ...failure, nodeId, why }).catch(() => {});
   }
 
+  /**
+   * The directory does not answer either, so this client may be the one that is cut off. A report
+   * would arrive on its return and blame a healthy node, so the wait for one begins again.
+   */
+  excuse({ silence }: Target): void {
+    if (silence !== undefined) this.#reportAtMs.delete(silence);
+  }
+
   /** A follower's answer names the leader, so the second call reaches it. */
   async #report(report: ReportUnreachableRequest): Promise<void> {
     const { client, closed: signal } = this.#known.world;
