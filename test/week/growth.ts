@@ -5,9 +5,10 @@ import type { Size, Sizes } from "./heap.ts";
 
 /**
  * What grows for longer than a short run lasts, up to a limit that docs/reference/limits.md states
- * and that no option lowers. Everything below these holders is exempt.
+ * and that no option lowers. Everything below these holders is exempt, and limits.test.ts checks
+ * the limits instead.
  */
-export const LIMITED: Readonly<Record<string, string>> = {
+export const LIMITED = {
   "ShardState.ledger": "8 MiB of history",
   "ShardState.deletedKeyspaces": "1,000 deletions",
   "RootMachine.#state.homeShards": "10,000 names",
