@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { expandHome, variableOf } from "../../directory/server/config/expand.ts";
 import { SETTINGS } from "../../directory/server/config/settings.ts";
 import type { LoadedConfig } from "../../directory/server/config/load.ts";
+import type { HostNetwork } from "../../directory/server/config/own-name.ts";
 import type { CliContext, CommandModule } from "../context.ts";
 import { usageError } from "../messages/failure.ts";
 import { addExamples } from "../messages/help.ts";
@@ -27,7 +28,8 @@ export const serveCommand: CommandModule = {
     ]);
     command.action(async () => {
       const { runServeProcess } = await import("../process/serve-process.ts");
-      const loaded = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
+      const options = command.optsWithGlobals<ServeOptions>();
+      const loaded = await checkOwnName(await loadServeConfig(options, context));
       const { startServer } = await import("../../directory/server/process/process.ts");
       await runServeProcess({ context, loaded, startServer });
     });
@@ -70,6 +72,19 @@ export async function loadServeConfig(
   const shown = loaded.error.slice(0, PROBLEMS_SHOWN).map(clipped);
   const more = loaded.error.length - shown.length;
   throw usageError(`${where}: ${shown.join("; ")}${more > 0 ? `; and ${more} more` : ""}`);
+}
+
+/** A server that has run before may be reached through a tunnel, so it only gets a warning. */
+export async function checkOwnName(
+  { config, warnings }: LoadedConfig,
+  network?: HostNetwork,
+): Promise<LoadedConfig> {
+  const { ownNameProblem } = await import("../../directory/server/config/own-name.ts");
+  const { markerOf } = await import("../../directory/storage/data-dir.ts");
+  const problem = await ownNameProblem(config, network);
+  if (problem === undefined) return { config, warnings };
+  if (!existsSync(markerOf(config.server.dataDir))) throw usageError(problem);
+  return { config, warnings: [problem, ...warnings] };
 }
 
 /** A problem quotes the key or value, which may be as long as the file. */
