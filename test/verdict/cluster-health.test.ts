@@ -192,3 +192,26 @@ test("if no server is reached because of its certificate, the headline names the
   expect(problem?.summary).toContain("certificate of 10.0.0.2:7400 does not name 10.0.0.2");
   expect(problem?.remedy).toContain("--host 10.0.0.2");
 });
+
+test("a learner that no member reaches is not told to be added, and its peer port is named", () => {
+  const added = listedServer(4, false);
+  const { status, ...rest } = answer(1, { role: "leader", leader: 1 });
+  const leaderWith = (learnerServerIds: ServerId[]): ServerAnswer => ({
+    ...rest,
+    status: status && {
+      ...status,
+      header: { ...status.header, revision: 1_000 as Revision },
+      servers: [...status.servers, added],
+      groups: status.groups.map((group) => ({
+        ...group,
+        membership: { ...group.membership, learnerServerIds },
+      })),
+    },
+  });
+  const causeWith = (learners: ServerId[]): string | undefined =>
+    clusterHealth([leaderWith(learners), answer(4, { abstains: "notAdded" })]).problems.find(
+      ({ subject }) => subject === "4",
+    )?.cause;
+  expect(causeWith([added.serverId])).toMatch(/^notAdded: it was added.*peer port, s4:2$/);
+  expect(causeWith([])).toBe("notAdded: why");
+});

@@ -6,7 +6,7 @@ import { FIRST_VERSION, type VersionHold } from "../../common/base/cluster-versi
 import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
-import { inactive, unanswered, withoutMembers } from "./no-members.ts";
+import { abstentionOf, inactive, unanswered, withoutMembers } from "./no-members.ts";
 import { type Finding, problemsOf } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
@@ -309,6 +309,7 @@ function serverRows(
   commits: ReadonlyMap<number, number>,
   vitals: ReadonlyMap<ServerId, ServerVitals>,
 ): ServerHealth[] {
+  const statuses = answers.flatMap(({ status }) => status ?? []);
   const rows: ServerHealth[] = [];
   const seen = new Set<ServerId>();
   for (const { address, elapsedMs, relay, status } of answers) {
@@ -323,7 +324,7 @@ function serverRows(
       address: members.get(serverId)?.grpcAddress ?? address,
       answerMs: elapsedMs,
       error: undefined,
-      abstention: abstention && `${abstention.reason}: ${abstention.details}`,
+      abstention: abstentionOf(status, statuses),
       leads: groups.filter(({ role }) => role === "leader").map(({ group }) => group),
       uptimeMs: status.uptimeMs,
       appliedLag: Math.max(0, ...lags),

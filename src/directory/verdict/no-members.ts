@@ -4,6 +4,7 @@
  */
 
 import { tlsFailureIn } from "../../common/tls/failure-words.ts";
+import type { ClusterStatus } from "../../common/wire/api.ts";
 import type { Finding } from "./problems.ts";
 
 interface Server {
@@ -19,6 +20,27 @@ type Words = Pick<Finding, "summary" | "remedy">;
 /** Whether it is a founding server that only has yet to meet the others, as far as it knows. */
 export function isFounding({ abstention }: Server): boolean {
   return /^notAdmitted: .*(start server \d+|being recorded)$/.test(abstention ?? "");
+}
+
+/**
+ * Why a server is inactive. A new server learns that it was added only when a member connects to
+ * it. If the members already have it as a learner, that connection is what is missing.
+ */
+export function abstentionOf(
+  { abstention, header: { serverId } }: ClusterStatus,
+  all: readonly ClusterStatus[],
+): string | undefined {
+  if (abstention === undefined) return undefined;
+  const added = all
+    .filter((one) => one.abstention === undefined)
+    .find(({ groups }) => groups.some((one) => one.membership.learnerServerIds.includes(serverId)))
+    ?.servers.find((one) => one.serverId === serverId);
+  const details =
+    abstention.reason === "notAdded" && added !== undefined
+      ? "it was added, but no member has connected to it; check that the other servers can " +
+        `reach its peer port, ${added.peerAddress}`
+      : abstention.details;
+  return `${abstention.reason}: ${details}`;
 }
 
 export function unanswered(addresses: readonly string[]): Words {
