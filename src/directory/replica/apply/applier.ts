@@ -147,7 +147,8 @@ export class Applier<Request, Answer, Event> {
       if (!decoded.ok) {
         this.stop();
         const problem = `the command at index ${index} is unknown: ${decoded.error}`;
-        onUnreadable(`${problem}; install a version that knows it`);
+        const cause = "a newer release wrote it, and a cluster version cannot be rolled back";
+        onUnreadable(`${problem}; ${cause}; install a version that knows it`);
         return;
       }
       request = decoded.value;
