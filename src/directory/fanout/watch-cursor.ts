@@ -67,7 +67,7 @@ export interface RecordList<R> {
   at(position: number): R | undefined;
 }
 
-export interface WatchCursorOptions<R = RangeRecord> {
+export interface WatchCursorOptions<R extends Watched = RangeRecord> {
   readonly filter: WatchFilter;
   readonly history: EventHistory<R>;
   /** At a revision that the history reaches back to. */

@@ -4,6 +4,7 @@
  * and share one drain signal.
  */
 
+import type { Watched } from "../../../fanout/filter.ts";
 import type { Timers } from "../../../replica/ports.ts";
 import type { Feed } from "./feed.ts";
 
@@ -50,7 +51,7 @@ export class News {
     return this.#isClosed || this.#signal?.aborted === true;
   }
 
-  listen(feed?: Pick<Feed<unknown>, "onNews">): void {
+  listen(feed?: Pick<Feed<Watched>, "onNews">): void {
     this.#stops = [...(feed ? [feed.onNews(this.#wake)] : []), this.#drain.onBegin(this.#wake)];
     this.#signal?.addEventListener("abort", this.#wake);
   }
