@@ -38,12 +38,28 @@ export async function isUsableDirectory(path: string): Promise<boolean> {
 
 /** Makes a directory and those above it, each durable. */
 export async function createDirectory(path: string): Promise<void> {
-  const firstMade = await mkdir(path, { recursive: true });
+  const firstMade = await mkdir(path, { recursive: true }).catch(async (error: unknown) => {
+    throw codeOf(error) === "ENOENT" ? await whyNotCreated(resolve(path), error) : error;
+  });
   if (firstMade === undefined) return;
   let made = resolve(path);
   for (const last = dirname(resolve(firstMade)); made !== last; made = dirname(made)) {
     await syncPath(dirname(made));
   }
+}
+
+/**
+ * Node's recursive mkdir reports most failures as ENOENT, such as a read-only or full file system.
+ * A plain mkdir of the first missing directory gives the true cause.
+ */
+async function whyNotCreated(path: string, reported: unknown): Promise<unknown> {
+  try {
+    await mkdir(path);
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT") return codeOf(error) === "EEXIST" ? reported : error;
+    if (dirname(path) !== path) return await whyNotCreated(dirname(path), reported);
+  }
+  return reported;
 }
 
 /** fsync of a file, or of a directory: of the names in it. */

@@ -360,6 +360,12 @@ function damaged(folder: string, what: string): NodeDataError {
   return untrusted("damaged", `${folder}: ${what}`);
 }
 
+const OPEN_REMEDIES: Readonly<Record<string, string>> = {
+  ERR_ACCESS_DENIED: "name it in Node's --allow-fs-read and --allow-fs-write",
+  EROFS: "its file system is read-only, so put dataDir or --data-dir on a writable volume",
+  ENOSPC: "its file system is full, so free some space there",
+};
+
 function fromOpenError(error: unknown, folder: string): NodeDataError {
   const code = codeOf(error);
   const cause = { cause: error };
@@ -367,10 +373,7 @@ function fromOpenError(error: unknown, folder: string): NodeDataError {
   if (isOurs) return locked(folder, "this process already");
   if (code === "LEVEL_LOCKED") return locked(folder, "another process", cause);
   if (code === "LEVEL_CORRUPTION") return untrusted("damaged", `${folder} is corrupt`, cause);
-  const remedy =
-    code === "ERR_ACCESS_DENIED"
-      ? "name it in Node's --allow-fs-read and --allow-fs-write"
-      : "check the directory and its permissions";
+  const remedy = OPEN_REMEDIES[code ?? ""] ?? "check the directory and its permissions";
   const message = `${folder} can't be opened (${String(code ?? error)}); ${remedy}`;
   return new NodeDataError("unusable", message, cause);
 }
