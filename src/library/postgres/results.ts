@@ -3,6 +3,9 @@
  * become strings of a NUL, a letter for the type, and the value. The empty text is `undefined`.
  */
 
+const RESULT_BYTES_MAX = 1024 * 1024;
+const TOO_LARGE = "the result exceeds 1 MiB; return less";
+
 const TAG = "\0";
 const READERS: Readonly<Record<string, (text: string) => unknown>> = {
   b: (text) => Buffer.from(text, "base64"),
@@ -12,8 +15,31 @@ const READERS: Readonly<Record<string, (text: string) => unknown>> = {
   s: String,
 };
 
+/**
+ * The database checks the exact size. We stop as soon as a result is sure to be too large, because
+ * encoding all of it could block the event loop for longer than a lease.
+ */
 export function resultToText(result: unknown): string {
-  return (JSON.stringify(result, replace) as string | undefined) ?? "";
+  let leastBytes = 0;
+  const count = (bytes: number): void => {
+    leastBytes += bytes;
+    if (leastBytes > RESULT_BYTES_MAX) throw new RangeError(TOO_LARGE);
+  };
+  // A Buffer is counted through its holder, because `toJSON` expands it before the replacer runs.
+  const countBuffers = (values: readonly unknown[]): void => {
+    for (const value of values) if (value instanceof Uint8Array) count(value.length);
+  };
+  countBuffers([result]);
+  const text = JSON.stringify(result, function (this: Record<string, unknown>, key, given) {
+    const value = replace.call(this, key, given);
+    if (typeof value === "object" && value !== null) {
+      count(1);
+      countBuffers(Array.isArray(value) ? value : Object.values(value));
+    } else if (typeof given === "string") count(given.length + 1);
+    else if (given === null || typeof given === "number" || typeof given === "boolean") count(1);
+    return value;
+  }) as string | undefined;
+  return text ?? "";
 }
 
 export function textToResult(text: string): unknown {
