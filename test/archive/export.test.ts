@@ -1,5 +1,6 @@
 // Exports of a keyspace's data, while it is written, reshaped and failing.
 import { expect, test } from "vitest";
+import { writeEntries } from "../../src/cli/archive/blocks.ts";
 import { exportData } from "../../src/cli/archive/export.ts";
 import { Overlay } from "../../src/cli/archive/overlay.ts";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
@@ -261,4 +262,9 @@ test("writes that exceed the memory for them are merged on disk, and the latest 
   expect(brief(Object.fromEntries(found))).toEqual(brief(expected));
   await overlay.remove();
   expect(folder.files.size).toBe(0);
+});
+
+test("an entry that is too large to export is named by its key", async () => {
+  const entry = { key: utf8ToBytes("video/7"), value: new Uint8Array(16 * 2 ** 20) };
+  await expect(writeEntries(new MemoryFolder(), "part", [entry])).rejects.toThrow("video/7");
 });

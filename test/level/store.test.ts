@@ -136,6 +136,9 @@ test("bad input is rejected with its remedy, and writes nothing", async () => {
   await expect(store.get("a" as never)).rejects.toThrow("request context");
   await expect(store.put(at("a"), undefined as never)).rejects.toThrow("serialize it first");
   await expect(store.put(at("a"), Buffer.alloc(2 ** 23))).rejects.toThrow("exceeds 8 MiB");
+  const entries = [{ key: Buffer.from("a"), value: Buffer.alloc(60 * 2 ** 20) }];
+  const huge = store.write({ namespace: ALL.namespace, entries });
+  await expect(huge).rejects.toThrow("exceeds 60 MiB");
   const later = (() => Promise.reject(new Error("late"))) as never;
   await expect(store.update(at("a"), later)).rejects.toThrow("synchronously");
   const mixed = ["kv", "other"].map((keyspace) => [at("a", { keyspace }), ""] as const);

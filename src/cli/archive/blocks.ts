@@ -7,11 +7,13 @@
 import { createHash } from "node:crypto";
 import type { Bytes } from "../../common/base/bytes.ts";
 import { crc32c } from "../../common/base/crc32c.ts";
+import { keyToText } from "../../common/keys/text.ts";
 import { type Entry, entryBytes } from "../../library/replication/range-mover.ts";
 import { ArchiveError, damaged, type Folder } from "./ports.ts";
 
 /** Twice the limit of the ready store. */
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024;
+const SHOWN_KEY_BYTES = 200;
 const BLOCK_BYTES = 256 * 1024;
 /** Of a block: its length and its CRC-32C. Of an entry: the lengths of its key and its value. */
 const HEAD_BYTES = 8;
@@ -43,7 +45,8 @@ export async function writeEntries(
     let heldBytes = 0;
     for await (const entry of source) {
       if (entryBytes(entry) > ENTRY_BYTES_MAX) {
-        const message = `the store has an entry of ${entryBytes(entry)} bytes`;
+        const key = keyToText(entry.key.subarray(0, SHOWN_KEY_BYTES));
+        const message = `the entry whose key begins with ${key} has ${entryBytes(entry)} bytes`;
         throw new ArchiveError("unsupported", message, "keep each within 16 MiB to export it");
       }
       held.push(entry);

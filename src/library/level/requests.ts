@@ -19,6 +19,8 @@ import { type Change, changeBytes, namespaceOf } from "../replication/range-move
 import { KEY_BYTES_MAX } from "../../common/wire/limits.ts";
 
 const WRITE_BYTES_MAX = 8 * 1024 * 1024;
+/** A change goes to another node in one frame, so a larger one could never be copied. */
+const CHANGE_BYTES_MAX = 60 * 1024 * 1024;
 const SCAN_LIMIT_MAX = 100_000;
 /**
  * A scan begins at the start of its range, whatever the request's key. A key with this ending says
@@ -96,11 +98,22 @@ export function changeOf(
   const receipt = receiptWith(first, encoded);
   const change = { namespace: namespaceOf(first), entries, receipt };
   if (changeBytes(change) > WRITE_BYTES_MAX) {
-    const message = "the write exceeds 8 MiB with its keys and result; write less";
-    const hasWritten = WRITERS.get(first.fenceToken)?.hasWritten === true;
-    throw hasWritten ? new RangeError(message) : new Rejection("INVALID", message);
+    throw tooLarge(WRITE_BYTES_MAX, writersOf([first.fenceToken]));
   }
   return change;
+}
+
+/** For a change that the caller has built. undefined: it is within the limit. */
+export function sizeError(change: Change, writers: readonly Writer[]): Error | undefined {
+  return changeBytes(change) > CHANGE_BYTES_MAX ? tooLarge(CHANGE_BYTES_MAX, writers) : undefined;
+}
+
+/** INVALID tells the client that nothing was applied, which is untrue after an earlier write. */
+function tooLarge(bytesMax: number, writers: readonly Writer[]): Error {
+  const limit = `${bytesMax / 2 ** 20} MiB`;
+  const message = `the write exceeds ${limit} with its keys and result; write less`;
+  const hasWritten = writers.some((writer) => writer.hasWritten);
+  return hasWritten ? new RangeError(message) : new Rejection("INVALID", message);
 }
 
 /** The requests that the fence tokens or the receipt come from. */

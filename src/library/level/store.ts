@@ -25,6 +25,7 @@ import {
   prefixLength,
   type ScanOptions,
   type ScanPage,
+  sizeError,
   storedKey,
   toBytes,
   writersOf,
@@ -190,7 +191,7 @@ export class LevelStore extends LevelMover {
 
   /**
    * The write beneath the others, as in MemoryStore. The caller supplies the position prefixes and
-   * the receipt, and keeps to the size limit. Nothing is written if an entry lies outside the
+   * the receipt. Nothing is written if the change exceeds 60 MiB, or if an entry lies outside the
    * ranges of the receipt's request, or in a range that this node holds but does not own.
    *
    * @example
@@ -198,7 +199,9 @@ export class LevelStore extends LevelMover {
    * await store.write({ namespace: namespaceOf(context), entries, receipt });
    */
   write(change: Change): Promise<void> {
-    return this.#write(change, writersOf([change.receipt]));
+    const writers = writersOf([change.receipt]);
+    const error = sizeError(change, writers);
+    return error === undefined ? this.#write(change, writers) : Promise.reject(error);
   }
 
   /**
