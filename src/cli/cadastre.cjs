@@ -19,8 +19,13 @@ function run() {
   const refusal = nodeVersionRefusal(process.versions.node);
   if (refusal !== undefined) return fail(refusal);
   if (!fs.existsSync(MAIN)) {
+    const root = path.resolve(MAIN, "../../..");
+    // Only a clone can build itself. An installed package lacks the scripts and the tools.
     return fail(
-      "cadastre: not built yet. Run `npm run build` in " + path.resolve(MAIN, "../../.."),
+      path.basename(path.dirname(root)) === "node_modules"
+        ? "cadastre: it was installed from git without its build script. Install it again and " +
+            "allow that script, or install the tarball that `npm pack` makes in a clone."
+        : "cadastre: not built yet. Run `npm run build` in " + root,
     );
   }
   growThreadPool();

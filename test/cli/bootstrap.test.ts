@@ -1,7 +1,8 @@
 // What `npm start` and `npm test` do on a fresh clone and on a ready one, and how the binary starts
 // from there: in the small clone of small-clone.ts.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { cpSync } from "node:fs";
 import { createRequire } from "node:module";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -276,6 +277,14 @@ describe("the binary", () => {
       // Node itself has a handful of threads; a pool of 4 would leave us far below.
       expect(said(stdout).threads).toBeGreaterThan(16);
     }
+  });
+
+  test("does not tell an installed package to build itself", () => {
+    const cli = `${clone.root}/node_modules/cadastre/src/cli`;
+    cpSync(`${clone.root}/src/cli`, cli, { recursive: true });
+    const { status, stderr } = spawnSync(process.execPath, [`${cli}/cadastre.cjs`, "x"]);
+    expect(String(stderr)).toContain("install the tarball that `npm pack` makes");
+    expect(status).toBe(1);
   });
 
   test("says what to do when nothing is built", async () => {
