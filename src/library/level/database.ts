@@ -9,6 +9,7 @@
 import { readdir, stat, statfs } from "node:fs/promises";
 import path from "node:path";
 import { hasCode } from "../../common/disk/errors.ts";
+import { loadLevel } from "../../common/disk/level/load-level.ts";
 import { LockedLevel } from "../../common/disk/level/locked-level.ts";
 import { toError } from "../errors.ts";
 import { Rejection } from "../node/request.ts";
@@ -83,6 +84,8 @@ export class Database {
     eagerBytes: number = EAGER_BYTES,
   ): Promise<Database> {
     const options = { valueEncoding: "buffer", writeBufferSize: WRITE_BUFFER_BYTES };
+    // This failure has a remedy of its own, which is not about the directory.
+    await loadLevel();
     let database: Database | undefined;
     try {
       database = new Database(await LockedLevel.lock(path.resolve(dir), options), logBytes);

@@ -3,11 +3,9 @@
  * their order, except that small ones overtake bulk jobs with which they share no key.
  */
 
-import { type Change, changeBytes, type DataRange } from "../replication/range-mover.ts";
+import { heapBytes } from "../replication/change-log.ts";
+import type { Change, DataRange } from "../replication/range-mover.ts";
 import { closedError, type Database, type ReadRows, type Rows } from "./database.ts";
-
-/** What a record takes of the change log's budget, beside its keys and values. */
-const RECORD_BYTES = 512;
 
 export interface Job {
   /** Everything that the job writes. */
@@ -58,7 +56,7 @@ export class Batch {
   log(change: Change): void {
     this.logged.push(change);
     if (change.receipt !== undefined) this.receiptIds.add(change.receipt.id);
-    this.bytes += RECORD_BYTES + changeBytes(change);
+    this.bytes += heapBytes(change);
   }
 }
 

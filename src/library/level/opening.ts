@@ -5,7 +5,8 @@
 
 import { rm } from "node:fs/promises";
 import path from "node:path";
-import { Level } from "level";
+import type { IteratorOptions, Level } from "level";
+import { loadLevel } from "../../common/disk/level/load-level.ts";
 import type { LockedLevel } from "../../common/disk/level/locked-level.ts";
 import { type DamagedLogs, discardTornBytes } from "../../common/disk/level/torn-logs.ts";
 import { ChangeLog, emptyRecord } from "../replication/change-log.ts";
@@ -31,14 +32,18 @@ import { UncheckedTables } from "./integrity/unchecked.ts";
 import { isCounted, WrittenFile } from "./written.ts";
 
 export const READ_ROWS = 1_000;
-export const READ_BYTES: number = 256 * 1024;
+const READ_BYTES = 256 * 1024;
+/** An iterator whose last rows were smaller than this is closed without a further read. */
+const HELD_BYTES_MAX = 64 * 1024;
+/** What the native copy of a row takes beside its name and value, roughly. */
+const ROW_BYTES = 64;
 
 /** In Node, `level` is `classic-level`, which has these methods too. */
 export type Db = Level<string, Buffer> & {
   approximateSize?(start: string, end: string): Promise<number>;
   compactRange?(start: string, end: string): Promise<void>;
 };
-const Repairable = Level as unknown as { repair(dir: string): Promise<void> };
+type Repairable = typeof Level & { repair(dir: string): Promise<void> };
 
 export interface Opening {
   readonly level: LockedLevel<string, Buffer>;
@@ -117,13 +122,49 @@ export async function openChecked(opening: Opening): Promise<Opened> {
   return { log, damage, unchecked, batchCount };
 }
 
+export type Row = readonly [name: string, stored: Buffer];
+
+export interface Rows {
+  nextv(count: number): Promise<Row[]>;
+  close(): Promise<void>;
+}
+
+/**
+ * An iterator of `classic-level` keeps a native copy of its last rows until it is garbage
+ * collected, even when closed. V8 does not count that memory, so a listing would pile up one copy
+ * for each page. A read that finds nothing frees the copy.
+ */
+export function openRows(db: Db, options: Bounds & IteratorOptions<string, Buffer>): Rows {
+  const iterator = db.iterator({ ...options, highWaterMarkBytes: READ_BYTES });
+  let heldBytes = 0;
+  return {
+    async nextv(count) {
+      const rows = await iterator.nextv(count);
+      if (rows.length > 0) heldBytes = 0;
+      for (const [name, stored] of rows) heldBytes += ROW_BYTES + name.length + stored.length;
+      return rows;
+    },
+    async close() {
+      try {
+        if (heldBytes > HELD_BYTES_MAX) {
+          iterator.seek(options.lt);
+          await iterator.nextv(1);
+        }
+      } catch {
+        // The caller has its rows, and an error of this read concerns none of them.
+      }
+      await iterator.close();
+    },
+  };
+}
+
 /** Visits stored rows in order, until `visit` returns false. */
 export async function visitRows(
   db: Db,
   bounds: Bounds & { readonly reverse?: boolean },
   visit: (name: string, stored: Buffer) => boolean,
 ): Promise<void> {
-  const iterator = db.iterator({ ...bounds, highWaterMarkBytes: READ_BYTES });
+  const iterator = openRows(db, bounds);
   try {
     // The steps grow, so that a short scan does not pay for a long one.
     for (let count = 16; ; count = Math.min(4 * count, READ_ROWS)) {
@@ -150,7 +191,7 @@ async function openFiles(
     damage.add(found.what, found.lost);
     await damage.save();
     await mendFiles(level.folder, found);
-    if (found.needsManifest) await Repairable.repair(level.folder);
+    if (found.needsManifest) await ((await loadLevel()) as Repairable).repair(level.folder);
   };
   const mayCreate = before === undefined;
   const opened = await level.open({

@@ -23,8 +23,10 @@ const warnOfUnknown: OptionCheck = optionCheck<
 >("ChangeLog", { maxBytes: true });
 
 const RECORD = struct<LoggedChange>({ position: uint, ...changeFields });
-/** The heap that a record takes beside its keys and values, roughly. */
+/** The heap that a record of one entry takes beside its keys and values, roughly. */
 const RECORD_BYTES = 512;
+/** The same for each further entry, which is an object with two byte arrays. */
+const ENTRY_BYTES = 384;
 
 /** Records to store and to delete, by position. Store before you delete. */
 export interface LogEdit {
@@ -210,8 +212,11 @@ export function emptyRecord(position: number): Bytes {
   return encode(RECORD, { position, namespace: "", entries: [] });
 }
 
-function heapBytes(change: Change | undefined): number {
-  return change === undefined ? 0 : RECORD_BYTES + changeBytes(change);
+/** What a record takes of the log's `maxBytes`. */
+export function heapBytes(change: Change | undefined): number {
+  if (change === undefined) return 0;
+  const furtherEntries = Math.max(0, change.entries.length - 1);
+  return RECORD_BYTES + furtherEntries * ENTRY_BYTES + changeBytes(change);
 }
 
 /** A key's first six bytes as a number. A greater key never has a lower rank. */

@@ -15,7 +15,7 @@ const { exports } = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "ut
   exports: Record<string, unknown>;
 };
 const ENTRY_POINTS = Object.keys(exports)
-  .filter((name) => typeof exports[name] === "object" && name !== "./level")
+  .filter((name) => typeof exports[name] === "object")
   .map((name) => `cadastre${name.slice(1)}`);
 
 function folderWith(packages: Readonly<Record<string, string>>): string {
@@ -67,11 +67,14 @@ describe.each([
       const options = { id: "a", address: "127.0.0.1:1", keyspaces: ["plain"], dataDir: "a" };
       (await inMemory.join(options)).http(() => ({ body: "served" }));
       console.log(await (await (await inMemory.routes("plain")).fetch("x")).text());
-      await cadastre.join(options).catch((error) => console.log(error.message));`;
+      await cadastre.join(options).catch((error) => console.log(error.message));
+      const opening = globalThis["cadastre/level"].openLevelStore("values");
+      await opening.catch((error) => console.log(error.message));`;
     expect(await run(imports.join("\n"), body)).toEqual([
       "plain",
       "served",
       expect.stringContaining('cannot load the native package "level"'),
+      expect.stringMatching(/^cannot load the native package "level"/),
     ]);
   });
 

@@ -5,7 +5,14 @@
 
 import type { Level } from "level";
 
-export async function loadLevel(): Promise<typeof Level> {
+let loading: Promise<typeof Level> | undefined;
+
+/** A failure is kept too, because a bundle gives a second import of a failed module no exports. */
+export function loadLevel(): Promise<typeof Level> {
+  return (loading ??= load());
+}
+
+async function load(): Promise<typeof Level> {
   try {
     return (await import("./native.ts")).NativeLevel;
   } catch (cause) {

@@ -4,9 +4,7 @@
  */
 
 import { type Bounds, checksumIn, nameOfWitness, witnessName } from "../layout.ts";
-import { type Db, READ_BYTES, READ_ROWS } from "../opening.ts";
-
-type Row = readonly [name: string, stored: Buffer];
+import { type Db, openRows, READ_ROWS, type Row, type Rows } from "../opening.ts";
 
 /** A row of release 0.3.0 has no witness. */
 export function isWitnessed(stored: Buffer | undefined, witness: Buffer | undefined): boolean {
@@ -21,10 +19,9 @@ export async function visitPairs(
   visit: (name: string, stored: Buffer | undefined, witness: Buffer | undefined) => boolean,
 ): Promise<void> {
   const snapshot = db.snapshot();
-  const options = { snapshot, highWaterMarkBytes: READ_BYTES };
-  const values = new Cursor(db.iterator({ gte, lt, ...options }));
+  const values = new Cursor(openRows(db, { gte, lt, snapshot }));
   const witnesses = new Cursor(
-    db.iterator({ gte: witnessName(gte), lt: witnessName(lt), ...options }),
+    openRows(db, { gte: witnessName(gte), lt: witnessName(lt), snapshot }),
   );
   try {
     for (;;) {
@@ -41,11 +38,6 @@ export async function visitPairs(
     await Promise.all([values.close(), witnesses.close()]);
     await snapshot.close();
   }
-}
-
-interface Rows {
-  nextv(count: number): Promise<Row[]>;
-  close(): Promise<void>;
 }
 
 class Cursor {
