@@ -1,4 +1,5 @@
-/** The cause and remedy of a failed TLS connection, for `status` and for the CLI's errors. */
+// The cause and remedy of a failed TLS connection, in the same words for `status` and for the
+// errors of other commands.
 
 import { TLS_ABSENT, TLS_REQUIRED } from "./mode.ts";
 

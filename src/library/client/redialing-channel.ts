@@ -9,7 +9,6 @@
  *      if the connection had been lost, and its caller tries again.
  *
  * Anything that arrives on the first connection ends the check and closes the spare.
- * calls/leader-search.ts does the same for a server that answers, but is cut off from its peers.
  */
 
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
