@@ -167,3 +167,16 @@ test("a worker with many partitions leaves within the time of one stop", async (
   expect(app.clock.nowMs() - startMs).toBeLessThan(9_000);
   expect(overlaps).toEqual([]);
 });
+
+test("a new worker gets its share of a keyspace that is set to be balanced by load", async () => {
+  const { app, start, until } = await workers({ kind: "hash", partitions: 4 });
+  const { keyspaces } = app.cadastre.client;
+  await keyspaces.updateBalancing({ keyspace: "kv", balanceBy: "load" });
+  await start("a");
+  await until("aaaa");
+  await app.pass(35_000);
+  await start("b");
+  await until("aabb");
+  const { message } = await keyspaces.getBalancer({ keyspace: "kv" });
+  expect(message).toContain("workers report no load");
+});

@@ -48,6 +48,7 @@ export interface ViewSource extends Moment {
       keyspace: Keyspace,
       view: KeyspaceView,
     ): LoadPlan;
+    reportsNoLoad(node: NodeView): boolean;
   };
   /** Only the shard's leader has it. */
   readonly readiness?: Readiness | undefined;
@@ -66,13 +67,15 @@ export function clusterView(
   const hasLocalData = shown.some(({ terms }) => terms.dataKind === "local");
   const listed = source.skipsAbsent ? presentRecords(source, hasLocalData) : records;
   const nodes = source.skipsAbsent ? new PresentNodes(source) : new Map<string, NodeView>();
-  const worked = new Set<string>();
+  const [worked, unmeasured] = [new Set<string>(), new Set<string>()];
   let lostNodeCount = 0;
   for (const record of rotated(listed, records, shard.group)) {
     const node = nodeView(source, record);
     nodes.set(node.nodeId, node);
     const isWorker = record.addresses.length === 0 && node.health !== "down";
     if (isWorker) for (const name of node.keyspaces) worked.add(name);
+    if (isWorker && source.advisor?.reportsNoLoad(node) === true)
+      for (const name of node.keyspaces) unmeasured.add(name);
     const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
     if (isLost && !node.isDraining) lostNodeCount++;
   }
@@ -86,6 +89,8 @@ export function clusterView(
     return Object.assign(view, {
       turns: readiness && new TurnRules(source, readiness, view, nodes),
       hasWorkers: worked.has(keyspace.terms.name),
+      // The load planner would wait for their reports for ever, and give a new worker nothing.
+      isByLoad: view.isByLoad === true && !unmeasured.has(view.name),
     });
   });
   const { cases, releaseVictimIds } = observations.blame;

@@ -10,13 +10,15 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { LoadWindows } from "../load/windows.ts";
 import type { Step } from "../step.ts";
-import type { ClusterView, KeyspaceView } from "../types.ts";
+import type { ClusterView, KeyspaceView, NodeView } from "../types.ts";
 import type { ViewSource } from "../view.ts";
 import { planByLoad } from "./planner.ts";
 import { PictureReader } from "./reader.ts";
 import { LOAD_TUNING, type LoadPlan, type Progress } from "./types.ts";
 
 const SPLIT_WITHIN_MS = 30_000;
+/** An idle node reports every 25 s. */
+const REPORT_WITHIN_MS = 30_000;
 const CHANGES_READ_MAX = 20_000;
 
 interface Turn {
@@ -69,6 +71,12 @@ export class LoadAdvisor {
     return [...byRange].map(([rangeId, keys]) => {
       return { kind: "split", reason: "rest", rangeId, keys: keys.slice(keys.length >> 1) };
     });
+  }
+
+  /** Whether the node has had the time to report to this leader, and has not done so. */
+  reportsNoLoad({ nodeId, upMs }: NodeView): boolean {
+    const loads = this.#loads();
+    return Math.min(upMs, loads.ageMs()) >= REPORT_WITHIN_MS && loads.ofNode(nodeId) === undefined;
   }
 
   plannedAtMs(keyspace: Keyspace): number | undefined {

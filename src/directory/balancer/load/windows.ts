@@ -38,12 +38,14 @@ export class LoadWindows {
   readonly #ranges = new Map<string, RangeWindow>();
   readonly #nodes = new Map<string, Reporter>();
   #accountCount = 0;
+  readonly #sinceMs: number;
   #firstReportMs = Infinity;
   #sweptMs = -Infinity;
 
   constructor(world: WindowWorld, trackedMax: number = TRACKED_MAX) {
     this.#world = world;
     this.#trackedMax = trackedMax;
+    this.#sinceMs = world.nowMs();
   }
 
   add(nodeId: string, report: Report): void {
@@ -94,6 +96,11 @@ export class LoadWindows {
   keep(rangeId: string): void {
     const window = this.#ranges.get(rangeId);
     if (window !== undefined) window.keptUntilMs = this.#world.nowMs() + LOAD_WINDOW_MS;
+  }
+
+  /** How long this leader has been ready for reports. */
+  ageMs(): number {
+    return this.#world.nowMs() - this.#sinceMs;
   }
 
   /** Whether this leader has collected reports for a whole window. */
