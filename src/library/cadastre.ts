@@ -34,6 +34,7 @@ import type { WorkOptions } from "./work/work-options.ts";
 export interface HandleHost extends Host {
   /** In virtual time it must not wait for the disk, as `import()` does. */
   loadOwners(): Promise<Owners>;
+  readonly onClosed?: (() => void) | undefined;
 }
 
 /**
@@ -159,6 +160,7 @@ export class Cadastre {
 
   async #close(): Promise<void> {
     this.#closed.abort();
+    this.#host.onClosed?.();
     await Promise.allSettled([...this.#nodes].map(async (node) => (await node).leave()));
     this.client.close();
     this.#host.agent.destroy();

@@ -18,6 +18,7 @@ import { isAddress } from "./claim.ts";
 import { checkLimits } from "./errors.ts";
 import { NodeAgent } from "./http/client/node-agent.ts";
 import { type Logger, openLog } from "./observe/log.ts";
+import { OpenCount } from "./observe/open-count.ts";
 import { onSignals } from "./signals.ts";
 import { keepTickShape } from "./tick-shape.ts";
 
@@ -33,6 +34,10 @@ const IDLE_CONNECTION_MS = 4_000;
 /** One for the process, because each reads the uptime four times a second while it is in use. */
 let ownerClock: OwnerClock | undefined;
 const localNodes: HandleHost["localNodes"] = new Set();
+const connections = new OpenCount(
+  "connections to Cadastre",
+  "call connect() once and share the result, or close() each one",
+);
 
 /** The options of `connect`. */
 export interface ConnectOptions {
@@ -107,6 +112,7 @@ export function connect(
     startRenewalThread: () => startRenewalThread(currentEndpoints(client), { tls }),
     onSignals,
     onHttpListener: () => {},
+    onClosed: connections.add(log),
   };
   return revocations === undefined ? new Cadastre(host) : new SecuredCadastre(host, revocations);
 }

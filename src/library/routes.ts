@@ -49,6 +49,7 @@ import {
   scanToHeader,
   spanOfScan,
 } from "./http/scan.ts";
+import { countRoutes } from "./observe/open-count.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
 
 const SEND = {
@@ -148,6 +149,7 @@ export class Routes {
   readonly #observer: RouteObserver;
   readonly #host: Host;
   readonly #maxResponseBytes: number;
+  readonly #onClosed: () => void;
 
   constructor(
     cache: RouteCache,
@@ -160,6 +162,7 @@ export class Routes {
     this.#observer = observer;
     this.#host = host;
     this.#maxResponseBytes = maxResponseBytes;
+    this.#onClosed = countRoutes(host, cache.keyspace);
   }
 
   /** See `Cadastre.routes`. */
@@ -279,6 +282,7 @@ export class Routes {
 
   /** Ends the watch and cancels the requests in flight. */
   close(): Promise<void> {
+    this.#onClosed();
     return this.#cache.close();
   }
 
