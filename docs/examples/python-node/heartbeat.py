@@ -14,6 +14,20 @@ from ranges import Ranges, now_ms
 
 FINAL = "INVALID_ARGUMENT PERMISSION_DENIED FAILED_PRECONDITION NOT_FOUND ALREADY_EXISTS".split()
 TICKETS_MAX = 10_000
+STALLED = (
+    "this process was stalled for %.1f s, and loses its ranges if their leases end meanwhile; "
+    "run work that holds the GIL in another process, or give the keyspace a longer lease"
+)
+
+
+def report_stalls():
+    """A stall delays the beats, which would otherwise look like the fault of a server."""
+    last_ms = now_ms()
+    while True:
+        time.sleep(0.5)
+        before_ms, last_ms = last_ms, now_ms()
+        if last_ms - before_ms > 2000:
+            logging.warning(STALLED, (last_ms - before_ms) / 1000)
 
 
 class Node:
@@ -28,6 +42,7 @@ class Node:
 
     def run(self, servers, dial):
         """Rule 1: beats at one server after another, and returns when the node has left."""
+        threading.Thread(target=report_stalls, daemon=True).start()
         backoff = 0.1
         for server in itertools.cycle(random.sample(servers, len(servers))):
             beats, inbox = queue.SimpleQueue(), queue.SimpleQueue()
