@@ -2,7 +2,7 @@
 
 docs/build/routing-tier.md has the commands, and explains the rules.
 """
-import bisect, itertools, json, os, queue, random, threading, time, uuid
+import bisect, itertools, json, os, queue, random, sys, threading, time, uuid
 from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, HTTPException
 from urllib.parse import quote
@@ -72,6 +72,18 @@ def start(keyspace):
     threading.Thread(target=watch, args=[keyspace], daemon=True).start()
     while not ranges:
         time.sleep(0.05)
+    request = LookupRequest(keyspace=keyspace, key=b"abc", hash_key=True).SerializeToString()
+    for server in itertools.cycle(SERVERS):
+        try:
+            found = server.unary_unary("/cadastre.v1.Directory/Lookup")(request, timeout=1)
+            if LookupResponse.FromString(found).position.hex() == "c4bc2cf5ad770999":
+                return
+            break
+        except grpc.RpcError as error:
+            if error.code().name == "INVALID_ARGUMENT":  # The callers supply the hashes.
+                break
+            time.sleep(0.5)
+    sys.exit(f"keyspace {keyspace} does not hash its keys with xxh64; adapt position_of and start")
 
 
 def route(position, refused_epoch):

@@ -48,6 +48,14 @@ test("without the flip of the top bit, it fails on this map", async () => {
   await expect(Promise.all(served)).rejects.toThrow("504 no owner answered");
 });
 
+test.each([
+  ["ordered", "--kind range"],
+  ["slots", "--kind hash --hash-function crc16-redis"],
+])("it exits for the keyspace %s, whose positions it cannot compute", async (name, flags) => {
+  await cluster.verbs.must(`keyspace create ${name} ${flags}`);
+  await expect(startTier(name)).rejects.toThrow("does not hash its keys with xxh64");
+});
+
 test("each signal is retried under one id, and only a stale route is looked up", async () => {
   const [[port], script, ids] = [await freePorts(1), [] as string[], new Set<unknown>()];
   const server = createServer(({ headers }, response) => {
