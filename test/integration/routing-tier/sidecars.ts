@@ -55,6 +55,7 @@ export class Sidecars {
         if (method === "POST") this.posts.push(body);
         const key = decodeURIComponent(String(headers["cadastre-key"]));
         response.setHeader("x-operation", headers["cadastre-operation"] ?? "");
+        response.setHeader("x-proto", headers["x-forwarded-proto"] ?? "");
         response.end(`${key} ${url} ${body}`);
       };
       text(request).then(answer, () => response.destroy());

@@ -1,7 +1,10 @@
 // The real HAProxy and nginx with the recipes of deploy/, and a gateway beside them, in front of
 // the same sidecars. Each test begins with the sidecars that the one before has left.
 import { once } from "node:events";
-import { afterAll, expect, test } from "vitest";
+import { copyFileSync, readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { bytesToHex } from "../../../src/common/base/bytes.ts";
 import { positionOf } from "../../../src/common/keys/position.ts";
@@ -12,6 +15,7 @@ import { TEST_PROCESSES } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { there } from "../../there.ts";
+import { Pki } from "../../tls/pki.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { expectServed, IDS, KEYS, Sidecars } from "./sidecars.ts";
 
@@ -139,6 +143,31 @@ test.each(PROXIES)("%s does not cut a silent stream", async (name) => {
   expect(bodies).toEqual(["data: 1\n\ndata: \n\n", "data: 1\n\ndata: 2\n\n"]);
   expect(socket.readyState).toBe(WebSocket.OPEN);
   socket.close();
+});
+
+test.each(PROXIES)("%s tells the service that the caller has used TLS", async (name) => {
+  const pki = await Pki.create();
+  onTestFinished(() => pki.remove());
+  const files = await pki.issue("reader/web");
+  const [cert, key] = [there(files.cert), there(files.key)];
+  copyFileSync(key, `${cert}.key`);
+  const [securePort = 0] = await freePorts(1);
+  const tls = `ssl; ssl_certificate ${cert}; ssl_certificate_key ${key}`;
+  const withTls = (recipe: string): string =>
+    recipe
+      .replace(/^ *listen \d/m, `listen 127.0.0.1:${securePort} ${tls};\n$&`)
+      .replace(/^ *bind \d/m, `  bind 127.0.0.1:${securePort} ssl crt ${cert}\n$&`);
+  const { port } = await startStockProxy(name, sidecars.ports, TEST_PROCESSES, withTls);
+  const ca = readFileSync(there(files.ca));
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(`https://127.0.0.1:${securePort}/tenants/k`, { ca }, resolve).on("error", reject);
+  });
+  expect(response.resume().headers["x-proto"]).toBe("https");
+
+  // A load balancer further out has ended TLS.
+  const headers = { "x-forwarded-proto": "https" };
+  const relayed = await fetch(`http://127.0.0.1:${port}/tenants/k`, { headers });
+  expect(relayed.headers.get("x-proto")).toBe("https");
 });
 
 test("nginx serves although no lookup is answered", async () => {
