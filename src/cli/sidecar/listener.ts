@@ -4,7 +4,13 @@
  */
 
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import {
+  createServer,
+  maxHeaderSize,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from "node:http";
 import { Server as NetServer, type Socket } from "node:net";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { listenErrorOf } from "../../directory/admin/listen-error.ts";
@@ -33,11 +39,14 @@ const LOOK_MS = 20;
 const RELAY_DRAINS = 6;
 /** Node's default listen backlog. */
 const BACKLOG = 511;
+/** As for responses, a higher `--max-http-header-size` of Node raises the limit. */
+const EXTRA_BYTES = Math.max(0, maxHeaderSize - HEADER_BYTES_MAX);
 const TOO_LARGE = {
   reason: "INVALID",
   message:
     "the request has too many or too large headers; " +
-    `send at most ${HEADER_COUNT_MAX}, and ${HEADER_BYTES_MAX} bytes with the URL`,
+    `send at most ${HEADER_COUNT_MAX}, and ${HEADER_BYTES_MAX + EXTRA_BYTES} bytes with the URL, ` +
+    "or allow more bytes with NODE_OPTIONS=--max-http-header-size=BYTES",
 } as const;
 const NOT_READ = {
   reason: "TRANSIENT",
@@ -75,7 +84,7 @@ export class Listener {
     this.#options = options;
     const server = createServer({
       IncomingMessage: ProxyRequest,
-      maxHeaderSize: ROUTED_HEADER_BYTES_MAX,
+      maxHeaderSize: ROUTED_HEADER_BYTES_MAX + EXTRA_BYTES,
       headersTimeout: options.headerTimeoutMs,
       connectionsCheckingInterval: Math.ceil(options.headerTimeoutMs / 10),
       requestTimeout: 0,
@@ -231,5 +240,5 @@ function isWithinLimits(request: IncomingMessage): boolean {
   if (isRouted(request)) return count <= ROUTED_HEADER_COUNT_MAX;
   let bytes = url.length;
   for (const text of rawHeaders) bytes += text.length;
-  return count <= HEADER_COUNT_MAX && bytes <= HEADER_BYTES_MAX;
+  return count <= HEADER_COUNT_MAX && bytes <= HEADER_BYTES_MAX + EXTRA_BYTES;
 }

@@ -10,6 +10,7 @@ import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freeAddress, freeBasePort } from "../../kit/processes/ports.ts";
 import { Verbs } from "../../kit/processes/verbs.ts";
+import { quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { eventually, Service } from "../../sidecar/support.ts";
 
 const SUITABLE = "--kind hash --partitions 2 --data none --placement auto";
@@ -18,10 +19,10 @@ const { verbs } = cluster;
 
 afterEach(cleanUp);
 
-async function spawn(line: string, given?: string) {
+async function spawn(line: string, given?: string, more = {}) {
   const listen = given ?? (await freeAddress());
   const words = `${line} --key-path /t/:key --listen ${listen}`.split(" ");
-  const env = { CADASTRE_ENDPOINTS: verbs.endpoints.join() };
+  const env = { CADASTRE_ENDPOINTS: verbs.endpoints.join(), ...more };
   return { ...start(BINARY, words, { cwd: freshFolder(), env }), listen };
 }
 
@@ -60,6 +61,15 @@ test("a gateway waits for its cluster, is not ready meanwhile, and can be stoppe
   expect(await gateway.ended).toMatchObject({ code: 0 });
 });
 
+test("a gateway that starts just before its keyspace is created serves it", async () => {
+  const http = await freeAddress();
+  const gateway = await spawn(`gateway --keyspace soon --http ${http}`);
+  await until(() => fetch(`http://${http}/livez`).then(Boolean, () => false), WAIT_MS);
+  await quietWindow(1_500);
+  await verbs.must(`keyspace create soon ${SUITABLE}`);
+  await gateway.says("listening");
+});
+
 test("a sidecar joins once its service answers, and the largest head passes two hops", async () => {
   await verbs.must(`keyspace create late ${SUITABLE}`);
   const service = new Service(await freeAddress());
@@ -83,6 +93,20 @@ test("a sidecar joins once its service answers, and the largest head passes two 
 
   for (const { child } of [sidecar, gateway]) child.kill("SIGTERM");
   for (const { ended } of [sidecar, gateway]) expect(await ended).toMatchObject({ code: 0 });
+});
+
+test("Node's own option lets larger headers pass two hops", async () => {
+  await verbs.must(`keyspace create large ${SUITABLE}`);
+  const [service, env] = [await Service.start(), { NODE_OPTIONS: "--max-http-header-size=90000" }];
+  const line = `sidecar l1 --keyspace large --upstream ${service.address}`;
+  const sidecar = await spawn(line, undefined, env);
+  const gateway = await spawn("gateway --keyspace large", undefined, env);
+  for (const one of [sidecar, gateway]) await one.says("listening");
+  const statusOf = async (bytes: number): Promise<number> => {
+    const headers = { authorization: "x".repeat(bytes) };
+    return (await fetch(`http://${gateway.listen}/t/k`, { headers })).status;
+  };
+  expect([await statusOf(89_000), await statusOf(91_000)]).toEqual([200, 431]);
 });
 
 test("keys leave a frozen service without waiting for a drain, and come back to it", async () => {

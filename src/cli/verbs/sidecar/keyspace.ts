@@ -1,5 +1,6 @@
 // Finds the keyspace of a sidecar or gateway. A sidecar that runs its service creates a missing
 // one, so that one command is enough to start.
+import { setTimeout as delay } from "node:timers/promises";
 import type { KeyspaceRecord, RangeRecord } from "../../../common/wire/api.ts";
 import { systemTimers } from "../../../directory/server/transport/system.ts";
 import { asCoordinationError, CoordinationError } from "../../../library/client/errors.ts";
@@ -8,6 +9,9 @@ import { untilAvailable } from "../../../library/client/until-available.ts";
 import { missingKeyspace } from "./checks.ts";
 import type { Parts } from "./parts.ts";
 
+/** The process that creates the keyspace may have started together with this one. */
+const CREATED_WITHIN_MS = 10_000;
+const READ_AGAIN_MS = 500;
 const UNOWNED_MAX = 1_000;
 const UNOWNED_MS = 2_000;
 
@@ -22,11 +26,20 @@ export function readKeyspace(parts: Parts, mayCreate = false): Promise<FoundKeys
   const { cadastre, routing, signal, start } = parts;
   const name = routing.keyspace;
   return start.register(signal, async (waiting) => {
-    const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
-      ...waiting,
-      timers: systemTimers,
-    });
-    const record = records.get(name);
+    const read = async (): Promise<KeyspaceRecord | undefined> => {
+      const records = await untilAvailable(() => keyspacesByName(cadastre.client, { signal }), {
+        ...waiting,
+        timers: systemTimers,
+      });
+      return records.get(name);
+    };
+    let record = await read();
+    const untilMs = performance.now() + (mayCreate ? 0 : CREATED_WITHIN_MS);
+    while (record === undefined && performance.now() < untilMs) {
+      await delay(READ_AGAIN_MS);
+      if (signal.aborted) return undefined;
+      record = await read();
+    }
     if (record !== undefined) return { record, isCreated: false };
     if (!mayCreate) throw missingKeyspace(name);
     try {
