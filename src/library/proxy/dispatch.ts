@@ -23,7 +23,7 @@ import { endpointOf } from "../http/client/endpoint.ts";
 import { unanswered } from "../http/fetch.ts";
 import { DEADLINE_MS, Routes, type Target } from "../routes.ts";
 import { type Call, MOVED } from "./caller/call.ts";
-import { CHOSEN_HEADER, REPEAT_HEADER, requestHeaders } from "./headers.ts";
+import { CHOSEN_HEADER, LARGE_RESPONSE, REPEAT_HEADER, requestHeaders } from "./headers.ts";
 import { NodeUpstreamRequest } from "./node-upstream-request.ts";
 import { type ShardingOptions, WAITING_MAX } from "./options.ts";
 import { deliverPreflight } from "./preflight.ts";
@@ -223,6 +223,7 @@ function causeOf({ failure, isDeadly, ownerId }: Call): Refusal {
   if (failure === undefined) return localRefusal("TRANSIENT", "no route to the key is known");
   const { message, metadata, reason } = failure.refusal;
   if (reason === "EXPIRED_ID") return failure.refusal;
+  if (message.endsWith(LARGE_RESPONSE)) return localRefusal(reason, LARGE_RESPONSE);
   // A rejection that names another cluster already says more than this.
   if (reason === "WRONG_NODE" && metadata["clusterId"] === undefined) {
     const cause = `another instance answers at the address of node ${ownerId}`;

@@ -15,12 +15,16 @@ import { digestOf } from "../operation.ts";
 export type AddedHeaders = Readonly<Record<string, string>>;
 
 export const OWNER_HEADER = "cadastre-owner";
+export const OUTCOME_HEADER = "cadastre-outcome";
 /** Asks the owner for status 102 before its service runs, so that every run can be counted. */
 export const REPEAT_HEADER = "cadastre-repeat";
 /** Tells the owner that the caller has chosen the operation id. */
 export const CHOSEN_HEADER = "cadastre-chosen";
 /** Marks an interim response: the owner may still send the request back, so its body is kept. */
 export const HELD_HEADER = "cadastre-held";
+export const LARGE_RESPONSE: string =
+  "the headers of the service's response are too large, " +
+  "so shorten them or raise Node's --max-http-header-size";
 /** CGI, WSGI and PHP read other punctuation in a name as a hyphen. */
 export const OUR_HEADER: RegExp = /^cadastre[^a-z\d]/i;
 /** These describe one connection or the framing on it (RFC 9110 §7.6.1). */
@@ -117,6 +121,20 @@ export function responseHeaders(response: ResponseHead): string[] {
   // It goes last, because Node re-encodes a Content-Disposition that follows it.
   if (length !== undefined) list.push("Content-Length", length);
   return list;
+}
+
+/**
+ * A service may relay the error of another proxy that it has called. Its own request has run by
+ * then, so a caller that trusted this header would apply the request twice.
+ */
+export function isNotApplied([name, value]: readonly [string, unknown]): boolean {
+  return String(value) === "not-applied" && name.toLowerCase() === OUTCOME_HEADER;
+}
+
+export function answerHeaders(response: ResponseHead): string[] {
+  const list = responseHeaders(response);
+  if (response.headers[OUTCOME_HEADER] === undefined) return list;
+  return pairsOf(list).flatMap((pair) => (isNotApplied(pair) ? [] : pair));
 }
 
 export function pairsOf(list: readonly string[]): [name: string, value: string][] {

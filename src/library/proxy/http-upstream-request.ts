@@ -12,12 +12,22 @@ import type { Pool } from "../http/client/pool.ts";
 import type { ResponseHead } from "../http/client/response-head.ts";
 import type { BodySink, Endpoint, ExchangeHandler } from "../http/client/types.ts";
 import type { Call } from "./caller/call.ts";
-import { isEventStream, pairsOf, responseHeaders } from "./headers.ts";
+import {
+  answerHeaders,
+  isEventStream,
+  LARGE_RESPONSE,
+  pairsOf,
+  responseHeaders,
+} from "./headers.ts";
 import { UpstreamRequest, type UpstreamOptions } from "./upstream-request.ts";
 import { Tunnel } from "./websocket/tunnel.ts";
 
 /** It leaves room for two lost SYN packets, or for one lost answer of a name server. */
 const CONNECT_MS = 7_000;
+const OVERFLOWS: ReadonlySet<unknown> = new Set([
+  "UND_ERR_HEADERS_OVERFLOW",
+  "HPE_HEADER_OVERFLOW",
+]);
 
 export interface HttpUpstreamOptions extends UpstreamOptions {
   readonly onError?: ((error: Error) => void) | undefined;
@@ -113,10 +123,10 @@ export class HttpUpstreamRequest extends UpstreamRequest implements ExchangeHand
     this.commit(true);
   }
 
-  onError(error: Error): void {
+  onError(error: NodeJS.ErrnoException): void {
     if (this.isOver) return;
     this.#listeners.onError?.(error);
-    this.cut(this.describe(error));
+    this.cut(OVERFLOWS.has(error.code) ? LARGE_RESPONSE : this.describe(error));
   }
 
   /** A service takes every request that reaches it. */
@@ -154,7 +164,7 @@ export class HttpUpstreamRequest extends UpstreamRequest implements ExchangeHand
     if (head === undefined || !this.mayWrite()) return false;
     if (this.isCommitted) return true;
     try {
-      call.reply.head(head, call.mark(responseHeaders(head)));
+      call.reply.head(head, call.mark(answerHeaders(head)));
     } catch (error) {
       this.cut(`the response cannot be passed on (${toError(error).message})`);
       return false;

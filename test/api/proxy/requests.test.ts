@@ -24,6 +24,21 @@ const FORGED = {
 };
 
 describe.each(PATHS)("%s, entered at %s", (face, entry) => {
+  test.each([
+    ["not-applied", undefined],
+    ["unknown", "unknown"],
+  ])("a service that has run and relays the outcome %s gives %s", async (relayed, seen) => {
+    const it = await fleet(face, ({ url }, response) => {
+      if (url === "/t/apple/set") response.setHeader("cadastre-outcome", relayed).writeHead(503);
+      else response.writeHead(503, { "Cadastre-Outcome": relayed });
+      response.end();
+    });
+    for (const path of ["/t/apple/set", "/t/apple"]) {
+      const { headers, status } = await send(it[entry], path, { method: "POST" });
+      expect([status, headers["cadastre-outcome"]]).toEqual([503, seen]);
+    }
+  });
+
   test("the owner's service gets the original request, and the caller its response", async () => {
     const name = 'attachment; filename="caf\xe9"';
     const it = await fleet(face, async (request, response) => {
@@ -225,4 +240,16 @@ test("a gateway serves node.http, passes its guard's rejection on, and needs a k
   expect((await send(gateway, "/t/a%20b", put)).body).toBe("a b 2000000");
   expect(await send(gateway)).toMatchObject({ status: 401, body: "who?" });
   expect((await send(gateway, "/")).status).toBe(400);
+});
+
+test.each([
+  ["proxy", "a"],
+  ["proxy", "b"],
+  ["middleware", "b"],
+] as const)("%s at %s says that a response's headers are too large", async (face, entry) => {
+  const large = { "x-large": "x".repeat(70_000) };
+  const it = await fleet(face, (_request, response) => response.writeHead(200, large).end());
+  const { body, status } = await send(it[entry], "/t/apple", { method: "POST" });
+  expect([status, it.seen.length]).toEqual([502, 1]);
+  expect(body).toContain("response are too large");
 });

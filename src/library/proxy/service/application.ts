@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { localRefusal } from "../../client/errors.ts";
 import type { Call } from "../caller/call.ts";
-import { isEventStream, pairsOf } from "../headers.ts";
+import { isEventStream, isNotApplied, OUTCOME_HEADER, pairsOf } from "../headers.ts";
 import { HttpUpstreamRequest } from "../http-upstream-request.ts";
 import { UpstreamRequest, type UpstreamOptions } from "../upstream-request.ts";
 import { APP_ENDPOINT, AppPool } from "../websocket/app-socket.ts";
@@ -147,11 +147,13 @@ class AppRequest extends UpstreamRequest {
     }
     if (!wasInWriter && !response.headersSent) {
       for (const [header, value] of pairsOf(this.call.mark([]))) response.setHeader(header, value);
+      if (isNotApplied([OUTCOME_HEADER, response.getHeader(OUTCOME_HEADER)]))
+        response.removeHeader(OUTCOME_HEADER);
     }
     let result: unknown;
     this.#isInWriter = true;
     try {
-      result = method.apply(response, name === "writeHead" ? args.map(listToHeaders) : args);
+      result = method.apply(response, name === "writeHead" ? args.map(headArgument) : args);
     } finally {
       this.#isInWriter = wasInWriter;
     }
@@ -174,4 +176,12 @@ function listToHeaders(given: unknown): unknown {
     headers.set(name.toLowerCase(), [name, earlier ? [earlier[1], value].flat() : value]);
   }
   return Object.fromEntries(headers.values());
+}
+
+function headArgument(argument: unknown): unknown {
+  const given = listToHeaders(argument);
+  if (typeof given !== "object" || given === null) return given;
+  const pairs = Object.entries(given);
+  if (!pairs.some(isNotApplied)) return given;
+  return Object.fromEntries(pairs.filter((pair) => !isNotApplied(pair)));
 }
