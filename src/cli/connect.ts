@@ -4,6 +4,7 @@
 import { createInterface } from "node:readline";
 import { randomUUID } from "node:crypto";
 import { startTimer } from "../common/base/time/long-timer.ts";
+import type { Logger } from "../directory/replica/ports.ts";
 import type { CliContext } from "./context.ts";
 import { checkCredentials, tlsOptionsOf } from "./flags/credentials.ts";
 import { readInput } from "./verbs/import/read-input.ts";
@@ -54,9 +55,9 @@ async function ask(question: string): Promise<string | undefined> {
   return answer;
 }
 
-function catchInterrupt(): Interrupt {
+function catchInterrupt(serviceLog?: Pick<Logger, "warn">): Interrupt {
   const controller = new AbortController();
-  const signals = new StopSignals();
+  const signals = new StopSignals(serviceLog);
   void signals.first.then(() => controller.abort());
   signals.onRepeated((signal) => process.exit(signalExitCode(signal)));
   return { signal: controller.signal, dispose: () => signals.dispose() };

@@ -1,6 +1,7 @@
 // What the verbs that talk to the directory take from the world beside the context: the
 // connection, Ctrl-C, input, and the wall clock. Tests hand in their own; the process's is in
 // connect.ts.
+import type { Logger } from "../directory/replica/ports.ts";
 import type { ChannelFactory } from "../library/client/channel.ts";
 import type { CallOptions } from "../library/client/calls/call.ts";
 import type { Client } from "../library/client/client.ts";
@@ -27,8 +28,11 @@ export interface Interrupt {
 export interface VerbWorld {
   /** Throws a CliError when no server is known. Nothing is sent yet. */
   connect(context: CliContext): Promise<Connection>;
-  /** From now on, until disposed, requests to stop go here and don't end the process. */
-  catchInterrupt(): Interrupt;
+  /**
+   * From now on, until disposed, requests to stop go here and don't end the process. A service
+   * gives its log, and then survives SIGHUP unless it writes to a terminal.
+   */
+  catchInterrupt(serviceLog?: Pick<Logger, "warn">): Interrupt;
   /** The file's bytes in chunks, or those of the standard input for "-". Throws a CliError. */
   readInput(path: string, context: CliContext): Iterable<Uint8Array>;
   /** Asks on the terminal, and resolves to the line that is typed. undefined: there is none. */

@@ -28,7 +28,7 @@ export async function runServeProcess(args: {
   const { config, warnings } = args.loaded;
   const log = createServerLog({ serverName: `s${config.server.id}`, ...config.log });
   endOnBugs(args.context, log);
-  const signals = new StopSignals();
+  const signals = new StopSignals(log);
   signals.onRepeated((signal) => process.exit(signalExitCode(signal)));
   const parentGone = parentDisconnected();
   for (const warning of warnings) log.warn("configWarning", { warning });

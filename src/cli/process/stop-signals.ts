@@ -1,11 +1,17 @@
 // The signals that ask a process to stop. A terminal, npm and a launcher may each pass on the
 // same Ctrl-C, so what follows within a second is the same request; later it is impatience.
 import { constants } from "node:os";
+import type { Logger } from "../../directory/replica/ports.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export type StopSignal = (typeof SIGNALS)[number];
 
 const REPEATED_SIGNAL_MS = 1_000;
+const HANG_UP_IGNORED = {
+  signal: "SIGHUP",
+  effect: "settings are not reloaded, and the log is not reopened",
+  remedy: "rotate the log with copytruncate; to change settings, stop with SIGTERM and start again",
+};
 
 export class StopSignals {
   /** Resolves with the first signal. */
@@ -15,11 +21,21 @@ export class StopSignals {
   #repeated: (signal: StopSignal) => void = () => undefined;
   readonly #handlers: readonly (readonly [StopSignal, () => void])[];
 
-  constructor() {
+  /**
+   * A service gives its log. Log rotation and reload scripts send SIGHUP to every instance at once,
+   * so it stops a service only if that writes to a terminal, whose closing it then signals.
+   */
+  constructor(serviceLog?: Pick<Logger, "warn">) {
     this.first = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-    this.#handlers = SIGNALS.map((signal) => [signal, () => this.#onSignal(signal)]);
+    const log = process.stdout.isTTY || process.stderr.isTTY ? undefined : serviceLog;
+    this.#handlers = SIGNALS.map((signal) => [
+      signal,
+      signal === "SIGHUP" && log !== undefined
+        ? () => log.warn("signalIgnored", HANG_UP_IGNORED)
+        : () => this.#onSignal(signal),
+    ]);
     for (const [signal, handler] of this.#handlers) process.on(signal, handler);
   }
 

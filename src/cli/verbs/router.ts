@@ -74,7 +74,7 @@ async function serve(world: VerbWorld, context: CliContext, flags: RouterFlags):
   const security = await openSecurity(context, logger);
   await withConnection(world, context, async ({ client, tls }) => {
     if (tls !== undefined) tlsFilesOf(tls).onDialFailed = security?.trust.files.onDialFailed;
-    const interrupt = world.catchInterrupt();
+    const interrupt = world.catchInterrupt(logger);
     try {
       const settings = { listen, http, maxStalenessMs, limits: limits.value, security };
       await runRouter({ ...settings, ...hosts.value, client, logger, signal: interrupt.signal });

@@ -19,7 +19,6 @@ async function serving(mode: string, ipc = false): Promise<Running> {
 test.each([
   ["normal", "SIGTERM"],
   ["normal", "SIGINT"],
-  ["normal", "SIGHUP"],
   ["busy pool", "SIGTERM"],
 ] as const)("%s: %s stops the server in order", async (mode, signal) => {
   const server = await serving(mode);
@@ -36,6 +35,15 @@ test.each([
     { event: "stopped" },
   ]);
   expect(server.stderr()).toBe("");
+});
+
+test("without a terminal, SIGHUP is logged and the server keeps running", async () => {
+  const server = await serving("normal");
+  server.child.kill("SIGHUP");
+  await server.says("copytruncate");
+  server.child.kill("SIGTERM");
+  expect(await server.ended).toEqual({ code: 0, signal: null });
+  expect(server.output()).toContain('"why":"SIGTERM"');
 });
 
 test("two signals at once are one request, a later one ends the process at once", async () => {

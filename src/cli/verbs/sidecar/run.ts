@@ -99,7 +99,7 @@ async function run(
     const format = output === "json" ? "json" : "pretty";
     const logger = createServerLog({ serverName: flags.id, level: "info", format });
     const cadastre = connect(endpoints, { timeoutMs, tls, logger: libraryLogger(logger) });
-    const interrupt = world.catchInterrupt();
+    const interrupt = world.catchInterrupt(logger);
     try {
       const { signal } = interrupt;
       const shared = { logger, signal, tls: portTlsOf({ mode, tls, cadastre }) };
