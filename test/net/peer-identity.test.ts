@@ -103,6 +103,7 @@ test.each([
   ["a storage node's certificate", await pki.issue("node/1"), "is for node/1"],
   ["an expired certificate", await pki.issue("peer/1", { forMs: -5_000 }), "has expired"],
   ["a foreign certificate", await pki.issue("peer/1", { by: foreign }), "is not trusted"],
+  ["a certificate for servers", await pki.issueWithUsage("peer/1", "serverAuth"), "clientAuth"],
   [
     "a peer's token",
     { ca: pki.ca, tokenFile: pki.write(await pki.token({ cadastre_role: "peer", sub: "1" })) },
@@ -126,6 +127,7 @@ test.each([
   ["another host's certificate", await pki.issue("peer/2", { hosts: ["elsewhere"] }), "altnames"],
   ["an expired certificate", await pki.issue("peer/2", { forMs: -5_000 }), "expired"],
   ["a foreign certificate", await pki.issue("peer/2", { by: foreign }), "TLS handshake failed"],
+  ["a certificate for clients", await pki.issueWithUsage("peer/2", "clientAuth"), "serverAuth"],
   ["no TLS", undefined, "does not use TLS"],
 ])("nothing is sent to a port with %s", async (_name, files, why) => {
   const { one, two, heard } = await startTwo(await pki.issue("peer/1"), files);

@@ -71,6 +71,19 @@ export class Pki {
     return { ca: this.ca, cert: this.write(cert), key: this.write(key) };
   }
 
+  /** A server's certificate with only one of the two key usages that it needs. */
+  async issueWithUsage(who: string, usage: "serverAuth" | "clientAuth"): Promise<CertificateFiles> {
+    const { cert, key } = await pairOf({ by: this }, [
+      new x509.SubjectAlternativeNameExtension([
+        { type: "url", value: `cadastre://${who}` },
+        { type: "dns", value: "localhost" },
+        { type: "ip", value: "127.0.0.1" },
+      ]),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage[usage]]),
+    ]);
+    return { ca: this.ca, cert: this.write(cert), key: this.write(key) };
+  }
+
   /** By default, for the reader `alice`, for an hour. */
   token(claims: Readonly<Record<string, unknown>> = {}): Promise<string> {
     const exp = (Date.now() + HOUR_MS) / 1_000;

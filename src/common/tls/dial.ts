@@ -145,6 +145,9 @@ function handshakeError({ code, message }: NodeJS.ErrnoException): TlsError {
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
     return new TlsError(`TLS handshake failed: ${message}; issue it with --host for this address`);
   }
+  if (code === "INVALID_PURPOSE") {
+    return new TlsError(`TLS handshake failed: ${message}; issue it with the key usage serverAuth`);
+  }
   const isPlain =
     code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG";
   return new TlsError(isPlain ? TLS_ABSENT : `TLS handshake failed: ${message}`);

@@ -24,6 +24,10 @@ export function tlsFailureIn(error: string, address: string): TlsFailure | undef
     const remedy = `issue it again with --host ${host}, or dial a host that it names`;
     return { cause: `the certificate of ${address} does not name ${host}`, remedy };
   }
+  if (rejected?.includes("purpose") === true) {
+    const cause = `the certificate of ${address} does not allow server authentication`;
+    return { cause, remedy: "issue one with the key usages serverAuth and clientAuth" };
+  }
   if (rejected?.includes("certificate") === true) {
     const remedy = "check its certificate and its issuers, and the CA file and the clock here";
     return { cause: `${rejected.trim()} (${address})`, remedy };

@@ -59,9 +59,15 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
       const message = "the certificate or its CA is not valid yet; wait, or check the clocks";
       return { cause: "expired", message };
     }
+    if (code === "INVALID_PURPOSE") {
+      const message =
+        "the certificate or its CA does not allow client authentication; " +
+        "issue one with the key usage clientAuth";
+      return { cause: "untrusted", message };
+    }
     const message =
-      `the certificate is not trusted (${code}); use one from this cluster's CA, ` +
-      "or add its CA to the CA file of the process that rejects it";
+      `the certificate is not trusted (${code}); use one from this cluster's CA, followed by ` +
+      "any intermediates, or add its CA to the CA file of the process that rejects it";
     return { cause: "untrusted", message };
   }
   const identity = identityInNames(certificate.subjectAltName);

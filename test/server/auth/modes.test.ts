@@ -187,6 +187,15 @@ test.each([
   expect(security?.status().certificateProblem).toBe("");
 });
 
+test("a server at require reports a certificate with which it cannot dial", async () => {
+  const { log, security } = await serve(
+    "require",
+    await pki.issueWithUsage("peer/1", "serverAuth"),
+  );
+  expect(log()).toContain("lacks the key usage clientAuth");
+  expect(security?.status().certificateProblem).toContain("lacks the key usage clientAuth");
+});
+
 test("a mode alone turns nothing on, and an unknown one is an error", () => {
   expect(loadSecurity({ env: { CADASTRE_TLS_MODE: "require" }, flags: {} })).toEqual({ ok: true });
   expect(JSON.stringify(loadSecurity({ env: {}, flags: { "tls-mode": "on" } }))).toMatch(

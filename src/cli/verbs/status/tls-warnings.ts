@@ -14,7 +14,13 @@ export function tlsWarnings(servers: readonly ServerHealth[]): string[] {
       ...(problem ? [`TLS callers will reject server ${serverId}: ${problem}`] : []),
     ];
   });
-  return warnings.length === 0 ? [] : [...warnings, `to turn TLS on, ${nextStep(servers)}`];
+  const unusable = servers.flatMap(({ serverId, tls }) =>
+    tls?.mode === "require" && tls.certificateProblem
+      ? [`server ${serverId} cannot use its certificate: ${tls.certificateProblem}`]
+      : [],
+  );
+  if (warnings.length === 0) return unusable;
+  return [...unusable, ...warnings, `to turn TLS on, ${nextStep(servers)}`];
 }
 
 function nextStep(servers: readonly ServerHealth[]): string {

@@ -32,6 +32,11 @@ export function certificateProblem(
   if (missing !== undefined) {
     return `the certificate does not name ${missing}; issue one with --host ${hosts.join(",")}`;
   }
-  const usage = missingKeyUsage(certificate);
+  return usageProblem(material);
+}
+
+/** A server or router both listens and dials with its certificate. */
+export function usageProblem({ certificate }: TlsMaterial): string | undefined {
+  const usage = certificate && missingKeyUsage(certificate);
   return usage && `the certificate lacks the key usage ${usage}; issue one that has it`;
 }

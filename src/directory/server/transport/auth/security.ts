@@ -19,7 +19,7 @@ import { TokenVerifier } from "./tokens.ts";
 import { acceptsPlain, dialsPlain, modeOf } from "../../../../common/tls/mode.ts";
 import type { TlsStatus } from "../../../../common/wire/rpcs/cluster/status.ts";
 import type { PlainMetrics } from "../../../admin/plain-metrics.ts";
-import { certificateProblem } from "./own-certificate.ts";
+import { certificateProblem, usageProblem } from "./own-certificate.ts";
 
 const REFRESH_EVERY_MS = 1_000;
 const NO_TOKENS: Presented = {
@@ -192,9 +192,12 @@ export class Security {
     if (problem !== undefined) throw new TlsError(`cannot move from ${recorded}: ${problem}`);
   }
 
-  /** With `require`, callers report a bad certificate themselves. */
+  /**
+   * With `require`, callers report a bad certificate themselves. But they accept one that cannot
+   * dial, and would see only servers that never meet.
+   */
   #certificateProblem(): string | undefined {
-    if (!acceptsPlain(this.#settings.tls)) return undefined;
+    if (!acceptsPlain(this.#settings.tls)) return usageProblem(this.trust.files.current);
     return certificateProblem(this.trust.files.current, this.#addresses, Date.now());
   }
 
@@ -276,7 +279,9 @@ export class Security {
     if (this.#logged.identity?.role === "peer" && !isAnchored(path, authorities)) {
       this.logger.warn("ownAuthorityMissing", {
         problem: "this server's certificate leads to no CA in tls.ca",
-        remedy: "keep its CA in tls.ca until every certificate has been replaced",
+        remedy:
+          "append its intermediate CAs to tls.cert, " +
+          "or keep its CA in tls.ca until every certificate has been replaced",
       });
     }
     if (startMs > nowMs) {
@@ -285,8 +290,8 @@ export class Security {
     }
     const problem = this.#certificateProblem();
     if (problem !== undefined) {
-      const remedy = "replace the files before any process gets tls.mode prefer";
-      this.logger.error("certificateUnusable", { problem, remedy });
+      const when = dialsPlain(this.#settings.tls) ? " before any process gets tls.mode prefer" : "";
+      this.logger.error("certificateUnusable", { problem, remedy: `replace the files${when}` });
     }
     const [, issuer] = path;
     if (issuer === undefined || issuer.checkIssued(issuer)) return;
