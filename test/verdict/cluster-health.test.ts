@@ -215,3 +215,22 @@ test("a learner that no member reaches is not told to be added, and its peer por
   expect(causeWith([added.serverId])).toMatch(/^notAdded: it was added.*peer port, s4:2$/);
   expect(causeWith([])).toBe("notAdded: why");
 });
+
+test.each([
+  ["prefer", undefined, "server 1 has tls.mode prefer, but server 2 has no TLS"],
+  ["require", "accept", "server 1 has tls.mode require, but server 2 has tls.mode accept"],
+  ["prefer", "accept", "check the firewalls"],
+])("the remedy for a cut link between tls.mode %s and %s", (first, second, remedy) => {
+  const answers = [first, second].map((mode, at): ServerAnswer => {
+    const one = at === 0 ? LEADER : answer(2, { leader: 1 });
+    const link = { serverId: (2 - at) as ServerId, roundTripMs: 0, silentMs: 9_000, losingMs: 0 };
+    const figures = { uptimeMs: 60_000, syncMs: 1, pendingSyncMs: 0, pauseMs: 0, pausedPercent: 0 };
+    const vitals = [{ ...figures, serverId: (at + 1) as ServerId, links: [link] }];
+    const tls =
+      mode === undefined ? {} : { tls: { mode, plainConnections: [], certificateProblem: "" } };
+    return { ...one, status: one.status && { ...one.status, ...tls, vitals } };
+  });
+  const cuts = clusterHealth(answers).problems.filter(({ kind }) => kind === "linkCut");
+  expect(cuts).toHaveLength(2);
+  for (const cut of cuts) expect(cut.remedy).toContain(remedy);
+});

@@ -10,6 +10,7 @@ import { abstentionOf, inactive, unanswered, withoutMembers } from "./no-members
 import { type Finding, problemsOf } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
+import { withTlsRemedy } from "./tls-steps.ts";
 import { tlsFailureIn } from "../../common/tls/failure-words.ts";
 
 /** What one address answered. */
@@ -114,7 +115,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
   const problems = problemsOf([
     ...listFindings(parts),
-    ...findings,
+    ...findings.map((finding) => withTlsRemedy(finding, parts)),
     ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups)),
     ...counted.flatMap((server) => serverFindings(server, counted)),
   ]);
