@@ -318,10 +318,11 @@ function bare(type: z.ZodType): z.ZodType {
 }
 
 function addressFrom(portMin: number): z.ZodString {
+  const wanted = `host:port with a port from ${portMin} to ${PORT_MAX}`;
   return z.string().refine((text) => {
     const [, port] = ADDRESS.exec(text) ?? [];
     return port !== undefined && Number(port) >= portMin && Number(port) <= PORT_MAX;
-  }, `must be host:port with a port from ${portMin} to ${PORT_MAX}, like 127.0.0.1:7400`);
+  }, `must be ${wanted}, like 127.0.0.1:7400 or [::1]:7400`);
 }
 
 /** Splits "host:port"; an IPv6 host loses its brackets. For text that the schema has accepted. */
