@@ -40,3 +40,21 @@ test("a seat whose request id was made from a replaying server's revision regist
   expect(seen).toHaveLength(3);
   expect(seen.at(-1)).toBe(8_000);
 });
+
+test.each([
+  ["another cluster stops", { clusterId: "f".repeat(32) }, ["CLUSTER_MISMATCH"]],
+  ["its own cluster keeps asking", {}, []],
+])("a seat that is unknown to %s", async (_name, fields, reasons) => {
+  const directory = new FakeDirectory();
+  await directory.seat();
+  await directory.clock.settle();
+  const head = header({ group: 0, revision: 1_000, ...fields });
+  directory.override = (method) => {
+    if (method === "renew") return refuse("NO_SESSION");
+    if (method === "openSession") return refuse("NOT_FOUND");
+    return method === "listKeyspaces" ? ok({ header: head, keyspaces: [] }) : undefined;
+  };
+  await directory.pass(10_000);
+  const stops = directory.events.flatMap((event) => (event.kind === "stopped" ? event.reason : []));
+  expect(stops).toEqual(reasons);
+});

@@ -84,7 +84,8 @@ function unacceptable(
         : `cluster ${header.clusterId}, not ${expected}`;
     return localRefusal(
       "CLUSTER_MISMATCH",
-      `${address} answers for ${which}; check the endpoints`,
+      `${address} answers for ${which}; check the endpoints, or restart this process if the ` +
+        "cluster was created anew",
       { metadata: { address, clusterId: header.clusterId, expectedClusterId: expected } },
     );
   }

@@ -239,7 +239,8 @@ function interruption(message: string): Refusal {
 export function otherCluster(address: string, clusterId: string): Refusal {
   return localRefusal(
     "CLUSTER_MISMATCH",
-    `${address} answers for another cluster, ${clusterId}; check the endpoints`,
+    `${address} answers for another cluster, ${clusterId}; check the endpoints, or restart ` +
+      "this process if the cluster was created anew",
     { metadata: { address, clusterId } },
   );
 }

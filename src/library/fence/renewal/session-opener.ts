@@ -6,12 +6,13 @@
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { CallOptions } from "../../client/calls/call.ts";
 import type { Client } from "../../client/client.ts";
+import { asCoordinationError } from "../../client/errors.ts";
 import type { OpenSessionAnswer, Owner } from "../../../common/wire/api.ts";
 import { BULK_BYTES_MAX, ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 
 export interface OpenerContext {
-  readonly client: Pick<Client, "ownership">;
+  readonly client: Pick<Client, "ownership" | "keyspaces">;
   readonly owner: Owner;
   readonly group: GroupId;
   readonly epochs: EpochMemory;
@@ -34,13 +35,31 @@ export class SessionOpener {
         canReportEpochs: epochs.marks !== undefined,
         hasReportedEpochs: this.#hasReported,
       };
-      const answer = await client.ownership.openSession({ owner, group, ...offer }, options);
+      let answer: OpenSessionAnswer;
+      try {
+        answer = await client.ownership.openSession({ owner, group, ...offer }, options);
+      } catch (error) {
+        if (asCoordinationError(error).reason === "NOT_FOUND") await this.#checkCluster(options);
+        throw error;
+      }
       this.#hasReported = false;
       if (answer.reportEpochsFirst !== true) return answer;
       for (const part of inParts([...(epochs.marks?.() ?? [])])) {
         await client.ownership.reportEpochs({ owner, group, ...part }, options);
       }
       this.#hasReported = true;
+    }
+  }
+
+  /**
+   * A cluster that does not know this node may be a new one at the same addresses. A rejection has
+   * no header that would tell, so this asks for an answer that has one (law 19).
+   */
+  async #checkCluster(options: CallOptions): Promise<void> {
+    try {
+      await this.#with.client.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, options);
+    } catch (error) {
+      if (asCoordinationError(error).reason === "CLUSTER_MISMATCH") throw error;
     }
   }
 }
