@@ -1,6 +1,8 @@
 import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { PEER_PROTOCOL_VERSION } from "../../src/directory/net/wire/peer.ts";
 import type { LogIndex } from "../../src/common/base/brands.ts";
@@ -25,6 +27,7 @@ import {
   startServer,
   until,
 } from "../integration/net/support.ts";
+import { collectGarbage } from "../collect-garbage.ts";
 import { quietWindow } from "../kit/processes/waiting.ts";
 
 const proxies: Proxy[] = [];
@@ -135,6 +138,29 @@ test.each<[string, (channel: PeerChannel) => unknown]>([
   channel.close();
   await quietWindow(300);
   expect(silent.accepted()).toBeLessThanOrEqual(1);
+});
+
+test("a channel that dials again and again does not keep its old sockets", async () => {
+  const sockets: WeakRef<object>[] = [];
+  const onSocket = (message: unknown): void =>
+    void sockets.push(new WeakRef((message as { socket: object }).socket));
+  subscribe("net.client.socket", onSocket);
+  onTestFinished(() => void unsubscribe("net.client.socket", onSocket));
+  const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const tuning = { ...DEFAULT_TUNING, backoffMsMin: 1, backoffMsMax: 1 };
+  const { port } = server.address() as AddressInfo;
+  const channel = openPeerChannel(`127.0.0.1:${port}`, channelOptions(tuning));
+  onTestFinished(() => channel.close());
+  channel.client.waitForReady(Infinity, () => {});
+  await until("it has dialled 100 times", () => sockets.length >= 100);
+  const first = sockets.slice(0, 50);
+  const keptCount = (): number => {
+    collectGarbage();
+    return first.filter((one) => one.deref() !== undefined).length;
+  };
+  await expect.poll(keptCount, { timeout: 10_000 }).toBeLessThan(5);
 });
 
 test("a short wait for a slow connection does not throw it away", async () => {

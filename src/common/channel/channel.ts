@@ -7,7 +7,7 @@
  * grpc-js is pinned; test/integration/net/broken-connections.test.ts fails if this stops working.
  */
 
-import { setMaxListeners } from "node:events";
+import { getEventListeners, setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import {
   type ChannelCredentials,
@@ -88,6 +88,9 @@ export function openChannel<Stub extends Client>(
   };
 }
 
+/** Each dial adds two, and all addresses of a host name may be dialled at once. */
+const DIAL_LISTENERS_MAX = 32;
+
 /** The sockets of one channel. After destroy() a socket that connects late is destroyed, too. */
 class Sockets {
   readonly #open = new Set<Socket>();
@@ -116,6 +119,13 @@ class Sockets {
     setImmediate(() => this.#dials.abort());
   }
 
+  /** Node never removes a socket's listener from the signal, which keeps the socket in memory. */
+  #forgetOldDials(): void {
+    const listeners = getEventListeners(this.signal, "abort") as (() => void)[];
+    for (const listener of listeners.slice(0, -DIAL_LISTENERS_MAX))
+      this.signal.removeEventListener("abort", listener);
+  }
+
   /** The same credentials, whose connectors show their sockets here first. */
   wrap(inner: ChannelCredentials): ChannelCredentials {
     const connector: ChannelCredentials["_createSecureConnector"] = (...args) =>
@@ -134,6 +144,7 @@ class Sockets {
       waitForReady: async () => {
         await inner.waitForReady();
         if (this.#isDestroyed) await new Promise(() => {});
+        this.#forgetOldDials();
       },
       getCallCredentials: () => inner.getCallCredentials(),
       destroy: () => inner.destroy(),
