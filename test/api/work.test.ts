@@ -178,5 +178,5 @@ test("a new worker gets its share of a keyspace that is set to be balanced by lo
   await start("b");
   await until("aabb");
   const { message } = await keyspaces.getBalancer({ keyspace: "kv" });
-  expect(message).toContain("workers report no load");
+  expect(message).toContain("nodes report no load");
 });

@@ -221,3 +221,15 @@ test("a node's timeout stays short while all its ranges move to a new shard", as
   expect(rig.traffic.length).toBeGreaterThan(2);
   expect(Math.max(...rig.traffic.map(({ answer }) => answer.timeoutMs))).toBeLessThan(LEASE_MS / 2);
 });
+
+test("a new node gets its share of a keyspace that is set to be balanced by load", async () => {
+  const rig = await Rig.start({}, { placement: "auto" });
+  const update = { requestId: freshId(), keyspace: "demo", balanceBy: "load" } as const;
+  await rig.answer(rig.at().keyspaces.updateBalancing(update, WAIT));
+  const first = rig.launch("a");
+  await rig.until(() => first.served.length === 4);
+  await rig.clock.advance(35_000);
+  const second = rig.launch("b");
+  await rig.clock.advance(30_000);
+  expect([first.served.length, second.served.length]).toEqual([2, 2]);
+});

@@ -48,7 +48,7 @@ export interface ViewSource extends Moment {
       keyspace: Keyspace,
       view: KeyspaceView,
     ): LoadPlan;
-    reportsNoLoad(node: NodeView): boolean;
+    isUnmeasured(view: KeyspaceView, nodes: ClusterView["nodes"]): boolean;
   };
   /** Only the shard's leader has it. */
   readonly readiness?: Readiness | undefined;
@@ -67,15 +67,13 @@ export function clusterView(
   const hasLocalData = shown.some(({ terms }) => terms.dataKind === "local");
   const listed = source.skipsAbsent ? presentRecords(source, hasLocalData) : records;
   const nodes = source.skipsAbsent ? new PresentNodes(source) : new Map<string, NodeView>();
-  const [worked, unmeasured] = [new Set<string>(), new Set<string>()];
+  const worked = new Set<string>();
   let lostNodeCount = 0;
   for (const record of rotated(listed, records, shard.group)) {
     const node = nodeView(source, record);
     nodes.set(node.nodeId, node);
     const isWorker = record.addresses.length === 0 && node.health !== "down";
     if (isWorker) for (const name of node.keyspaces) worked.add(name);
-    if (isWorker && source.advisor?.reportsNoLoad(node) === true)
-      for (const name of node.keyspaces) unmeasured.add(name);
     const isLost = node.health === "silent" || observations.wasJustLost(node.nodeId);
     if (isLost && !node.isDraining) lostNodeCount++;
   }
@@ -86,12 +84,13 @@ export function clusterView(
     tallies.set(keyspace.terms.keyspaceId, tally);
     const view = keyspaceView(source, keyspace, tally);
     const readiness = source.ignoresHolds || view.hasLocalData ? undefined : source.readiness;
-    return Object.assign(view, {
+    const whole = Object.assign(view, {
       turns: readiness && new TurnRules(source, readiness, view, nodes),
       hasWorkers: worked.has(keyspace.terms.name),
-      // The load planner would wait for their reports for ever, and give a new worker nothing.
-      isByLoad: view.isByLoad === true && !unmeasured.has(view.name),
     });
+    // The load planner would wait for reports for ever, and give a new node nothing.
+    const isUnmeasured = view.isByLoad === true && source.advisor?.isUnmeasured(whole, nodes);
+    return isUnmeasured === true ? Object.assign(whole, { isByLoad: false }) : whole;
   });
   const { cases, releaseVictimIds } = observations.blame;
   const moves = countRanges(source, tallies);

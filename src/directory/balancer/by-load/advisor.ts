@@ -9,8 +9,9 @@ import { keyspaceProfile } from "../../machine/root/state.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { LoadWindows } from "../load/windows.ts";
+import { serves } from "../rules.ts";
 import type { Step } from "../step.ts";
-import type { ClusterView, KeyspaceView, NodeView } from "../types.ts";
+import type { ClusterView, KeyspaceView } from "../types.ts";
 import type { ViewSource } from "../view.ts";
 import { planByLoad } from "./planner.ts";
 import { PictureReader } from "./reader.ts";
@@ -73,10 +74,20 @@ export class LoadAdvisor {
     });
   }
 
-  /** Whether the node has had the time to report to this leader, and has not done so. */
-  reportsNoLoad({ nodeId, upMs }: NodeView): boolean {
+  /**
+   * Whether none of the keyspace's nodes reports load, although one has had the time to. Workers
+   * and nodes on `Heartbeat` never do.
+   */
+  isUnmeasured(view: KeyspaceView, nodes: ClusterView["nodes"]): boolean {
     const loads = this.#loads();
-    return Math.min(upMs, loads.ageMs()) >= REPORT_WITHIN_MS && loads.ofNode(nodeId) === undefined;
+    if (loads.ageMs() < REPORT_WITHIN_MS) return false;
+    let isOverdue = false;
+    for (const node of nodes.values()) {
+      if (!serves(node, view)) continue;
+      if (loads.ofNode(node.nodeId) !== undefined) return false;
+      isOverdue ||= node.health === "up" && node.upMs >= REPORT_WITHIN_MS;
+    }
+    return isOverdue;
   }
 
   plannedAtMs(keyspace: Keyspace): number | undefined {

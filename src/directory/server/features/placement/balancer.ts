@@ -95,8 +95,8 @@ function dryRun(
   const notes = readinessNotes(source, cluster, keyspaceId, view);
   if (advisor === undefined) {
     const counted = byCount(source, cluster, view);
-    if (view.hasWorkers === true && balancingOf(source.root, keyspaceId).balanceBy === "load")
-      notes.unshift("its workers report no load, so it is balanced by count");
+    if (view.isByLoad !== true && balancingOf(source.root, keyspaceId).balanceBy === "load")
+      notes.unshift("its nodes report no load, so it is balanced by count");
     return { ...counted, message: [counted.message, ...notes].join("; "), ...halted };
   }
   const { findings, nodes, state, steps } = advisor.plan(source, cluster, keyspace, view);
