@@ -6,6 +6,7 @@ import {
   type ServerAnswer,
   unaskedAddresses,
 } from "../../src/directory/verdict/cluster-health.ts";
+import { isFounding } from "../../src/directory/verdict/no-members.ts";
 import type { GroupStatus } from "../../src/common/wire/api.ts";
 import { listedServer } from "../cli/commands/fake-directory.ts";
 
@@ -233,4 +234,10 @@ test.each([
   const cuts = clusterHealth(answers).problems.filter(({ kind }) => kind === "linkCut");
   expect(cuts).toHaveLength(2);
   for (const cut of cuts) expect(cut.remedy).toContain(remedy);
+});
+
+test("a new server that waits for several peers is a founding one", () => {
+  const abstention = "notAdmitted: this server is new; start server 2 and server 3";
+  const server = { serverId: 1, address: "s1:1", error: undefined, isRunning: true };
+  expect(isFounding({ ...server, abstention })).toBe(true);
 });

@@ -19,7 +19,8 @@ type Words = Pick<Finding, "summary" | "remedy">;
 
 /** Whether it is a founding server that only has yet to meet the others, as far as it knows. */
 export function isFounding({ abstention }: Server): boolean {
-  return /^notAdmitted: .*(start server \d+|being recorded)$/.test(abstention ?? "");
+  const founding = /^notAdmitted: .*(start server \d+( and server \d+)*|being recorded)$/;
+  return founding.test(abstention ?? "");
 }
 
 /**
