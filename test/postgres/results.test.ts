@@ -25,3 +25,17 @@ test("results within the limit are kept", () => {
   const bytes = Buffer.alloc(700_000, 1);
   expect(bytes.equals(textToResult(resultToText(bytes)) as Buffer)).toBe(true);
 });
+
+test.each([
+  ["dates", new Date(0)],
+  ["invalid dates", new Date(NaN)],
+  ["big integers", 1n],
+  ["buffers", Buffer.alloc(3)],
+  ["empty strings", ""],
+  ["numbers", 1],
+])("as many %s as fit are kept, and far more get the database's code", (_, value) => {
+  const count = Math.floor((MIB - 1) / (resultToText([value]).length - 1));
+  expect(resultToText(Array<unknown>(count).fill(value)).length).toBeGreaterThan(MIB - 100);
+  const tooMany = () => resultToText([value, "x".repeat(MIB)]);
+  expect(tooMany).toThrow(expect.objectContaining({ code: "54000" }));
+});

@@ -5,6 +5,8 @@
 
 const RESULT_BYTES_MAX = 1024 * 1024;
 const TOO_LARGE = "the result exceeds 1 MiB; return less";
+/** The code with which the database reports it. */
+const LIMIT_EXCEEDED = "54000";
 
 const TAG = "\0";
 const READERS: Readonly<Record<string, (text: string) => unknown>> = {
@@ -23,7 +25,8 @@ export function resultToText(result: unknown): string {
   let leastBytes = 0;
   const count = (bytes: number): void => {
     leastBytes += bytes;
-    if (leastBytes > RESULT_BYTES_MAX) throw new RangeError(TOO_LARGE);
+    if (leastBytes > RESULT_BYTES_MAX)
+      throw Object.assign(new RangeError(TOO_LARGE), { code: LIMIT_EXCEEDED });
   };
   // A Buffer is counted through its holder, because `toJSON` expands it before the replacer runs.
   const countBuffers = (values: readonly unknown[]): void => {
@@ -35,7 +38,7 @@ export function resultToText(result: unknown): string {
     if (typeof value === "object" && value !== null) {
       count(1);
       countBuffers(Array.isArray(value) ? value : Object.values(value));
-    } else if (typeof given === "string") count(given.length + 1);
+    } else if (typeof given === "string") count(String(value).length);
     else if (given === null || typeof given === "number" || typeof given === "boolean") count(1);
     return value;
   }) as string | undefined;
