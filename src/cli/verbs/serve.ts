@@ -84,7 +84,7 @@ export async function checkOwnName(
   const problem = await ownNameProblem(config, network);
   if (problem === undefined) return { config, warnings };
   if (!existsSync(markerOf(config.server.dataDir))) throw usageError(problem);
-  return { config, warnings: [problem, ...warnings] };
+  return { config, warnings: [...new Set([problem, ...warnings])] };
 }
 
 /** A problem quotes the key or value, which may be as long as the file. */

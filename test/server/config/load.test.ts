@@ -229,11 +229,13 @@ test.each(["0.0.0.0", "[::]"])("a listed %s, which others cannot dial, is report
     `cluster.servers: other machines cannot dial server 1 at ${host}:${port}; ` +
     `list its host name or IP address, and put ${host}:${port} in its listen.${kind}`;
   const text = THREE.replaceAll("127.0.0.1", host);
-  expect(problemsOf({ text })).toEqual([expect.stringContaining(line(7401, "peer"))]);
+  const all = load({ text });
+  expect(all.ok && all.value.warnings).toContain(line(7401, "peer"));
   const loaded = load({ text: THREE.replace("127.0.0.1:7400", `${host}:7400`) });
   expect(loaded.ok && loaded.value.warnings).toContain(line(7400, "grpc"));
   const oneMachine = text.replaceAll("b:74", `${host}:75`).replaceAll("c:74", "localhost:76");
-  expect(problemsOf({ text: oneMachine })).toEqual([]);
+  const local = load({ text: oneMachine });
+  expect(local.ok && local.value.warnings.join()).not.toContain("cannot dial");
 });
 
 test("a misspelt variable is warned of, a stranger's with our prefix is not", () => {

@@ -21,7 +21,7 @@ const PROBLEM =
 /** The warnings of server 1, where `db1` and `db2` have these addresses and `db3` has none. */
 async function warningsOf(
   [db1, db2]: readonly [string, string],
-  { peer, hasStore = false }: { peer?: string; hasStore?: boolean } = {},
+  { peer, listed, hasStore = false }: { peer?: string; listed?: string; hasStore?: boolean } = {},
 ): Promise<readonly string[]> {
   const hosts = new Map(Object.entries({ db1, db2 }));
   const network = {
@@ -34,7 +34,8 @@ async function warningsOf(
     mkdirSync(dirname(markerOf(dataDir)), { recursive: true });
     writeFileSync(markerOf(dataDir), "");
   }
-  const env: CliContext["env"] = { CADASTRE_CLUSTER_SERVERS: JSON.stringify(SERVERS) };
+  const servers = JSON.stringify(SERVERS).replace("db1:7401", listed ?? "db1:7401");
+  const env: CliContext["env"] = { CADASTRE_CLUSTER_SERVERS: servers };
   const loaded = await loadServeConfig({ id: "1", dataDir, peer }, { env } as CliContext);
   return (await checkOwnName(loaded, network)).warnings;
 }
@@ -52,4 +53,12 @@ test.each([
   ["it is told to listen on loopback", "127.0.1.1", "192.0.2.2", "127.0.0.1:7401"],
 ])("a server starts if %s", async (_name, db1, db2, peer) => {
   expect((await warningsOf([db1, db2], { peer })).join()).not.toContain("resolves");
+});
+
+test("a listed wildcard prevents a first start only if a server is elsewhere", async () => {
+  const [listed, words] = ["0.0.0.0:7401", "cannot dial server 1 at 0.0.0.0:7401"];
+  await expect(warningsOf(["192.0.2.1", "192.0.2.2"], { listed })).rejects.toThrow(words);
+  expect((await warningsOf(["192.0.2.1", "192.0.2.1"], { listed })).join()).toContain(words);
+  const later = await warningsOf(["192.0.2.1", "192.0.2.2"], { listed, hasStore: true });
+  expect(later.filter((one) => one.includes(words))).toHaveLength(1);
 });

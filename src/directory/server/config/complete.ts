@@ -41,7 +41,6 @@ export function completeConfig(
     ...(merged.cluster.servers === undefined
       ? missing.map((kind) => `listen.${kind}: is missing, and so is cluster.servers`)
       : serverProblems(merged.cluster.servers, merged.server.id)),
-    ...(hasStore ? [] : wildcardsIn(merged.cluster.servers ?? [], ["peer"])),
     ...listenProblems(listen),
     ...raftProblems(merged.raft),
     ...(security.ok ? [] : security.error),
@@ -133,7 +132,7 @@ export function firstStartProblems({
  * Whoever dials 0.0.0.0 or [::] reaches its own machine. That works only while all servers share
  * one, so such an address is reported if the list also names a host that may be another machine.
  */
-function wildcardsIn(
+export function wildcardsIn(
   servers: readonly ClusterServer[],
   kinds: readonly (keyof ServerAddresses)[],
 ): string[] {

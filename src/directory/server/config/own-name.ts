@@ -1,10 +1,11 @@
 // Detects a server that would listen on loopback by accident. It listens on the host of its own
 // entry in `cluster.servers`, and many systems map a machine's own name to 127.0.1.1 in /etc/hosts.
 // The other machines resolve that name to the real address, where nothing then listens.
+// A wildcard as a listed peer address has the same effect.
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { isLoopback } from "./complete.ts";
+import { isLoopback, wildcardsIn } from "./complete.ts";
 import { type ServerConfig, splitAddress } from "./schema.ts";
 
 export interface HostNetwork {
@@ -12,23 +13,31 @@ export interface HostNetwork {
   readonly interfaceAddresses: () => readonly string[];
 }
 
-/** One line if the peer port would be on loopback although another server is on another machine. */
+/** One line if a peer port could be dialled only on its own machine, and a server is elsewhere. */
 export async function ownNameProblem(
-  { cluster, listen, server }: Pick<ServerConfig, "cluster" | "listen" | "server">,
+  { cluster, listen }: Pick<ServerConfig, "cluster" | "listen">,
   network: HostNetwork = { addressOf, interfaceAddresses },
+): Promise<string | undefined> {
+  const problem = wildcardsIn(cluster.servers, ["peer"])[0] ?? (await loopbackIn(listen, network));
+  if (problem === undefined) return undefined;
+  const found = await Promise.all(
+    cluster.servers.map(({ peer }) => network.addressOf(splitAddress(peer).host)),
+  );
+  const local = new Set(["0.0.0.0", "::", ...network.interfaceAddresses()]);
+  const isHere = (one: string | undefined): boolean =>
+    one === undefined || isLoopback(one) || local.has(one);
+  return found.every(isHere) ? undefined : problem;
+}
+
+async function loopbackIn(
+  listen: ServerConfig["listen"],
+  network: HostNetwork,
 ): Promise<string | undefined> {
   const { host } = splitAddress(listen.peer);
   // An explicit loopback address is deliberate, for example behind a tunnel.
   if (isIP(host) !== 0 || isLoopback(host)) return undefined;
   const bound = await network.addressOf(host);
   if (bound === undefined || !isLoopback(bound)) return undefined;
-  const others = cluster.servers.filter(({ id }) => id !== server.id);
-  const found = await Promise.all(
-    others.map(({ peer }) => network.addressOf(splitAddress(peer).host)),
-  );
-  const local = new Set(["0.0.0.0", "::", ...network.interfaceAddresses()]);
-  if (found.every((one) => one === undefined || isLoopback(one) || local.has(one)))
-    return undefined;
   const kinds = (["grpc", "peer", "http"] as const).filter(
     (kind) => splitAddress(listen[kind]).host === host,
   );
