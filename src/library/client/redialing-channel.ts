@@ -327,7 +327,7 @@ export class RedialingChannel implements ServerChannel {
 
   #lost(reason: "TRANSIENT" | "UNCERTAIN"): Outcome {
     const { address } = this;
-    const text = `${address}: the connection went silent, and a new one has replaced it; try again`;
+    const text = `${address}: the connection led to no working server, and was replaced; try again`;
     return failed(localRefusal(reason, text, { metadata: { address, cause: REDIALLED } }));
   }
 

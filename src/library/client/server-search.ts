@@ -141,7 +141,8 @@ export class ServerSearch {
       const { reason } = answer.error;
       if (reason === "DENIED") return "denied";
       if (reason === "OVERLOADED") return "current";
-      if (isPoll && servers.addresses.includes(address)) servers.noteFailure(address, answer.error);
+      if (isPoll && servers.addresses.includes(address))
+        servers.noteFailure(address, answer.error, true);
       return "lost";
     }
     const { abstention, header } = answer.value;

@@ -188,12 +188,14 @@ export class Servers {
   }
 
   /** It did not answer, or can't at present: others are asked first for a while. */
-  noteFailure(address: string, refusal: Refusal): void {
+  noteFailure(address: string, refusal: Refusal, isPoll = false): void {
     if (isRedialled(refusal)) return;
     if (isRemoved(refusal)) this.#onLost();
     this.#failedFor.set(address, refusal.metadata["group"]);
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
+    // A poll must leave nothing behind that keeps the process alive.
+    if (isPoll) return;
     const stated = [...this.members.stated.values()];
     if (stated.length > 1 && !stated.includes(address)) this.#channels.get(address)?.seekLeader();
   }

@@ -1,6 +1,10 @@
 // A node whose only way to the servers is one address of a TCP load balancer (law 43).
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../src/common/base/brands.ts";
+import { Prng } from "../../../src/common/base/prng.ts";
+import { localRefusal } from "../../../src/library/client/errors.ts";
+import { Servers } from "../../../src/library/client/servers.ts";
+import { VirtualClock } from "../../../src/testing/virtual/virtual-clock.ts";
 import { cadastreOf, clientOf, VirtualClients } from "../../kit/virtual/clients.ts";
 import { SHARD, VirtualCluster } from "../../kit/virtual/cluster.ts";
 import { there } from "../../there.ts";
@@ -65,4 +69,19 @@ test("without a quorum the dials become rare, and afterwards they are quick agai
   cluster.cutOff(first);
   await cluster.clock.advance(15_000);
   expect(seen).toMatchObject({ dials: dials + 1, lost, open: 1 });
+});
+
+test("a failed poll starts no search, whose timer would keep an idle process alive", async () => {
+  const clock = new VirtualClock();
+  const [options, prng] = [{ endpoints: [BALANCER], clock, timers: clock }, Prng.fromSeed(1)];
+  const channels = (address: string) => ({ address, services: {} as never, close: () => {} });
+  const servers = new Servers({ ...options, channels, prng, onLost: () => {} });
+  servers.members.stated = new Map([1, 2].map((id) => [id as ServerId, `server-${id}:1`]));
+  const seekLeader = vi.spyOn(servers.channel(BALANCER), "seekLeader");
+  servers.noteFailure(BALANCER, localRefusal("TRANSIENT", "no answer"), true);
+  expect(seekLeader).not.toHaveBeenCalled();
+  servers.noteFailure(BALANCER, localRefusal("TRANSIENT", "no answer"));
+  expect(seekLeader).toHaveBeenCalledOnce();
+  // This channel throws, and that must not become an unhandled rejection.
+  await clock.advance(1_000);
 });

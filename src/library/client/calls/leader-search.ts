@@ -44,7 +44,9 @@ export class LeaderSearch {
     this.#isRunning = true;
     const { clock } = this.#with;
     if (clock.nowMs() - this.#endedAtMs > FORGET_MS) this.#missCount = 0;
-    void this.#compare().then((isSettled) => {
+    // A user's own channel may throw, which its calls report.
+    const compared = this.#compare().catch(() => false);
+    void compared.then((isSettled) => {
       this.#missCount = isSettled ? 0 : this.#missCount + 1;
       this.#endedAtMs = clock.nowMs();
       this.#isRunning = false;
