@@ -9,7 +9,7 @@
 import { assert } from "../../common/base/assert.ts";
 import type { Revision } from "../../common/base/brands.ts";
 import type { Span } from "../../common/base/span.ts";
-import type { RecordChange, RecordChanges, ShardEvent } from "../machine/shard/events.ts";
+import type { ShardEvent } from "../machine/shard/events.ts";
 import type { RangeRecord } from "../machine/shard/types.ts";
 
 export interface HistoryBounds {
@@ -77,7 +77,7 @@ export class EventHistory<R extends Span = RangeRecord> {
     this.#revision = revision;
     if (events.length === 0) return;
     let changeCount = 0;
-    for (const event of events) changeCount += countOf(event.changes);
+    for (const event of events) changeCount += countOf(event);
     // A copy: without the room that the entry's own array has for more.
     const looksBefore = this.#looks;
     this.#entries.push({ revision, events: events.slice(), changeCount, looksBefore });
@@ -159,11 +159,11 @@ export class EventHistory<R extends Span = RangeRecord> {
   }
 }
 
-/** Only a list has keys of its own. Packed changes share theirs with the shard's ranges. */
-function countOf<R extends Span>(changes: RecordChanges<R>): number {
+/** Only a split or merge has keys of its own. Other changes share those of the shard's ranges. */
+function countOf<R extends Span>({ cause, changes }: ShardEvent<R>): number {
   let count = changes.length;
-  if (!Array.isArray(changes)) return count;
-  for (const { before, after } of changes as readonly RecordChange<R>[]) {
+  if (cause !== "split" && cause !== "merged") return count;
+  for (const { before, after } of changes) {
     count += Math.floor((keyBytesOf(before) + keyBytesOf(after)) / KEY_BYTES_PER_CHANGE);
   }
   return count;
