@@ -205,8 +205,8 @@ function tableText(
   color: boolean,
 ): string {
   if (nodes.length === 0 && rows.length === 0) {
-    const who = "storage nodes report every 5 s, and workers never do";
-    return `${keyspace.name}: no load has been reported; ${who}.`;
+    const who = "they report every 5 s, and workers never do";
+    return `${keyspace.name}: no storage node has reported load yet; ${who}.`;
   }
   const window = isWarm ? "over the last minute" : "(less than a minute of reports)";
   const head = `${keyspace.name}: ${groupDigits(requestsPerSecond)} requests/s ${window}`;
