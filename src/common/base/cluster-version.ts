@@ -28,7 +28,7 @@ export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;
 
-/** A server's setting `maxClusterVersion` (decision 0075). */
+/** A server's setting `maxClusterVersion` (decision 0035). */
 export interface VersionHold {
   readonly serverId: number;
   readonly maxClusterVersion: number;

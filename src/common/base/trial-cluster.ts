@@ -1,5 +1,5 @@
 /**
- * Trial clusters, which run a backup while the real cluster lives on (decision 0106). The mark is
+ * Trial clusters, which run a backup while the real cluster lives on (decision 0043). The mark is
  * in the cluster id, so every answer carries it and no stored format changes.
  */
 

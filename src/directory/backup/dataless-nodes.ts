@@ -1,5 +1,5 @@
 /**
- * The workers and sidecars whose reports a restore does not need (decision 0106). Any other node
+ * The workers and sidecars whose reports a restore does not need (decision 0043). Any other node
  * may have been restarted with one more keyspace since the backup, so the restore waits for it.
  */
 

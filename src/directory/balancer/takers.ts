@@ -1,5 +1,5 @@
 /**
- * Pacing the grants of unowned ranges by nodes (decision 0092). A node that is granted anything
+ * Pacing the grants of unowned ranges by nodes (decision 0113). A node that is granted anything
  * costs a watch frame, a sync and several calls, however many ranges it gets. Giving a few to every
  * node of a large fleet in each plan would overload the cluster, and let the leases lapse again.
  */

@@ -1,5 +1,5 @@
 /**
- * Which servers are slow or half connected, judged from what they measure (decision 0074). A server
+ * Which servers are slow or half connected, judged from what they measure (decision 0071). A server
  * is named only if its figure is bad in itself and much worse than that of its peers.
  */
 

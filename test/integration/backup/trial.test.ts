@@ -1,4 +1,4 @@
-/** A trial restore takes copies of a node's directory, and never the original (decision 0106). */
+/** A trial restore takes copies of a node's directory, and never the original (decision 0043). */
 
 import { cp } from "node:fs/promises";
 import path from "node:path";

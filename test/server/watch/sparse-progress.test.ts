@@ -1,4 +1,4 @@
-// What an idle node costs, and how its renewals check its watch (decision 0111), on virtual time.
+// What an idle node costs, and how its renewals check its watch (decision 0090), on virtual time.
 import { expect, test } from "vitest";
 import type { Revision, ServerId } from "../../../src/common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../src/common/base/cluster-version.ts";

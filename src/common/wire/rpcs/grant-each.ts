@@ -1,5 +1,5 @@
 /**
- * Ownership.GrantEach: independent grants of one range each, in one call (decision 0108).
+ * Ownership.GrantEach: independent grants of one range each, in one call (decision 0062).
  */
 
 import type { GroupId, Revision } from "../../base/brands.ts";

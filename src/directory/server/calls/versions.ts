@@ -1,7 +1,7 @@
 /**
  * The cluster version (law 37): asking servers which they support, and rejecting new features
  * until the cluster has their version. A server with `maxClusterVersion` answers as if it supported
- * no more, so a leader of any release keeps to it (decision 0075).
+ * no more, so a leader of any release keeps to it (decision 0035).
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";

@@ -1,5 +1,5 @@
 /**
- * Sends concurrent grants of single ranges as one call of Ownership.GrantEach (decision 0108).
+ * Sends concurrent grants of single ranges as one call of Ownership.GrantEach (decision 0062).
  *
  * Each grant keeps its own request id, deadline and outcome. One that its batch does not settle
  * goes on alone under the same id, and inherits the batch's attempts, so its error still says

@@ -78,7 +78,7 @@ const CONNECT_TIMEOUT_MS_DEFAULT = 2_000;
 const SMALL_CALL_BYTES = 8 * 1024;
 /**
  * The calls that use the stream of the renewals, and up to which size. A node keeps that stream
- * open, and a message on it costs both sides a fraction of a unary call (decision 0111).
+ * open, and a message on it costs both sides a fraction of a unary call (decision 0090).
  */
 const WITH_RENEWALS: ReadonlyMap<string, number> = new Map([
   [METHODS.ownership.renew.path, Infinity],

@@ -1,5 +1,5 @@
 /**
- * Keeps a real node's data directory out of a trial restore (decision 0106). The directory records
+ * Keeps a real node's data directory out of a trial restore (decision 0043). The directory records
  * its own inode while it belongs to a real cluster. A copy has another inode, and may join a trial.
  */
 

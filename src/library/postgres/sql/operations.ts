@@ -4,7 +4,7 @@
  * The first route that uses an id gets the row that release 0.3.0 would use. Each further route
  * gets a row of its own, which is found by way of the first. Schema version 1 has no column for a
  * result's route and caller, so there they are in a note: a row whose id is the result's and a "+".
- * With a scope, all routes count as one, except for the application's (decision 0099).
+ * With a scope, all routes count as one, except for the application's (decision 0068).
  */
 
 import { AGE_MARGIN_MS, digestOf } from "../../operation.ts";

@@ -1,5 +1,5 @@
 /**
- * Both ends of `Transfer.ExchangeStream` (decision 0112). Starting a gRPC call costs several times
+ * Both ends of `Transfer.ExchangeStream` (decision 0049). Starting a gRPC call costs several times
  * as much as one more message, so a busy link keeps one call open, like HTTP's keep-alive.
  * The call carries one request at a time, so a reply needs no id and waits behind no other.
  */

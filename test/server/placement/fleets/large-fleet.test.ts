@@ -1,4 +1,4 @@
-// What keeps a large fleet from overloading its cluster (decision 0092), on virtual time.
+// What keeps a large fleet from overloading its cluster (decision 0113), on virtual time.
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../../src/common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";

@@ -1,5 +1,5 @@
 /**
- * Independent grants of one client in one command (decision 0108). Each has its own request id and
+ * Independent grants of one client in one command (decision 0062). Each has its own request id and
  * answer, and is remembered as a `grant` of its one range, so that either command can repeat it.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The ranges of a map in a snapshot, from cluster version 5: blocks of neighbouring ranges, with
- * one column for each of key, id, status and detached order (decision 0088).
+ * one column for each of key, id, status and detached order (decision 0010).
  *
  * Replicas compare digests of these bytes. They therefore depend on the ranges' values alone, and
  * neither on their row numbers nor on which of them share a status object.

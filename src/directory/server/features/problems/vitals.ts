@@ -1,5 +1,5 @@
 /**
- * What a server measures of its own disk, event loop and links, for the verdict (decision 0074).
+ * What a server measures of its own disk, event loop and links, for the verdict (decision 0071).
  * Syncs and round trips are timed on a clock that stands still while the event loop is blocked, so
  * a server never counts its own pause against its disk or a peer.
  */

@@ -1,7 +1,7 @@
 /**
  * The watch of a storage node on what it owns. It carries the node's summons (decision 0090), and
  * sleeps through the changes of other nodes. While the node's renewals would reveal that the watch
- * is stuck, it sends progress rarely (decision 0111).
+ * is stuck, it sends progress rarely (decision 0090).
  */
 
 import type { Revision } from "../../../../common/base/brands.ts";
