@@ -1,4 +1,5 @@
-# Scrapes the cluster of docker-compose.yml. The alerts and the dashboard expect these job names.
+# Scrapes a clone's Compose cluster. For yours, change the targets and the certificate paths.
+# The alerts and the dashboard expect these job names.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

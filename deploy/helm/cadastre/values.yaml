@@ -1,5 +1,5 @@
 image:
-  # No image is published. Build one with deploy/Dockerfile and push it to your registry.
+  # No image is published. Build one in a clone (docs/operate/deploy.md), and push it.
   repository: cadastre
   # Default: the chart's appVersion. Quote a tag such as 1.10 or 007, which YAML reads as 1.1 or 7.
   tag: ""

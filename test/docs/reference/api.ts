@@ -1,8 +1,9 @@
-// The reference of the `cadastre` entry point, from its declarations and their TSDoc.
+// The reference of the `cadastre` entry point, from its declarations and their TSDoc. An
+// inherited member is described once, under the type that it comes from.
 
 import { anchorOf } from "../markdown.ts";
 import { type Declaration, type Member, SourceModule } from "./declarations.ts";
-import { code, table } from "./table.ts";
+import { code, list, table } from "./table.ts";
 
 const ROOT = new URL("../../../", import.meta.url);
 
@@ -48,7 +49,7 @@ export function apiReference(): string {
     if (found === undefined) throw new Error(`no export of cadastre uses the type ${name}`);
     return found;
   });
-  const names = [...all, ...supporting].map(({ name }) => name);
+  const listed = [...all, ...supporting];
   const sections = SECTIONS.map(([title], at) => ({
     title,
     own: all.filter((one) => SECTIONS.findIndex(([, files]) => files.test(pathOf(one))) === at),
@@ -58,28 +59,38 @@ export function apiReference(): string {
     table(["Topic", "Exports"], index),
     ...sections.flatMap(({ own, title }) => [
       `## ${title}`,
-      ...own.flatMap((one) => entryOf(one, names)),
+      ...own.flatMap((one) => entryOf(one, listed)),
     ]),
     "## Supporting types",
     "These appear in the signatures above, and `cadastre` does not export their names.",
-    ...supporting.flatMap((one) => entryOf(one, names)),
+    ...supporting.flatMap((one) => entryOf(one, listed)),
   ]
     .filter((part) => part !== "")
     .join("\n\n");
 }
 
-function entryOf(declaration: Declaration, names: readonly string[]): string[] {
+function entryOf(declaration: Declaration, listed: readonly Declaration[]): string[] {
   const { doc, head, members, name } = declaration;
-  const words = wordsOf(declaration);
-  const used = names.filter((other) => other !== name && words.has(other));
-  const properties = members.filter(({ isMethod }) => !isMethod).map(rowOf);
+  const own = members.filter((member) => homeOf(member, listed) === undefined);
+  const names = listed.map((one) => one.name).filter((other) => other !== name);
+  const items = list([
+    ...propertyItems(
+      own.filter(({ isMethod }) => !isMethod),
+      names,
+    ),
+    ...inheritedItems(members, listed),
+  ]);
+  const words = wordsOf({ head, members: own });
+  const used = names.filter(
+    (other) => words.has(other) && !items.includes(`(#${anchorOf(other)})`),
+  );
   return [
     `### ${name}`,
     /^(class \w+$|interface \w+(\s|$))/.test(head) ? "" : block(head),
     prose(doc),
-    `[Source](../../${pathOf(declaration)}).${used.length > 0 ? ` See also ${links(used)}.` : ""}`,
-    properties.length > 0 ? table(["Property", "Type", "Meaning"], properties) : "",
-    ...members
+    `[Source](../../${pathOf(declaration)}).${used.length > 0 ? ` See ${links(used)}.` : ""}`,
+    items,
+    ...own
       .filter(({ isMethod }) => isMethod)
       .flatMap((method) => [
         `#### ${name}.${method.name}`,
@@ -89,23 +100,51 @@ function entryOf(declaration: Declaration, names: readonly string[]): string[] {
   ];
 }
 
-function wordsOf({ head, members }: Declaration): Set<string> {
-  return new Set([head, ...members.map(({ text }) => text)].join(" ").match(/\w+/g));
+/** The entry that describes an inherited member, if one of its bases has an entry. */
+function homeOf({ bases = [] }: Member, listed: readonly Declaration[]): Declaration | undefined {
+  return bases.flatMap((base) =>
+    listed.filter(({ file, head }) => file.href === base.file.href && head === base.head),
+  )[0];
 }
 
-function rowOf({ doc, isOptional, name, text }: Member): string[] {
+function inheritedItems(members: readonly Member[], listed: readonly Declaration[]): string[] {
+  return listed.flatMap((base) => {
+    const taken = members.filter((member) => homeOf(member, listed) === base);
+    if (taken.length === 0) return [];
+    const which =
+      taken.length === base.members.length
+        ? "All members"
+        : taken.map(({ name }) => code(name)).join(", ");
+    return `${which} of ${links([base.name])}.`;
+  });
+}
+
+/** One item for each property that has TSDoc, and one for all that have none. */
+function propertyItems(properties: readonly Member[], names: readonly string[]): string[] {
+  const bare = properties.filter(({ doc }) => doc === "");
+  return properties.flatMap((one) => {
+    if (one === bare[0]) return bare.map((each) => signatureOf(each, names)).join(", ");
+    if (one.doc === "") return [];
+    const [meaning = ""] = one.doc.split("@example");
+    return `${signatureOf(one, names)}. ${prose(meaning).replaceAll(/\s+/g, " ")}`;
+  });
+}
+
+/** A property with its type. It links to the first type in it that has an entry. */
+function signatureOf({ isOptional, name, text }: Member, names: readonly string[]): string {
   const type = text
     .replaceAll(/\/\*[^]*?\*\/|readonly (?=\w+\??:)|^\| /g, "")
     .replaceAll(/\s+/g, " ");
   const shown = isOptional
     ? type.replace(/ \| undefined$/, "").replace(/^\((\(.*)\)$/, "$1")
     : type;
-  const [meaning = ""] = doc.split("@example");
-  return [
-    code(isOptional ? `${name}?` : name),
-    code(shown),
-    prose(meaning).replaceAll(/\s+/g, " "),
-  ];
+  const signature = code(`${name}${isOptional ? "?" : ""}: ${shown}`);
+  const target = shown.match(/\b[A-Z]\w*/g)?.find((word) => names.includes(word));
+  return target === undefined ? signature : `[${signature}](#${anchorOf(target)})`;
+}
+
+function wordsOf({ head, members }: Pick<Declaration, "head" | "members">): Set<string> {
+  return new Set([head, ...members.map(({ text }) => text)].join(" ").match(/\b[A-Z]\w*/g));
 }
 
 function prose(doc: string): string {

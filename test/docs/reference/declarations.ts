@@ -11,6 +11,8 @@ export interface Member {
   /** The whole signature of a method, or the type of a property. */
   readonly text: string;
   readonly doc: string;
+  /** The interfaces that the member is inherited through. The first one declares it. */
+  readonly bases?: readonly Pick<Declaration, "file" | "head">[];
 }
 
 export interface Declaration {
@@ -104,7 +106,9 @@ export class SourceModule {
     if (found?.kind !== "interface" || /\w/.test(keys.replaceAll(/"\w+"/g, ""))) {
       throw new Error(`the API reference cannot list the members of ${type}`);
     }
-    return found.members.filter(({ name }) => keys.includes(`"${name}"`) === (filter === "Pick"));
+    return found.members
+      .filter(({ name }) => keys.includes(`"${name}"`) === (filter === "Pick"))
+      .map((member) => ({ ...member, bases: [...(member.bases ?? []), found] }));
   }
 
   #member(node: ESTree.ClassElement | ESTree.TSSignature): Member | undefined {

@@ -6,6 +6,10 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [head, head.map(() => "---"), ...rows].map(line).join("\n");
 }
 
+export function list(items: readonly string[]): string {
+  return items.map((item) => `- ${item}`).join("\n");
+}
+
 export function code(text: string): string {
   return `\`${text}\``;
 }
