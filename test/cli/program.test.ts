@@ -183,3 +183,16 @@ test("every verb, at every depth, has a description and help that ends with exam
     expect([path, hasVerbs || stdout.includes("\nExamples:\n")]).toEqual([path, true]);
   }
 });
+
+test("the help lists every command once, on one line under its users, before the options", async () => {
+  const { stdout } = await run(["--help"], COMMANDS);
+  const groups = stdout.split("\nOptions:\n")[0]?.trim().split("\n\n").slice(2) ?? [];
+  const [headings, lines] = [
+    groups.map((group) => group.split("\n")[0]),
+    groups.flatMap((group) => group.split("\n").slice(1)),
+  ];
+  expect(headings).toEqual(Array(5).fill(expect.stringMatching(/^(To|For) .*:$/)));
+  expect(lines.filter((line) => !/^ {2}[a-z]+ {2,}\S/.test(line) || line.length > 80)).toEqual([]);
+  expect(new Set(lines.map((line) => line.split(" ")[2])).size).toBe(COMMANDS.length + 1);
+  expect(lines).toHaveLength(COMMANDS.length + 1);
+});

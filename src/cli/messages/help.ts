@@ -1,7 +1,7 @@
 // How help looks, for every verb alike: bold titles on a terminal, examples at the end. The
 // examples are run by a test of the documentation, so each is a whole command line.
 import { styleText } from "node:util";
-import type { Command, HelpConfiguration } from "commander";
+import { type Command, Help, type HelpConfiguration } from "commander";
 
 /** A command line, and in a few words what it is for. */
 export interface Example {
@@ -24,7 +24,32 @@ export function examplesText(examples: readonly Example[]): string {
 export const HELP_STYLE: HelpConfiguration = {
   showGlobalOptions: true,
   styleTitle: (title: string) => styleText("bold", title, { validateStream: false }),
+  formatHelp: (command: Command, help: Help) =>
+    command.parent === null ? overview(command, help) : new Help().formatHelp(command, help),
 };
+
+/** The help of the program itself: one line for each command, in groups, and then the options. */
+function overview(program: Command, help: Help): string {
+  const commands = help.visibleCommands(program);
+  const nameWidth = Math.max(...commands.map((one) => one.name().length));
+  // Commander's own `help` has no heading, and joins the last group.
+  const lastHeading = program.commandsGroup() || "Commands:";
+  const groups = help.groupItems(commands, commands, (one) => one.helpGroup() || lastHeading);
+  const lineOf = (one: Command): string =>
+    help.formatItem(one.name(), nameWidth, help.subcommandDescription(one), help);
+  const flagWidth = help.longestOptionTermLength(program, help);
+  const options = help
+    .visibleOptions(program)
+    .map((one) => help.formatItem(one.flags, flagWidth, help.optionDescription(one), help));
+  return [
+    `${help.styleTitle("Usage:")} ${help.commandUsage(program)}\n`,
+    `${program.description()}\n`,
+    ...[...groups].flatMap(([heading, some]) =>
+      help.formatItemList(heading, some.map(lineOf), help),
+    ),
+    ...help.formatItemList("Options:", options, help),
+  ].join("\n");
+}
 
 /** The global options that take a value. A test compares this with the program. */
 export const GLOBAL_VALUE_FLAGS: readonly string[] = [

@@ -11,6 +11,7 @@ export function gatewayCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const gateway = program
         .command("gateway")
+        .summary("Pass plain HTTP requests to the owners of their keys.")
         .description("Run a gateway, which passes plain HTTP requests to the owners of their keys.")
         .action(async (flags: FrontFlags) => {
           const { runGateway } = await import("./sidecar/run.ts");

@@ -34,6 +34,7 @@ export function releaseCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const release = program
         .command("release")
+        .summary("Release ranges on behalf of an owner that has stopped.")
         .description(
           "Release ranges on behalf of their owner, which must have stopped serving them.",
         )

@@ -24,6 +24,7 @@ export function splitCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const split = program
         .command("split")
+        .summary("Split a range in two.")
         .description("Split a range in two. The owner is asked first, and keeps both halves.")
         .argument("<range|key>", "a range id, or with --keyspace a key in the range")
         .addOption(

@@ -22,6 +22,7 @@ export function sidecarCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const sidecar = program
         .command("sidecar")
+        .summary("Run beside an HTTP service in any language, and shard it.")
         .description("Shard an HTTP service in any language, with a sidecar beside each instance.")
         .argument("<id>", "node id, different for each sidecar", parseName)
         .argument("[command...]", "after --: the service, which the sidecar then runs")
