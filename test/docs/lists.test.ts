@@ -73,17 +73,14 @@ test("the guarantees call a law partly built exactly if it says what is not buil
   expect(/Laws?\s[^.]*built only in part/.exec(opening)?.[0].match(/\d+/g) ?? []).toEqual(partial);
 });
 
-test("the index of decisions agrees with the records on what has been replaced", () => {
-  const statusOf = (text = ""): string | undefined =>
-    /(Partly replaced|Replaced|Superseded) by \D{0,10}(\d{4})/.exec(text)?.slice(1).join(" by ");
-  const rows = read("docs/internals/decisions/README.md").split("\n");
-  const records = readdirSync(new URL("docs/internals/decisions/", ROOT)).filter((file) =>
-    /^\d/.test(file),
-  );
-  const differing = records.filter(
-    (file) =>
-      statusOf(read(`docs/internals/decisions/${file}`)) !==
-      statusOf(rows.find((row) => row.includes(`(${file}) |`))),
-  );
-  expect(differing).toEqual([]);
+test("the index shows each decision record once under its title, and none is replaced", () => {
+  const folder = "docs/internals/decisions/";
+  const records = readdirSync(new URL(folder, ROOT)).filter((file) => /^\d/.test(file));
+  const entries = records.map((file) => `- [${/^# (.+)/.exec(read(folder + file))?.[1]}](${file})`);
+  const listed = read(`${folder}README.md`).match(/^- .+/gm) ?? [];
+  expect(listed.toSorted()).toEqual(entries.toSorted());
+
+  // A record that no longer holds is rewritten or deleted.
+  const replaced = /\b(?:replaced|superseded)\s+by\s\D{0,12}\d{4}/i;
+  expect(records.filter((file) => replaced.test(read(folder + file)))).toEqual([]);
 });
