@@ -3,6 +3,7 @@
  * been applied, and what was tried. Decisions go by `reason`, `outcome` and `retry`, never by text.
  */
 
+import { foldFields } from "../../common/base/text/folded.ts";
 import type { Refusal, RequestId } from "../../common/wire/api.ts";
 import { type Reason, type ReasonRow, reasonRow } from "../../common/wire/errors.ts";
 
@@ -52,6 +53,7 @@ export class CoordinationError extends Error {
     this.retry = reasonRow(failure.refusal.reason).retry;
     this.attempts = failure.attempts;
     this.requestId = failure.requestId;
+    foldFields<CoordinationError>(this, "refusal", "attempts", "requestId");
   }
 }
 

@@ -3,6 +3,7 @@
  * The message says both on one line.
  */
 
+import { foldFields } from "../../../common/base/text/folded.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { CoordinationError } from "../errors.ts";
 import type { OperationId, RouteAttempt } from "./types.ts";
@@ -42,6 +43,7 @@ export class RouteError extends CoordinationError {
     super({ refusal: { ...last, message }, outcome, attempts, requestId: undefined });
     this.advice = advice;
     this.operationId = operationId;
+    foldFields<RouteError>(this, "operationId");
   }
 }
 
