@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { Prng } from "../../src/common/base/prng.ts";
 import { ok } from "../../src/common/base/result.ts";
+import { LeaderSearch } from "../../src/library/client/calls/leader-search.ts";
 import type { ServerChannel } from "../../src/library/client/channel.ts";
 import { Client } from "../../src/library/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
@@ -254,4 +255,19 @@ test("a large answer that is still arriving keeps its connection", async () => {
     await world.clock.advance(100);
   }
   expect(world.lines).toMatchObject([{ isClosed: false }]);
+});
+
+test("a spare connection that throws in a search for a leader is closed", async () => {
+  const clock = new VirtualClock();
+  const closed: string[] = [];
+  const channelOf = (name: string, getStatus: () => unknown) =>
+    ({ services: { cluster: { getStatus } }, close: () => closed.push(name) }) as never;
+  const current = channelOf("current", async () => ok({ groups: [{}] }));
+  const spare = channelOf("spare", () => {
+    throw new Error("broken");
+  });
+  const parts = { current: () => current, dial: () => spare, replace: () => {} };
+  new LeaderSearch({ clock, timers: clock, ...parts }).begin();
+  await pass(clock, 1_000);
+  expect(closed).toEqual(["spare"]);
 });

@@ -66,7 +66,8 @@ export class LeaderSearch {
     const missing = await this.#missingLeaders(channel);
     if (missing === undefined || missing === 0) return missing === 0;
     const spare = dial();
-    const isBetter = ((await this.#missingLeaders(spare)) ?? Infinity) < missing;
+    const missingThere = await this.#missingLeaders(spare).catch(() => undefined);
+    const isBetter = (missingThere ?? Infinity) < missing;
     if (isBetter && channel === current()) replace(spare);
     else spare.close();
     return isBetter;
