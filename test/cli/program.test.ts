@@ -179,6 +179,7 @@ test("every verb, at every depth, has a description and help that ends with exam
   for (const path of paths) {
     const { exitCode, stdout } = await run([...path, "--help"], COMMANDS);
     expect([path, exitCode]).toEqual([path, 0]);
+    expect(stdout).not.toMatch(/<duration>[^<]*\(default:\s+\d+\)/);
     const hasVerbs = stdout.includes("\nCommands:\n");
     expect([path, hasVerbs || stdout.includes("\nExamples:\n")]).toEqual([path, true]);
   }

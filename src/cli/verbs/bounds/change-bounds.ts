@@ -1,6 +1,6 @@
 // Splits and merges as an operator wants them: the owner is asked first, its answer is waited for,
 // and one that does not answer in time holds nothing up (decision 0018).
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { ClientDirectory } from "../../../library/client/requests.ts";
 import { spansEqual } from "../../../common/base/span.ts";
@@ -15,7 +15,7 @@ import type { VerbWorld } from "../../verb-world.ts";
 import { reasonOption } from "../history/options.ts";
 
 const LOOK_EVERY_MS = 100;
-const WAIT_MS_DEFAULT = 10_000;
+const WAIT_DEFAULT = "10s";
 
 export interface BoundsOptions {
   /** Don't ask the owner. */
@@ -28,11 +28,10 @@ export interface BoundsOptions {
 /** Of the verbs that change bounds. */
 export function addBoundsOptions(command: Command): Command {
   return command
-    .option(
-      "--wait <duration>",
-      "how long to wait for the owner's answer",
-      parseDurationMs,
-      WAIT_MS_DEFAULT,
+    .addOption(
+      new Option("--wait <duration>", "how long to wait for the owner's answer")
+        .argParser(parseDurationMs)
+        .default(parseDurationMs(WAIT_DEFAULT), WAIT_DEFAULT),
     )
     .option("--now", "do not ask the owner")
     .addOption(reasonOption());
