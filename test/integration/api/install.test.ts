@@ -31,7 +31,7 @@ function run(cwd: string, file: string, ...args: string[]) {
 let repository: string;
 beforeAll(async () => {
   repository = freshFolder();
-  for (const name of [...SOURCES, ".ci", "proto", "src"]) {
+  for (const name of [...SOURCES, ".ci", "docs", "proto", "src"]) {
     cpSync(path.join(ROOT, name), path.join(repository, name), { recursive: true });
   }
   const author = ["-c", "user.name=test", "-c", "user.email=test@example.invalid"];
@@ -84,7 +84,7 @@ test.each(Object.entries(SPECS))(
       "build/timeouts",
       "reference/replication",
     ]
-      .map((page) => readFileSync(path.join(ROOT, `docs/${page}.md`), "utf8"))
+      .map((page) => readFileSync(path.join(app, `node_modules/cadastre/docs/${page}.md`), "utf8"))
       .join("");
     const printed: string[] = [];
     for (const [, code = ""] of manual.matchAll(/^```js\n(.*?)^```/gms)) {
