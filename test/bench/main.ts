@@ -28,7 +28,7 @@ const cleanups = new Cleanups();
 const isStopping = endOnSignals(cleanups, say);
 try {
   const options = parseOptions(process.argv.slice(2));
-  if (options.pageFiles.length > 0) writePage(options.pageFiles);
+  if (options.pageFile !== undefined) writePage(options.pageFile);
   else process.exitCode = await run(options);
 } catch (error) {
   const isUsage = error instanceof UsageError;
@@ -91,15 +91,18 @@ function isOurs({ name }: JsonRow): boolean {
   return !name.includes("@");
 }
 
-function writePage(jsonFiles: readonly string[]): void {
-  const rows = jsonFiles.flatMap((file) => {
-    try {
-      return z.array(JsonRow).parse(JSON.parse(readFileSync(file, "utf8")));
-    } catch {
-      throw new UsageError(`--page ${file}: give a file that a run with --json has written`);
-    }
-  });
-  const pages = pagesOf(rows.filter(isOurs), SCENARIOS, (file) =>
+function rowsIn(file: string): JsonRow[] {
+  try {
+    const rows = z.array(JsonRow).parse(JSON.parse(readFileSync(file, "utf8")));
+    if (new Set(rows.map((row) => row.run)).size === 1) return rows;
+  } catch {
+    // The remedy is the same.
+  }
+  throw new UsageError(`--page ${file}: give the file that one run with --json has written`);
+}
+
+function writePage(jsonFile: string): void {
+  const pages = pagesOf(rowsIn(jsonFile).filter(isOurs), SCENARIOS, (file) =>
     readFileSync(new URL(file, ROOT), "utf8"),
   );
   for (const [file, text] of Object.entries(pages)) {

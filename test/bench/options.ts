@@ -149,7 +149,7 @@ export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
   "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
   "                        [--large N] [--quick | --short] [--profile FOLDER] [--timeout N]",
-  "       npm run bench -- --page FILE [--page FILE ...]",
+  "       npm run bench -- --page FILE",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
   "--vs etcd       the same load on a three-member etcd, in turns",
@@ -179,7 +179,7 @@ export interface BenchOptions {
   readonly jsonFile: string | undefined;
   readonly resultsFile: string | undefined;
   readonly profileFolder: string | undefined;
-  readonly pageFiles: readonly string[];
+  readonly pageFile: string | undefined;
   /** For each scenario. */
   readonly timeoutMs: number;
   readonly sizes: Sizes;
@@ -221,7 +221,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     jsonFile: values.json,
     resultsFile: values.results,
     profileFolder: values.profile,
-    pageFiles: values.page ?? [],
+    pageFile: values.page,
     timeoutMs: 1_000 * Math.min(count("timeout", values.timeout) ?? TIMEOUT_S, TIMEOUT_S_MAX),
     sizes,
   };
@@ -245,7 +245,7 @@ function parse(args: readonly string[]) {
         large: text,
         timeout: text,
         profile: text,
-        page: { type: "string", multiple: true },
+        page: text,
         quick: { type: "boolean" },
         short: { type: "boolean" },
       },

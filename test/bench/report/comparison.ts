@@ -15,7 +15,8 @@ export function comparisonOf(row: JsonRow): Comparison | undefined {
   const { ratio, unit } = row;
   const word = /\b(etcd|bare)\b/.exec(row.against ?? "")?.[0];
   if (word === undefined || ratio === null || ratio <= 0) return undefined;
-  const lead = unit.includes("/s") ? ratio : 1 / ratio;
+  // Microseconds a second are a cost, and any other count a second is a rate.
+  const lead = unit.includes("/s") && !unit.startsWith("us/") ? ratio : 1 / ratio;
   return { row, rival: word === "etcd" ? word : "bare Node", lead };
 }
 

@@ -31,20 +31,36 @@ export const HEADLINES: readonly Headline[] = [
   ["overload", "Goodput under overload", "unary grants offered at three times the capacity"],
 ];
 
-/** The worst row takes the place of the last one, unless it is among them. */
-export const README_ROWS: readonly string[] = [
-  "routed-request",
-  "replicated-writes",
-  "grants-client",
-  "lookup-stream-txn",
-  "watch-fanout",
-  "failover",
-  "million-ranges",
-  "overload",
+/** A row's name, and what Cadastre and its peer were doing, in the words that the README defines. */
+type ReadmeRow = readonly [name: string, ours: string, peer: string];
+
+/** The README takes its wins and its losses from here, the earlier ones first. */
+export const README_ROWS: readonly ReadmeRow[] = [
+  ["routed-request", "CPU time of a routed request", "a plain `node:http` request"],
+  ["grants-client", "Grants through the library, 256 at a time", "as many Puts"],
+  ["failover", "Outage if the leader is killed", "the same, until the next Put"],
+  ["grant-1", "Latency of one grant", "one Put"],
+  ["sidecar", "Requests through a sidecar", "a proxy that only forwards"],
+  ["lookups-256", "Lookups, one key a call", "linearizable reads of one key"],
+  ["million-ranges", "Memory for a million ranges", "holding a million keys"],
+  ["watch-fanout", "Delay of a change to 1,000 watchers, p99", "as many watches"],
+  ["lookup-stream-txn", "Lookups in batches", "transactions of 128 reads"],
+  ["grants-batch", "Grants in batches of 128", "transactions of 128 Puts"],
+  ["idle-server", "CPU of an idle server", "idling"],
+  ["failover-paused", "Outage if the leader freezes", "the same, until the next Put"],
+  ["replicated-writes-raw", "Writes to three replicas of your data", "Puts from a minimal client"],
 ];
 
-/** Former names of other rows. They stay in the JSON, for scripts. */
-export const ALIASES: ReadonlySet<string> = new Set(["renewals-per-node"]);
+export const README_ROW_COUNT = 8;
+
+/** Rows that stay in the JSON for scripts, and are not on the page. */
+export const UNLISTED: ReadonlySet<string> = new Set([
+  // The former name of another row.
+  "renewals-per-node",
+  // Differences between two clusters, which are smaller than their noise.
+  "shards-idle",
+  "shards-idle-memory",
+]);
 
 /** Each heading with the names of its scenarios. Other pages link to these headings. */
 export const TOPICS: Readonly<Record<string, RegExp>> = {

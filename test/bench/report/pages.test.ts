@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import { compareStrings } from "../../../src/common/base/collections/ordered-map.ts";
 import { anchors } from "../../docs/markdown.ts";
 import { SCENARIOS } from "../options.ts";
-import { ALIASES, HEADLINES, README_ROWS } from "./layout.ts";
+import { comparisonOf, comparisonsOf } from "./comparison.ts";
+import { HEADLINES, README_ROW_COUNT, README_ROWS, UNLISTED } from "./layout.ts";
 import { CHART, PAGE, pagesOf, README } from "./pages.ts";
 import { type JsonRow, type Outcome, overRounds, rowsToJson } from "./results.ts";
 import { toReport } from "./tables.ts";
@@ -12,6 +13,8 @@ import { toReport } from "./tables.ts";
 const HEADS = SCENARIOS.flatMap(({ rows }) => rows);
 const read = (file: string) => readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
 const write = (rows: readonly JsonRow[]) => pagesOf(rows, SCENARIOS, read);
+const figuresOf = (rows: readonly JsonRow[]) =>
+  write(rows)[README].match(/## Performance[^]*?\n## /)?.[0] ?? "";
 
 /** Every figure is 100 unless it is given. Null stands for a failure. */
 function runWith(values: Readonly<Record<string, number | null>> = {}): JsonRow[] {
@@ -23,11 +26,11 @@ function runWith(values: Readonly<Record<string, number | null>> = {}): JsonRow[
   return rowsToJson(rows, "a machine");
 }
 
-test("every row is on the page once, and a former name is not", () => {
+test("every row is on the page once, unless it is unlisted", () => {
   const shown = write(runWith())
     [PAGE].split("<!-- end")[0]
     ?.match(/(?<=^\| `|\(`)[\w-]+/gm);
-  const names = HEADS.map(({ name }) => name).filter((name) => !ALIASES.has(name));
+  const names = HEADS.map(({ name }) => name).filter((name) => !UNLISTED.has(name));
   expect(shown?.toSorted(compareStrings)).toEqual(names.toSorted(compareStrings));
 });
 
@@ -39,22 +42,48 @@ test("a row is placed by its scenario, and an unknown one is not lost", () => {
 });
 
 test.each([
-  [{ "grants-batch": 25, "grant-1": 300 }, "Grants in batches | 25 grants/s | 4 x worse than etcd"],
+  [
+    { "grants-batch": 25, "grant-1": 300 },
+    "Grants in batches of 128 | 25 grants/s | 4 x worse than etcd",
+  ],
   [{ "grants-batch": 25, "grant-1": 500 }, "Latency of one grant | 500 ms | 5 x worse than etcd"],
   [{ "tls-grants": 1, failover: 200 }, "Outage if the leader is killed | 200 s | 2 x worse"],
+  [{ "heartbeat-fleet": 200, "grant-1": 150 }, "10,000 Heartbeat nodes"],
   [{ "grant-1-raw": 200 }, "One grant alone, p50, from raw HTTP/2 | 200 ms"],
-  [{ "grants-batch": 25, "watch-fanout": null }, "Delay to 1,000 watchers | the run failed"],
+  [
+    { "grants-batch": 25, "watch-fanout": null },
+    "Delay of a change to 1,000 watchers, p99 | the run failed",
+  ],
 ])("with %j the README shows the worst row once, and does not grow", (values, line) => {
-  const section = write(runWith(values))[README].match(/## Performance[^]*?\n## /)?.[0] ?? "";
+  const section = figuresOf(runWith(values));
   expect(section).toContain(`| **Worst:** ${line}`);
   expect(section.split(line)).toHaveLength(2);
-  expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROWS.length);
+  expect(section.match(/^\|/gm)).toHaveLength(2 + README_ROW_COUNT);
 });
 
-test("failures are listed, and a later run replaces a row", () => {
-  const first = runWith({ "grants-batch": 50, "grant-1": null, "grants-256": null });
-  const second = runWith().filter(({ name }) => name === "grants-256");
-  const page = write([...first.filter(({ value }) => value !== 100), ...second])[PAGE];
+test.each([
+  [3, 1],
+  [2, 2],
+  [1, 3],
+])("with %i wins to %i losses, the README has that proportion", (wins, losses) => {
+  const rows = comparisonsOf(runWith()).map(({ row }) => row);
+  const offered = (row: JsonRow) => README_ROWS.findIndex(([name]) => name === row.name);
+  const judged = rows
+    .toSorted((a, b) => offered(b) - offered(a))
+    .map((row, at) => {
+      const doubled = { ...row, ratio: 2 };
+      const isWin = (comparisonOf(doubled)?.lead ?? 0) > 1;
+      return isWin === at % (wins + losses) < wins ? doubled : { ...row, ratio: 0.5 };
+    });
+  const section = figuresOf(judged);
+  const counts = [/better than.* \| \w.* \|$/gm, /worse than.* \| \w.* \|$/gm].map(
+    (line) => section.match(line)?.length,
+  );
+  expect(counts).toEqual([2 * wins, 2 * losses]);
+});
+
+test("failures are listed without their text", () => {
+  const page = write(runWith({ "grant-1": null }))[PAGE];
   expect(page).toContain("These could not be measured: `grant-1`.");
   expect(page).not.toContain("it broke");
 });
@@ -84,6 +113,6 @@ test("a bar goes right for a win and left for a loss, and a figure of zero has n
 });
 
 test("the layout names only rows that exist", () => {
-  const named = [...HEADLINES.map(([name]) => name), ...README_ROWS, ...ALIASES];
+  const named = [...[...HEADLINES, ...README_ROWS].map(([name]) => name), ...UNLISTED];
   expect(named.filter((name) => !HEADS.some((head) => head.name === name))).toEqual([]);
 });

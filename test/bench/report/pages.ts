@@ -5,17 +5,18 @@
 
 import type { Scenario } from "../bench.ts";
 import { chartOf } from "./chart.ts";
-import { comparisonOf, comparisonsOf, comparisonText, labelOf } from "./comparison.ts";
-import { ALIASES, HEADLINES, README_ROWS, TOPICS } from "./layout.ts";
+import { comparisonsOf, comparisonText } from "./comparison.ts";
+import { HEADLINES, TOPICS, UNLISTED } from "./layout.ts";
+import { readmeFigures } from "./readme.ts";
 import type { JsonRow } from "./results.ts";
-import { cellsOf, COLUMNS, listed, runLines, short, table } from "./tables.ts";
+import { cellsOf, COLUMNS, listed, runLines, table } from "./tables.ts";
 
 export const PAGE = "docs/reference/performance.md";
 export const CHART = "docs/reference/performance.svg";
 export const README = "README.md";
 
 const RESULTS = /(?<=<!-- begin results.* -->\n)[^]*(?=<!-- end results -->)/;
-const README_TABLE = /(?<=\n## Performance\n[^|]*\n)(?:\|.*\n)+/;
+const README_FIGURES = /(?<=\n## Performance\n[^|]*\n)\|[^]*?(?=\n## )/;
 const OTHER_TOPIC = "Other";
 const HOW_TO_READ = [
   "Figures are medians over the rounds, with the lowest and the highest in brackets. The ratio is",
@@ -24,19 +25,19 @@ const HOW_TO_READ = [
 
 type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;
 
-/** The new text of each file. Of rows with one name, the last counts. */
+/** The new text of each file. */
 export function pagesOf(
   all: readonly JsonRow[],
   scenarios: readonly Scenario[],
   read: (file: string) => string,
 ): Files {
-  const latest = new Map(all.map((row) => [row.name, row]));
-  const rows = [...latest.values()].filter(({ name }) => !ALIASES.has(name));
-  const headlines = HEADLINES.flatMap(([name]) => latest.get(name) ?? []);
+  const rows = all.filter(({ name }) => !UNLISTED.has(name));
+  const byName = new Map(rows.map((row) => [row.name, row]));
+  const headlines = HEADLINES.flatMap(([name]) => byName.get(name) ?? []);
   const others = rows.filter((row) => !headlines.includes(row));
   const blocks = [
     ["![The headline results as bars, from the best comparison to the worst](performance.svg)"],
-    headlineTable(latest),
+    headlineTable(byName),
     HOW_TO_READ,
     summary(rows),
     runLines(rows),
@@ -50,7 +51,7 @@ export function pagesOf(
   return {
     [PAGE]: replaced(PAGE, RESULTS, `\n${blocks.map((one) => one.join("\n")).join("\n\n")}\n\n`),
     [CHART]: chartOf(comparisonsOf(headlines)),
-    [README]: replaced(README, README_TABLE, `${readmeTable(rows).join("\n")}\n`),
+    [README]: replaced(README, README_FIGURES, `${readmeFigures(rows).join("\n")}\n`),
   };
 }
 
@@ -86,23 +87,4 @@ function topicBlocks(rows: readonly JsonRow[], scenarios: readonly Scenario[]): 
       some.length === 0 ? ["This run has no rows here."] : table(COLUMNS, some.map(cellsOf)),
     ];
   });
-}
-
-/** A row that could not be measured is worse than any that could. */
-function readmeTable(rows: readonly JsonRow[]): string[] {
-  const worst = rows.find(({ value }) => value === null) ?? comparisonsOf(rows).at(-1)?.row;
-  const lines = README_ROWS.flatMap((name) => rows.find((row) => row.name === name) ?? [])
-    .filter((row) => row !== worst)
-    .slice(0, README_ROWS.length - 1)
-    .concat(worst ?? [])
-    .map((row) => {
-      const comparison = comparisonOf(row);
-      const label = row === worst ? `**Worst:** ${labelOf(row)}` : labelOf(row);
-      return [label, valueText(row), comparison ? comparisonText(comparison) : ""];
-    });
-  return table(["", "Cadastre", "Compared"], lines);
-}
-
-function valueText({ value, unit }: JsonRow): string {
-  return value === null ? "the run failed" : `${short(value)} ${unit}`;
 }

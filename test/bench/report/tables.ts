@@ -41,12 +41,8 @@ export function listed(words: string, rows: readonly JsonRow[]): string[] {
   return rows.length === 0 ? [] : [`${words}: ${names.join(", ")}.`];
 }
 
-/** Rows that are not from the first run are named. */
 export function runLines(rows: readonly JsonRow[]): string[] {
-  return [...new Set(rows.map(({ run }) => run))].map((run, at) => {
-    const names = rows.filter((row) => row.run === run).map(({ name }) => `\`${name}\``);
-    return at === 0 ? `Measured on ${run}.` : `- ${names.join(", ")}: measured on ${run}.`;
-  });
+  return rows.slice(0, 1).map(({ run }) => `Measured on ${run}.`);
 }
 
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string[] {

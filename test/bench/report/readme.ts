@@ -1,0 +1,47 @@
+/**
+ * The README's figures: a few rows with wins and losses in the proportion of the whole run, what
+ * the peer was doing in each, and always the worst row.
+ */
+
+import {
+  type Comparison,
+  comparisonOf,
+  comparisonsOf,
+  comparisonText,
+  labelOf,
+} from "./comparison.ts";
+import { README_ROW_COUNT, README_ROWS } from "./layout.ts";
+import type { JsonRow } from "./results.ts";
+import { short, table } from "./tables.ts";
+
+const isWin = ({ lead }: Comparison): boolean => lead > 1;
+
+export function readmeFigures(rows: readonly JsonRow[]): string[] {
+  const all = comparisonsOf(rows);
+  const winCount = all.filter(isWin).length;
+  // A row that could not be measured is worse than any that could.
+  const worst = rows.find(({ value }) => value === null) ?? all.at(-1)?.row;
+  const offered = README_ROWS.flatMap(([name]) => all.filter(({ row }) => row.name === name));
+  const others = offered.filter(({ row }) => row !== worst);
+  const room = README_ROW_COUNT - 1;
+  const share = Math.round((README_ROW_COUNT * winCount) / all.length);
+  const wins = others.filter(isWin).slice(0, Math.min(room, share));
+  const losses = others.filter((one) => !isWin(one)).slice(0, room - wins.length);
+  const shown = all.filter((one) => wins.includes(one) || losses.includes(one));
+  const lines = shown.map(({ row }) => cellsOf(row, ""));
+  if (worst !== undefined) lines.push(cellsOf(worst, "**Worst:** "));
+  return [
+    ...table(["", "Cadastre", "Compared", "Which was doing"], lines),
+    "",
+    `Cadastre wins ${winCount} of that page's ${all.length} ratios to etcd and bare Node.`,
+  ];
+}
+
+function cellsOf(row: JsonRow, mark: string): string[] {
+  const { against, unit, value } = row;
+  const [, ours = labelOf(row), peer = against ?? ""] =
+    README_ROWS.find(([name]) => name === row.name) ?? [];
+  const comparison = comparisonOf(row);
+  const figure = value === null ? "the run failed" : `${short(value)} ${unit}`;
+  return [mark + ours, figure, comparison ? comparisonText(comparison) : "", peer];
+}
