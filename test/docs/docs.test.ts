@@ -55,13 +55,15 @@ test("every link leads to a file, and to a heading of it if it names one", () =>
   expect(broken).toEqual([]);
 });
 
-test("the README lists every page, and the index every decision record", () => {
-  const listed = ["README.md", "docs/internals/decisions/README.md"].flatMap((page) =>
+test("every page is listed for users, for contributors or among the decisions", () => {
+  const contributing = "docs/internals/contributing.md";
+  const listed = ["README.md", contributing, "docs/internals/decisions/README.md"].flatMap((page) =>
     linkTargets(read(page)).map((target) => resolved(page, target)),
   );
   const unlisted = pages.filter((page) => page.startsWith("docs/") && !listed.includes(page));
-  // It only leads the links of released alerts to the runbook.
-  expect(unlisted).toEqual(["docs/runbook.md"]);
+  // The second only leads the links of released alerts to the runbook.
+  expect(unlisted).toEqual([contributing, "docs/runbook.md"]);
+  expect(read("README.md")).toContain(contributing);
 });
 
 /** Other projects' specifications, package imports, and files that a reader or a test makes. */

@@ -17,7 +17,7 @@ export function stepsOf(page: string): Step[] {
   return codeBlocks(page).flatMap(({ body, info }): Step[] => {
     const [, name] = /^js title="(.+)"$/.exec(info) ?? [];
     if (name !== undefined) return [{ kind: "save", name, text: body }];
-    if (info === "mermaid") return [];
+    if (info === "text") return [];
     if (info === "sh") return body.trimEnd().split("\n").map(typed);
     if (info === "console" && body.startsWith("$ ")) return body.split(/^\$ /m).slice(1).map(typed);
     throw new Error(`this block cannot be run:\n${info}\n${body}`);
