@@ -23,7 +23,7 @@ export interface HistoryBounds {
  */
 export const HISTORY: HistoryBounds = { changesMax: 200_000, revisionsMax: 100_000 };
 
-/** Keys of this size count as one more change, so the history holds at most 100 MB of them. */
+/** Keys of this size count as one more change, so a server keeps at most 100 MB of them. */
 const KEY_BYTES_PER_CHANGE = 512;
 
 /** The events of one entry; entries without any are not listed. */

@@ -18,7 +18,7 @@ const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN = 10;
 /** Below this, a busy disk or a garbage collection looks like a dead leader. */
 const ELECTION_TIMEOUT_MS_MIN = 100;
 const CLUSTER_SIZES: readonly number[] = [1, 3, 5, 7, 9];
-const KINDS = ["grpc", "peer", "http"] as const;
+export const KINDS = ["grpc", "peer", "http"] as const;
 
 export interface CompletedConfig {
   readonly config: ServerConfig;

@@ -5,7 +5,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { isLoopback, wildcardsIn } from "./complete.ts";
+import { isLoopback, KINDS, wildcardsIn } from "./complete.ts";
 import { type ServerConfig, splitAddress } from "./schema.ts";
 
 export interface HostNetwork {
@@ -38,9 +38,7 @@ async function loopbackIn(
   if (isIP(host) !== 0 || isLoopback(host)) return undefined;
   const bound = await network.addressOf(host);
   if (bound === undefined || !isLoopback(bound)) return undefined;
-  const kinds = (["grpc", "peer", "http"] as const).filter(
-    (kind) => splitAddress(listen[kind]).host === host,
-  );
+  const kinds = KINDS.filter((kind) => splitAddress(listen[kind]).host === host);
   const entries = kinds.map((kind) => `${kind}: "0.0.0.0:${splitAddress(listen[kind]).port}"`);
   return (
     `listen.peer: ${host} resolves to the loopback address ${bound} on this machine, so the ` +
