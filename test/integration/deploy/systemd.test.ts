@@ -47,7 +47,7 @@ test("systemd knows every directive of the sidecar's unit", () => {
 test("the sidecar's unit leaves the service to the sidecar, and waits for a whole stop", () => {
   expect(["KillMode", "OOMPolicy"].map(sidecarSetting)).toEqual(["mixed", "continue"]);
   expect(sidecarSetting("ExecStart")).toMatch(/ --memory \w+ .*-- /);
-  // The steps under "Stopping" in docs/reference/proxy.md, with the default times.
+  // The steps under "Stops" in docs/build/timeouts.md, with the default times.
   expect(sidecarSetting("ExecStart")).not.toMatch(/--drain|--hook-timeout/);
   const handOverMs = LEAVE_MS + 2 * DRAIN_MS + HOOK_TIMEOUT_MS + DRAIN_MS;
   const [portMs, requestsMs, serviceMs] = [5_000 + DRAIN_MS / 2, 6 * DRAIN_MS + 1_000, DRAIN_MS];
