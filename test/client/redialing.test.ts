@@ -9,7 +9,7 @@ import { Client } from "../../src/library/client/client.ts";
 import { calledServices } from "../../src/testing/called-services.ts";
 import { VirtualClock } from "../../src/testing/virtual/virtual-clock.ts";
 import type { CallContext } from "../../src/common/wire/api-services.ts";
-import { hasSettled, pass } from "../kit/virtual/time.ts";
+import { finish, hasSettled, pass } from "../kit/virtual/time.ts";
 import { SENT_AGAIN } from "../sent-again.ts";
 import { type Answer, answer, progressFrame, refuse, snapshotFrame, status } from "./support.ts";
 
@@ -268,6 +268,6 @@ test("a spare connection that throws in a search for a leader is closed", async 
   });
   const parts = { current: () => current, dial: () => spare, replace: () => {} };
   new LeaderSearch({ clock, timers: clock, ...parts }).begin();
-  await pass(clock, 1_000);
+  await finish(clock, pass(clock, 1_000));
   expect(closed).toEqual(["spare"]);
 });
