@@ -20,7 +20,7 @@ export class CliError extends Error {
     /** What happened, without a full stop: "no cluster is running in .cadastre". */
     readonly message: string;
     /** What to do now, an imperative sentence without a full stop. */
-    readonly remedy?: string;
+    readonly remedy?: string | undefined;
     /** One of EXIT; 1 when left out. */
     readonly exit?: number;
     /** For scripts; by default derived from the exit code. */
@@ -106,7 +106,7 @@ function refusalOf(error: unknown): Failure | undefined {
     const cause = `the TLS connection failed: ${tls.cause}`;
     return { exit: row.exit, reason, message: cause, remedy, outcome };
   }
-  const usual = NO_CREDENTIAL.test(message) ? TLS_SOURCES : REMEDIES[row.retry];
+  const usual = credentialRemedy(message) ?? REMEDIES[row.retry];
   const remedy = UNKNOWN_CA.test(message) ? CHECK_CA : usual;
   return { exit: row.exit, reason, message, remedy, outcome };
 }
@@ -122,7 +122,11 @@ function tlsFailureOfAll(error: Error): TlsFailure | undefined {
   return failures.includes(undefined) ? undefined : failures[0];
 }
 
-const NO_CREDENTIAL = /this port requires TLS;|no credential;/;
+/** Names the flags, if a server's message says that the caller gave no credential. */
+export function credentialRemedy(message: string): string | undefined {
+  return /this port requires TLS;|no credential;/.test(message) ? TLS_SOURCES : undefined;
+}
+
 const TLS_SOURCES =
   "this command takes its TLS files from --tls-ca, --tls-cert and --tls-key, or else from " +
   "CADASTRE_TLS_CA, CADASTRE_TLS_CERT and CADASTRE_TLS_KEY";

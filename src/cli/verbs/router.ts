@@ -27,7 +27,7 @@ export function routerCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const router = program
         .command("router")
-        .summary("Serve lookups and watches from a cached copy of the map.")
+        .summary("Answer lookups and watches from a cache, to spare the servers.")
         .description(
           "Run a router, which serves lookups and watches from a cached copy of the map.",
         )

@@ -21,7 +21,7 @@ const JOIN = `cadastre.join({ id: "n", address: nobody, keyspaces: ["k"], dataDi
 test.each([
   [
     "no server answers",
-    "did not succeed",
+    "nothing listens at 127.0.0.1",
     `await connect(nobody).client.keyspaces.listKeyspaces({}, { deadlineMs: 2000 })`,
   ],
   [

@@ -210,7 +210,8 @@ test("the CLI exits with 6 and says why, for each kind of missing permission", a
     const { exit, stderr } = await verbs.run("keyspace create denied", ...words);
     expect({ exit, stderr }).toEqual({ exit: 6, stderr: expect.stringContaining(why) as string });
   }
-  expect((await verbs.run("status")).exit).toBe(6);
+  const { exit, stderr } = await verbs.run("status");
+  expect([exit, stderr]).toEqual([6, expect.stringContaining("--tls-ca")]);
   expect((await verbs.run("status", ...early)).exit).toBe(6);
   const tokenFile = pki.write(`${await pki.token({ cadastre_role: "operator" })}\n`);
   await verbs.must("keyspace create allowed", "--tls-ca", pki.ca, "--token-file", tokenFile);

@@ -20,7 +20,7 @@ export const UNPROTECTED_REMEDY =
   "let the sidecar run the service, or give --hooks-path or --memory keep";
 
 const RULES: Readonly<Record<MemoryMode, string>> = {
-  restart: "the service is restarted before it gets back keys that another instance has owned",
+  restart: "the lazy service is restarted before it gets back keys that another instance has owned",
   preloaded:
     "the service is restarted before it gets keys that another instance has owned since its start",
   hooks: "the service is told by its hooks when to load, save and drop keys",

@@ -29,7 +29,7 @@ export function demoCommand(world: VerbWorld): CommandModule {
     register(program: Command, context: CliContext): void {
       const demo = program
         .command("demo")
-        .description("Run the reference storage node, and read and write through it.");
+        .description("Run an example storage node, and read and write through it.");
       addExamples(demo, [
         {
           run: "npx cadastre demo node n1 --listen 127.0.0.1:7601 --data-dir .n1",

@@ -29,7 +29,10 @@ const COLUMNS: readonly Column[] = [
 export function shardCommand(world: VerbWorld): CommandModule {
   return {
     register(program: Command, context: CliContext): void {
-      const shard = program.command("shard").description("List, split and move metadata shards.");
+      const shard = program
+        .command("shard")
+        .summary("List, split and move the Raft groups that store the ranges.")
+        .description("List, split and move metadata shards.");
       const listing = { run: "npx cadastre shard list", does: "show where each keyspace is" };
       const enabling = { run: "npx cadastre shard enable --yes", does: "use every shard" };
       addExamples(shard, [listing, enabling]);

@@ -3,7 +3,7 @@
 import type { ServerId } from "../../../common/base/brands.ts";
 import type { ServerChannel } from "../../../library/client/channel.ts";
 import { EXIT } from "../../../common/wire/errors.ts";
-import { CliError, isDenial } from "../../messages/failure.ts";
+import { CliError, credentialRemedy, isDenial } from "../../messages/failure.ts";
 import type { Connection } from "../../verb-world.ts";
 import {
   membersOf,
@@ -32,7 +32,7 @@ export async function askServers(
   const { answers, denials } = await askAll(connection, addresses, options);
   const [message] = denials;
   if (message !== undefined && answers.every(({ status }) => status === undefined)) {
-    throw new CliError({ message, exit: EXIT.denied });
+    throw new CliError({ message, remedy: credentialRemedy(message), exit: EXIT.denied });
   }
   const rule = { keepsRivals: options.onlyShows !== true };
   const unasked = unaskedAddresses(withoutOtherClusters(answers, rule));

@@ -107,7 +107,8 @@ function messageOf(
     case "belowMinInSync":
       return (
         `${nodeId} has a copy of ${ranges}, and writes would be refused, because fewer working ` +
-        "copies than --min-in-sync would be left; wait for the replicas, or drain it first"
+        "copies than --min-in-sync would be left; wait for the replicas, or drain it first " +
+        "(add a node if no other can take a copy)"
       );
     case "moving":
       return `${nodeId} takes part in the move of ${ranges}; wait for it, or abort it`;

@@ -70,12 +70,20 @@ export function refused(refusal: Refusal): Ending {
   };
 }
 
+const START_SERVERS =
+  "nothing was changed: check the address, or start the servers (to try it out: npx cadastre dev)";
+
+/** grpc-js passes the socket's error on only as text. It decides nothing but our wording. */
+function wasNotConnected({ message }: Attempt): boolean {
+  return /\(14 UNAVAILABLE: connect ECONNREFUSED /.test(message);
+}
+
 /** The deadline is over, or the stated delay would outlast it. */
 export function deadlineEnded(history: History): CoordinationError {
   const { attempts, deadlineMs, lastRefusal: last, mayBeApplied, name, requestId } = history;
   if (history.denial !== undefined && !mayBeApplied) return refused(history.denial)(history);
-  const servers = new Set(attempts.map((attempt) => attempt.address)).size;
-  const tried = `${attempts.length} attempt(s) at ${servers} server(s)`;
+  const addresses = [...new Set(attempts.map((attempt) => attempt.address))];
+  const tried = `${attempts.length} attempt(s) at ${addresses.length} server(s)`;
   const lastAttempt = attempts.at(-1);
   const lastWords =
     lastAttempt === undefined ? "" : `; last ${lastAttempt.reason}: ${lastAttempt.message}`;
@@ -86,11 +94,14 @@ export function deadlineEnded(history: History): CoordinationError {
   const earlier = shard === undefined ? "" : `; shard ${shard} was unavailable`;
   const lastReason = lastAttempt?.reason ?? "TRANSIENT";
   const settled = lastReason === "UNCERTAIN" ? "TRANSIENT" : lastReason;
+  const late = `${name} did not succeed within ${Math.round(deadlineMs)} ms`;
+  const isNobodyThere = !mayBeApplied && attempts.length > 0 && attempts.every(wasNotConnected);
   return new CoordinationError({
     refusal: localRefusal(
       mayBeApplied ? "UNCERTAIN" : settled,
-      `${name} did not succeed within ${Math.round(deadlineMs)} ms, after ${tried};` +
-        ` ${remedy}${earlier}${lastWords}`,
+      isNobodyThere
+        ? `nothing listens at ${addresses.join(", ")} (ECONNREFUSED), so ${late}; ${START_SERVERS}`
+        : `${late}, after ${tried}; ${remedy}${earlier}${lastWords}`,
       {
         metadata: last?.metadata ?? {},
         retryAfterMs: last?.retryAfterMs,

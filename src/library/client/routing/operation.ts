@@ -392,7 +392,8 @@ function mayHaveRun({ nodeId, reason }: RouteAttempt): boolean {
 function nowhereToSend({ descriptor: { rangeId }, nodeId }: CachedRoute): Refusal {
   const message =
     nodeId === undefined
-      ? `nobody owns range ${rangeId}, which must be granted`
+      ? `nobody owns range ${rangeId}; check that a node of its keyspace runs, and see ` +
+        `\`cadastre explain range ${rangeId}\``
       : `no address is known for ${nodeId}, the owner of range ${rangeId}; a worker has none, ` +
         "so serve requests with join({ address }) and give workers a keyspace of their own";
   return localRefusal("UNOWNED", message, { metadata: { rangeId } });
