@@ -1,7 +1,7 @@
 // A real cluster for the example nodes of docs/build/other-languages.md: the guide's keyspace, the
 // nodes' shared store, and a client of the library.
 import { once } from "node:events";
-import { cpSync, symlinkSync } from "node:fs";
+import { cpSync } from "node:fs";
 import type { AddressInfo, Server } from "node:net";
 import path from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -36,8 +36,8 @@ export async function copyExample(language: "go" | "python"): Promise<string> {
   const folder = freshFolder();
   const cwd = path.join(folder, "example/src/cadastre");
   cpSync(path.join(ROOT, `docs/examples/${language}-node`), cwd, { recursive: true });
-  symlinkSync(path.join(ROOT, "proto"), path.join(folder, "proto"));
-  await outputOf(startProgram("bash", ["-c", guideLine(`--${language}_out`)], { cwd }));
+  const env = { PROTO: path.join(ROOT, "proto") };
+  await outputOf(startProgram("bash", ["-c", guideLine(`--${language}_out`)], { cwd, env }));
   return cwd;
 }
 

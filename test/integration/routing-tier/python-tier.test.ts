@@ -1,7 +1,7 @@
 // The routing tier of docs/examples/python-tier, built by the command of its guide, on an uneven
 // map. Its requests name a node, so a sidecar rejects a wrong route and does not forward it.
 import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -18,7 +18,7 @@ import { Users } from "../sidecar-software/changes.ts";
 import { BOUNDS, expectServed, KEYS, Sidecars } from "./sidecars.ts";
 
 const EXAMPLE = "docs/examples/python-tier";
-const [PROTOC = ""] = there(codeBlocks(readPage("build/routing-tier.md"))[1]).body.split("\n");
+const [, PROTOC = ""] = there(codeBlocks(readPage("build/routing-tier.md"))[1]).body.split("\n");
 const SOME_KEYS = KEYS.slice(0, 60);
 const cluster = await RealCluster.start(3);
 const sidecars = await Sidecars.start(cluster);
@@ -31,9 +31,11 @@ async function startTier(keyspace: string, edit = (source: string) => source) {
   const [folder, [port = 0]] = [freshFolder(), await freePorts(1)];
   const cwd = path.join(folder, EXAMPLE);
   cpSync(path.join(ROOT, EXAMPLE), cwd, { recursive: true });
-  symlinkSync(path.join(ROOT, "proto"), path.join(folder, "proto"));
   writeFileSync(`${cwd}/routes.py`, edit(readFileSync(`${cwd}/routes.py`, "utf8")));
-  execFileSync("bash", ["-c", PROTOC], { cwd });
+  execFileSync("bash", ["-c", PROTOC], {
+    cwd,
+    env: { ...process.env, PROTO: path.join(ROOT, "proto") },
+  });
   const env = { CADASTRE_ENDPOINTS: cluster.endpoints.join() };
   const running = startProgram(python, ["tier.py", `${port}`, keyspace], { cwd, env });
   onTestFinished(async () => void (await running.stop("SIGKILL")));
