@@ -4,9 +4,10 @@
 import { type Bytes, bytesToHex } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { isValidSpan, type Span } from "../../common/base/span.ts";
-import { spanToText, textToSpan } from "../../common/keys/span-text.ts";
-import { keyToJson, keyToText, textToKey } from "../../common/keys/text.ts";
-import { keyToToken, textToToken, tokenToKey } from "../../common/keys/token.ts";
+import { keyText, spanText, tokenText } from "../../common/keys/bound-text.ts";
+import { textToSpan } from "../../common/keys/span-text.ts";
+import { keyToJson, textToKey } from "../../common/keys/text.ts";
+import { textToToken, tokenToKey } from "../../common/keys/token.ts";
 import type { KeyspaceKind } from "../../common/wire/api.ts";
 import type { JsonValue } from "../context.ts";
 
@@ -15,16 +16,7 @@ export interface EitherKind<T> {
   readonly hash: Result<T, string>;
 }
 
-export function keyText(key: Bytes, kind: KeyspaceKind): string {
-  return (kind === "hash" ? tokenText(key) : undefined) ?? keyToText(key);
-}
-
-export function spanText(span: Span, kind: KeyspaceKind): string {
-  if (kind === "range") return spanToText(span);
-  const start = span.startKey.length === 0 ? "-inf" : tokenText(span.startKey);
-  const end = span.endKey === undefined ? "+inf" : tokenText(span.endKey);
-  return start === undefined || end === undefined ? spanToText(span) : `[${start}, ${end})`;
-}
+export { keyText, spanText };
 
 /** `utf8` only where it is the whole truth; `token` in hash keyspaces. */
 export function keyJson(key: Bytes, kind: KeyspaceKind): JsonValue {
@@ -75,9 +67,4 @@ function isOpen(text: string, name: string): boolean {
 function tokenKey(text: string): Result<Bytes, string> {
   const token = textToToken(text);
   return token.ok ? ok(tokenToKey(token.value)) : failed(`${text}: ${token.error}`);
-}
-
-function tokenText(key: Bytes): string | undefined {
-  const token = keyToToken(key);
-  return token.ok ? String(token.value) : undefined;
 }
