@@ -236,7 +236,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
   };
   const summons = new SummonsLog(machine.revision);
   let isInbound = false;
-  const counts = new OwnershipCounts();
+  const counts = new OwnershipCounts(machine.revision);
   const access = startReplica(shared, loaded, machine, {
     isUrgent: keepsLease,
     packer: shardPacker(() => shared.rootMachine.state.version),
@@ -257,7 +257,7 @@ function startShard(shared: Shared, groups: ClusterGroups, loaded: LoadedReplica
       progress.tell();
     },
     onReplaced: () => {
-      counts.otherChanges++;
+      counts.noteSnapshot(machine.revision);
       isInbound = machine.state.inbound !== undefined;
       // A split's new group has no events before it opens, so watches can enter from its parent.
       if (isInbound) history.add(machine.revision, []);

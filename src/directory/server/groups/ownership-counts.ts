@@ -3,6 +3,7 @@
  * applies. Every server counts the same changes.
  */
 
+import type { GrantCount } from "../../../common/wire/rpcs/cluster/status.ts";
 import type { AppliedEntry } from "../../machine/group.ts";
 import type { ShardAnswer } from "../../machine/shard/answers.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
@@ -27,6 +28,23 @@ export class OwnershipCounts {
   };
 
   #sizes = { keyspaces: 0, sessions: 0 };
+  /** No entry after this revision was skipped. `grantTotal` had been counted before it. */
+  #unbroken: { readonly sinceRevision: number; readonly grantTotal: number };
+
+  constructor(revision: number) {
+    this.#unbroken = { sinceRevision: revision, grantTotal: 0 };
+  }
+
+  /** A snapshot skips entries, and their grants are never counted. */
+  noteSnapshot(revision: number): void {
+    this.otherChanges++;
+    this.#unbroken = { sinceRevision: revision, grantTotal: this.#grantTotal() };
+  }
+
+  grants(): GrantCount {
+    const { grantTotal, sinceRevision } = this.#unbroken;
+    return { count: this.#grantTotal() - grantTotal, sinceRevision };
+  }
 
   /** After every entry. */
   note({ answer, events, summonedNodeIds }: Entry, state: ShardState): void {
@@ -39,6 +57,10 @@ export class OwnershipCounts {
       this.otherChanges++;
     } else if (!isExplained && !isInert) this.otherChanges++;
     if (events.length > 0) this.#noteEvents(events);
+  }
+
+  #grantTotal(): number {
+    return Object.values(this.ownerChanges).reduce((sum, count) => sum + count, 0);
   }
 
   #noteEvents(events: readonly ShardEvent[]): void {

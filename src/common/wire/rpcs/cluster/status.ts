@@ -121,6 +121,14 @@ export interface GroupStatus {
   readonly membershipIndex: number;
   /** The cluster changes this shard's members by itself. */
   readonly placed?: boolean | undefined;
+  /** The root group has none, and neither has a server of a release before 0.5.0. */
+  readonly grants?: GrantCount | undefined;
+}
+
+/** The grants that a replica has applied after a revision. A restart or a snapshot moves that. */
+export interface GrantCount {
+  readonly count: number;
+  readonly sinceRevision: number;
 }
 
 /** Why a server neither votes, acknowledges, leads nor answers reads. */
@@ -150,6 +158,7 @@ const groupStatus: Codec<GroupStatus> = message({
   removed: bool,
   membershipIndex: uint64(),
   placed: flag,
+  grants: optional(message<GrantCount>({ count: uint64(), sinceRevision: uint64() })),
 });
 
 const abstention: Codec<Abstention> = message({

@@ -101,6 +101,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     servers: facts.servers(),
     groups: heldAccesses(groups).map((access) => ({
       ...groupStatus(access),
+      grants: groups.shards.get(access.group)?.counts.grants(),
       ...(groups.rootState.shardPlacements.has(access.group) && { placed: true }),
     })),
     abstention: facts.abstention(),
