@@ -30,7 +30,7 @@ export function initialize(texts) {
 }
 
 export async function load(url, context, nextLoad) {
-  if (!url.startsWith("file:") || !/\.ts(\?|$)/.test(url)) return nextLoad(url, context);
+  if (!url.startsWith("file:") || !/\.tsx?(\?|$)/.test(url)) return nextLoad(url, context);
   const file = fileURLToPath(url);
   const text = replaced.get(url) ?? fs.readFileSync(file, "utf8");
   return { format: "module", shortCircuit: true, source: await strippedOnce(text, file) };

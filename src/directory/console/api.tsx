@@ -1,9 +1,11 @@
 // Reads of the JSON API. Each is polled, because a watch would begin by sending every range.
 // A read that fails keeps its last answer, so a page survives a restart of its server.
 import { useEffect, useState } from "preact/hooks";
+import { pageClock } from "./model/clock.tsx";
 
 const POLL_MS = 1_000;
 const TIMEOUT_MS = 5_000;
+const ROUND_TIMEOUT_MS = 2_000;
 const TOKEN_ITEM = "cadastre.token";
 
 export type Query = Readonly<Record<string, string | undefined>>;
@@ -17,7 +19,14 @@ export interface Problem {
 export interface Polled<T> {
   readonly value?: T | undefined;
   readonly problem?: Problem | undefined;
+  /** When the latest attempt began and ended, by `nowMs`. Each attempt has an object of its own. */
+  readonly round?: { readonly startMs: number; readonly endMs: number } | undefined;
 }
+
+export const nowMs: () => number = pageClock({
+  monotonicMs: () => performance.now(),
+  wallMs: () => Date.now(),
+});
 
 /** The token stays in this tab, and is forgotten when the tab is closed. */
 export function setToken(token: string): void {
@@ -39,7 +48,7 @@ export function queryText(query: Query): string {
 const lanes = { freeCount: 4, waiting: [] as (() => void)[] };
 
 async function readInTurn<T>(url: string): Promise<Polled<T>> {
-  if (/\/get(Verdict|Status)\?/.test(url)) return await read(url);
+  if (/\/get(Verdict|Status)\?$/.test(url)) return await read(url);
   if (--lanes.freeCount < 0) await new Promise<void>((resolve) => void lanes.waiting.push(resolve));
   const answer = await read<T>(url);
   lanes.freeCount++;
@@ -47,11 +56,11 @@ async function readInTurn<T>(url: string): Promise<Polled<T>> {
   return answer;
 }
 
-async function read<T>(url: string): Promise<Polled<T>> {
+async function read<T>(url: string, timeoutMs = TIMEOUT_MS): Promise<Polled<T>> {
   const token = sessionStorage.getItem(TOKEN_ITEM) ?? "";
   const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
   try {
-    const response = await fetch(url, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const response = await fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
     if (!response.ok) return { problem: ((await response.json()) as { error: Problem }).error };
     const isJson = response.headers.get("content-type")?.includes("json") === true;
     const text = await response.text();
@@ -69,8 +78,32 @@ async function read<T>(url: string): Promise<Polled<T>> {
 
 /** `path` is relative to the page, so that the console also works behind a path prefix. */
 export function usePolled<T>(path: string, query: Query = {}, everyMs = POLL_MS): Polled<T> {
-  const { value, problem } = usePolledAll<T>(path, [query], everyMs);
-  return { value: value?.[0], problem };
+  const all = usePolledAll<T>(path, [query], everyMs);
+  return { ...all, value: all.value?.[0] };
+}
+
+/** Several reads that fail one by one. It returns the answers of the latest round, and no older. */
+export function useAnswers<T>(path: string, queries: readonly Query[]): readonly T[] {
+  const urls = queries.map((query) => `${path}?${queryText(query)}`);
+  const [values, setValues] = useState<readonly T[]>([]);
+  useEffect(() => {
+    let isCurrent = true;
+    let timer: number | undefined;
+    const poll = async (): Promise<void> => {
+      const asked = document.hidden ? [] : urls;
+      const answers = await Promise.all(asked.map((url) => read<T>(url, ROUND_TIMEOUT_MS)));
+      if (!isCurrent) return;
+      setValues(answers.flatMap(({ value }) => (value === undefined ? [] : [value])));
+      if (answers.some(({ problem }) => problem?.reason === "DENIED")) return;
+      timer = window.setTimeout(() => void poll(), POLL_MS);
+    };
+    void poll();
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [urls.join(" ")]);
+  return values;
 }
 
 /** A costly read. It is repeated only after a failure, and when `version` changes. */
@@ -95,12 +128,13 @@ export function usePolledAll<T>(
     let last: T[] | undefined;
     const poll = async (): Promise<void> => {
       if (last === undefined || !document.hidden) {
+        const startMs = nowMs();
         const answers = await Promise.all(urls.map(readInTurn<T>));
         const problem = answers.find((answer) => answer.problem !== undefined)?.problem;
         const value = problem === undefined ? answers.map((one) => one.value as T) : undefined;
         if (!isCurrent) return;
         last = problem?.reason === "NOT_FOUND" ? undefined : (value ?? last);
-        setState({ url, value: last, problem });
+        setState({ url, value: last, problem, round: { startMs, endMs: nowMs() } });
         // The server logs every denial, and only another credential can change the answer.
         if (problem?.reason === "DENIED") return;
         const isSettled = problem === undefined || problem.reason === "NOT_FOUND";

@@ -1,7 +1,11 @@
 // The pages of moves, and of servers and their Raft groups.
-// Reachability is that seen by the server which serves the page.
+// Reachability is that seen by the server which serves the page, and that server relays the
+// page's requests for the status of the others.
 import type { VNode } from "preact";
-import { type Polled, type Query, usePolledAll } from "./api.tsx";
+import { durationToText } from "../../common/base/text/duration-text.ts";
+import { type Polled, type Query, useAnswers, usePolledAll } from "./api.tsx";
+import { spanText } from "./model/bounds.tsx";
+import { type ServerFigures, serverFigures } from "./model/servers.tsx";
 import {
   Command,
   Failure,
@@ -10,10 +14,9 @@ import {
   seconds,
   shardsOf,
   spansOf,
-  spanText,
   Table,
 } from "./parts.tsx";
-import type { Cluster, Health, Keyspace, Move } from "./records.tsx";
+import type { Cluster, Health, Keyspace, Move, Status } from "./records.tsx";
 
 const SERVER_STATES: ReadonlyMap<string, string> = new Map([
   ["serverDown", "unreachable"],
@@ -79,6 +82,9 @@ export function ServersPage({
 }: {
   cluster: Cluster;
 }): VNode {
+  const asked = (status?.servers ?? []).filter(({ reachable }) => reachable);
+  const queries = asked.map(({ serverId }) => ({ ofServerId: String(serverId) }));
+  const figures = serverFigures(useAnswers<Status>("v1/cluster/getStatus", queries));
   if (status === undefined) return <p class="quiet">Waiting for the server.</p>;
   const stateOf = (id: number, isReachable: boolean): VNode | string => {
     const found = health?.problems.find(
@@ -92,11 +98,12 @@ export function ServersPage({
       <section>
         <h2>Servers</h2>
         <Table
-          head={["Server", "State", "gRPC", "HTTP"]}
+          head={["Server", "State", "Version", "Uptime", "Lag (entries)", "gRPC", "HTTP"]}
           empty="This server knows no servers."
           rows={status.servers.map(({ serverId, reachable, grpcAddress, httpAddress }) => [
             `s${serverId}${serverId === status.header.serverId ? " (this one)" : ""}`,
             stateOf(serverId, reachable),
+            ...figureCells(reachable ? figures.get(serverId) : undefined),
             grpcAddress,
             httpAddress,
           ])}
@@ -121,6 +128,12 @@ export function ServersPage({
       </section>
     </>
   );
+}
+
+function figureCells(figures: ServerFigures | undefined): string[] {
+  if (figures === undefined) return ["–", "–", "–"];
+  const { lag, uptimeMs, version } = figures;
+  return [version || "–", durationToText(uptimeMs), lag?.toLocaleString("en") ?? "–"];
 }
 
 function canLose(health: Health | undefined, group: number): number | string {

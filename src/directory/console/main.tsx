@@ -5,20 +5,18 @@ import { useEffect, useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { type Problem, type Query, setToken, usePolled } from "./api.tsx";
 import { MovesPage, ServersPage } from "./cluster-pages.tsx";
+import { Graphs, type Trends, useTrends } from "./graphs.tsx";
 import { MapPage } from "./map-page.tsx";
 import { NodePage } from "./node-pages.tsx";
 import { linkTo } from "./parts.tsx";
 import { RangePage } from "./range-page.tsx";
-import type { Cluster, Health, Keyspace, Status, StorageNode } from "./records.tsx";
+import type { Cluster, Health, KeyspaceList, NodeList, Status } from "./records.tsx";
+import { usePaints } from "./remembered.tsx";
 import { Verdict } from "./verdict.tsx";
 
 const TABS = { map: "Map", moves: "Moves", servers: "Servers" };
 const FIRST_PAGE = { pageSize: "1000", allowPartial: "true" };
 const VERDICT_EVERY_MS = 2_000;
-
-interface Listing {
-  readonly unavailableGroups: readonly number[];
-}
 
 function useFragment(): Query {
   const [fragment, setFragment] = useState(location.hash);
@@ -31,13 +29,19 @@ function useFragment(): Query {
   return Object.fromEntries(new URLSearchParams(fragment.slice(1)));
 }
 
-function Page({ cluster, query }: { cluster: Cluster; query: Query }): VNode {
+function Page(props: { cluster: Cluster; query: Query; trends: Trends }): VNode {
+  const { cluster, query, trends } = props;
   const { page, id = "" } = query;
   if (page === "range") return <RangePage cluster={cluster} rangeId={id} />;
   if (page === "node") return <NodePage cluster={cluster} nodeId={id} />;
   if (page === "moves") return <MovesPage cluster={cluster} />;
   if (page === "servers") return <ServersPage cluster={cluster} />;
-  return <MapPage cluster={cluster} query={query} />;
+  return (
+    <>
+      {cluster.keyspaces.length > 0 && <Graphs trends={trends} />}
+      <MapPage cluster={cluster} query={query} />
+    </>
+  );
 }
 
 function Banner({ problem }: { problem: Problem }): VNode {
@@ -67,19 +71,21 @@ function Banner({ problem }: { problem: Problem }): VNode {
 function Console(): VNode {
   const query = useFragment();
   const status = usePolled<Status>("v1/cluster/getStatus");
-  const spaces = usePolled<Listing & { keyspaces: Keyspace[] }>(
-    "v1/keyspaces/listKeyspaces",
-    FIRST_PAGE,
-  );
-  const nodes = usePolled<Listing & { nodes: StorageNode[] }>("v1/directory/listNodes", FIRST_PAGE);
+  const spaces = usePolled<KeyspaceList>("v1/keyspaces/listKeyspaces", FIRST_PAGE);
+  const nodes = usePolled<NodeList>("v1/directory/listNodes", FIRST_PAGE);
   const health = usePolled<Health>("v1/directory/getVerdict", {}, VERDICT_EVERY_MS);
+  const verdict = (status.problem ?? health.problem) ? undefined : health.value;
+  const paints = usePaints(nodes.value);
   const cluster: Cluster = {
-    health: (status.problem ?? health.problem) ? undefined : health.value,
+    health: verdict,
+    healths: new Map(verdict?.nodes.map((node) => [node.nodeId, node])),
+    paints,
     status: status.value,
     keyspaces: spaces.value?.keyspaces ?? [],
     nodes: nodes.value?.nodes ?? [],
     unavailableGroups: [spaces, nodes].flatMap(({ value }) => value?.unavailableGroups ?? []),
   };
+  const trends = useTrends(cluster, { health, spaces });
   const problem = status.problem ?? spaces.problem ?? nodes.problem ?? health.problem;
   const isLoaded = spaces.value !== undefined || query["page"] === "servers";
   return (
@@ -106,7 +112,7 @@ function Console(): VNode {
         )}
         {problem !== undefined && <Banner problem={problem} />}
         <div class={problem === undefined ? "" : "stale"}>
-          {isLoaded && <Page cluster={cluster} query={query} />}
+          {isLoaded && <Page cluster={cluster} query={query} trends={trends} />}
         </div>
       </main>
     </>

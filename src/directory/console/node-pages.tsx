@@ -1,13 +1,17 @@
 // The table of storage nodes, and the page of one node.
 // A node's page shows the map with the other owners dimmed.
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { commandLine } from "../../common/base/text/command-line.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { Command, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
+import { compareNames } from "./model/paints.tsx";
+import { Command, count, Facts, healthOf, NodeLink, Table, troubleOf } from "./parts.tsx";
 import type { Cluster, StorageNode } from "./records.tsx";
 import { Strip } from "./strip.tsx";
 
 const STRIPS_MAX = 4;
+/** A longer table is folded, and gets a filter. */
+const ROWS_MAX = 12;
 
 function stateOf(cluster: Cluster, { draining, nodeId }: StorageNode): VNode {
   const state = healthOf(cluster, nodeId)?.state ?? "unknown";
@@ -50,13 +54,39 @@ function labelsOf({ labels }: StorageNode): string {
   );
 }
 
+function matches(cluster: Cluster, node: StorageNode, filter: string): boolean {
+  const state = healthOf(cluster, node.nodeId)?.state ?? "unknown";
+  const texts = [node.nodeId, state, addressesOf(node), node.zone, labelsOf(node)];
+  return texts.some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()));
+}
+
 export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
-  const healths = cluster.nodes.map(({ nodeId }) => healthOf(cluster, nodeId));
-  const ranges = bars(cluster.nodes.map((node) => rangesOf(cluster, node)));
+  const [filter, setFilter] = useState("");
+  const [showsAll, setShowsAll] = useState(false);
+  const isLong = cluster.nodes.length > ROWS_MAX;
+  const rankOf = ({ nodeId }: StorageNode): number =>
+    isLong && troubleOf(cluster, nodeId) ? 0 : 1;
+  const found = cluster.nodes
+    .filter((node) => !isLong || matches(cluster, node, filter))
+    .toSorted((a, b) => rankOf(a) - rankOf(b) || compareNames(a.nodeId, b.nodeId));
+  const healths = found.map(({ nodeId }) => healthOf(cluster, nodeId));
+  const ranges = bars(found.map((node) => rangesOf(cluster, node)));
   const loads = bars(healths.map((health) => health?.requestsPerSecond));
   return (
     <section>
-      <h2>Storage nodes</h2>
+      <h2>
+        Storage nodes
+        {isLong && <small>{count(cluster.nodes.length, "node")}, those with a problem first</small>}
+      </h2>
+      {isLong && (
+        <input
+          type="search"
+          aria-label="Filter the nodes"
+          placeholder="Filter by name, state, address, zone or label"
+          value={filter}
+          onInput={(event) => setFilter(event.currentTarget.value)}
+        />
+      )}
       <Table
         head={[
           "Node",
@@ -68,18 +98,25 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
           "Zone",
           "Labels",
         ]}
-        empty="No storage node has registered."
-        rows={cluster.nodes.map((node, at) => [
-          <NodeLink cluster={cluster} nodeId={node.nodeId} />,
-          stateOf(cluster, node),
-          ranges[at],
-          Number(healths[at]?.copies) || "–",
-          loads[at],
-          addressesOf(node),
-          node.zone || "–",
-          labelsOf(node),
-        ])}
+        empty={isLong ? "No node matches." : "No storage node has registered."}
+        rows={found
+          .slice(0, showsAll ? undefined : ROWS_MAX)
+          .map((node, at) => [
+            <NodeLink cluster={cluster} nodeId={node.nodeId} />,
+            stateOf(cluster, node),
+            ranges[at],
+            Number(healths[at]?.copies) || "–",
+            loads[at],
+            addressesOf(node),
+            node.zone || "–",
+            labelsOf(node),
+          ])}
       />
+      {found.length > ROWS_MAX && (
+        <button aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
+          {showsAll ? `Show the first ${ROWS_MAX}` : `Show all ${count(found.length, "node")}`}
+        </button>
+      )}
     </section>
   );
 }

@@ -1,15 +1,12 @@
-// Small parts that all pages use, and the text forms of keys, numbers and commands.
+// Small parts that all pages use, and the text forms of numbers and commands.
 // Tables and facts escape control characters in their strings; Preact escapes markup.
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { hexToBytes } from "../../common/base/bytes.ts";
 import { printableLine } from "../../common/base/text/printable.ts";
-import { keyToText } from "../../common/keys/text.ts";
 import { type Polled, type Query, queryText } from "./api.tsx";
-import type { Cluster, Keyspace, NodeHealth, Span } from "./records.tsx";
+import { COLOURS } from "./model/paints.tsx";
+import type { Cluster, Keyspace, NodeHealth } from "./records.tsx";
 
-const COLOURS = 7;
-const PATTERNS = 3;
 const STATE_LEVELS: Readonly<Record<string, string>> = {
   unreachable: "critical",
   silent: "warning",
@@ -29,16 +26,6 @@ export function seconds(ms: string | number): string {
   return `${(Number(ms) / 1_000).toFixed(1)} s`;
 }
 
-export function boundText(hex: string | undefined, open: string, isHashed = false): string {
-  if (hex === undefined || hex === "") return open;
-  return isHashed ? `0x${hex}` : keyToText(hexToBytes(hex) ?? new Uint8Array());
-}
-
-export function spanText(span: Span | undefined, isHashed = false): string {
-  const start = boundText(span?.startKey?.hex, "-inf", isHashed);
-  return `[${start}, ${boundText(span?.endKey?.hex, "+inf", isHashed)})`;
-}
-
 export function isHashed({ keyspaces }: Cluster, name: string): boolean {
   return keyspaces.some((keyspace) => keyspace.name === name && keyspace.kind === "HASH");
 }
@@ -53,8 +40,8 @@ export function shardsOf({ keyspaces, unavailableGroups }: Cluster): string[] {
   return [...groups].filter((group) => !unavailableGroups.includes(group)).map(String);
 }
 
-export function healthOf({ health }: Cluster, nodeId: string | undefined): NodeHealth | undefined {
-  return health?.nodes.find((node) => node.nodeId === nodeId);
+export function healthOf({ healths }: Cluster, nodeId: string | undefined): NodeHealth | undefined {
+  return nodeId === undefined ? undefined : healths.get(nodeId);
 }
 
 /** A tag with the node's state, if that state is a problem. */
@@ -65,11 +52,11 @@ export function troubleOf(cluster: Cluster, nodeId: string | undefined): VNode |
 }
 
 /** Seven colours that colour-blind readers can tell apart, then the same with patterns. */
-export function paintOf({ nodes }: Cluster, nodeId: string | undefined): string {
+export function paintOf({ paints }: Cluster, nodeId: string | undefined): string {
   if (nodeId === undefined) return "unowned";
-  const index = nodes.findIndex((node) => node.nodeId === nodeId);
-  if (index === -1) return "unlisted";
-  return `colour${index % COLOURS} pattern${Math.floor(index / COLOURS) % PATTERNS}`;
+  const paint = paints.get(nodeId);
+  if (paint === undefined) return "unlisted";
+  return `colour${paint % COLOURS} pattern${Math.floor(paint / COLOURS)}`;
 }
 
 export function NodeLink(props: { cluster: Cluster; nodeId: string | undefined }): VNode {

@@ -6,16 +6,8 @@ import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolled } from "./api.tsx";
 import { History } from "./history.tsx";
 import { RangeLoad } from "./load.tsx";
-import {
-  Command,
-  Facts,
-  Failure,
-  isHashed,
-  linkTo,
-  NodeLink,
-  seconds,
-  spanText,
-} from "./parts.tsx";
+import { spanText } from "./model/bounds.tsx";
+import { Command, Facts, Failure, isHashed, linkTo, NodeLink, seconds } from "./parts.tsx";
 import type { Bucket, Cluster, Descriptor, StorageNode } from "./records.tsx";
 
 interface RangeAnswer {

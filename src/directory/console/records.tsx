@@ -62,7 +62,22 @@ export interface StorageNode {
   /** A node that names none has joined for all. */
   readonly keyspaces?: readonly string[];
   readonly rangesOwned: string;
+  readonly sessionOpen: boolean;
   readonly draining?: boolean;
+}
+
+interface Listing {
+  readonly header: { readonly clusterId: string };
+  readonly nextPageToken: string;
+  readonly unavailableGroups: readonly number[];
+}
+
+export interface KeyspaceList extends Listing {
+  readonly keyspaces: readonly Keyspace[];
+}
+
+export interface NodeList extends Listing {
+  readonly nodes: readonly StorageNode[];
 }
 
 export interface Move {
@@ -79,7 +94,12 @@ export interface Move {
 
 export interface Group {
   readonly group: number;
+  readonly role: string;
   readonly term: string;
+  readonly commitIndex: string;
+  readonly appliedIndex: string;
+  readonly removed: boolean;
+  readonly grants?: { readonly count: string; readonly sinceRevision: string };
   readonly revision: string;
   readonly leaderServerId?: number;
   readonly membership?: {
@@ -91,6 +111,8 @@ export interface Status {
   readonly header: { readonly serverId: number };
   readonly clusterName: string;
   readonly productVersion: string;
+  readonly uptimeMs: string;
+  readonly abstention?: { readonly reason: string };
   readonly servers: readonly {
     readonly serverId: number;
     readonly grpcAddress: string;
@@ -131,6 +153,9 @@ export interface Cluster {
   readonly status: Status | undefined;
   readonly keyspaces: readonly Keyspace[];
   readonly nodes: readonly StorageNode[];
+  /** These two are by node id. */
+  readonly healths: ReadonlyMap<string, NodeHealth>;
+  readonly paints: ReadonlyMap<string, number>;
   /** These shards do not answer, so totals over all shards are unknown. */
   readonly unavailableGroups: readonly number[];
 }

@@ -5,8 +5,9 @@ import { useState } from "preact/hooks";
 import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolled } from "./api.tsx";
 import { LoadBars } from "./load.tsx";
+import { boundText, spanText } from "./model/bounds.tsx";
+import { compareNames } from "./model/paints.tsx";
 import {
-  boundText,
   count,
   Failure,
   isHashed,
@@ -14,7 +15,6 @@ import {
   NodeLink,
   paintOf,
   shardsOf,
-  spanText,
   spansOf,
   troubleOf,
 } from "./parts.tsx";
@@ -23,6 +23,7 @@ import type { Bucket, Cluster } from "./records.tsx";
 const WIDE_PX = 700;
 const LABELLED_BUCKETS_MAX = 32;
 const WIDE_BUCKETS_MAX = 8;
+const LEGEND_OWNERS_MAX = 12;
 const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
 
 interface Props {
@@ -119,26 +120,43 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
       </div>
       <Shards cluster={cluster} keyspace={keyspace} buckets={buckets} />
       <div class="axis">
-        <code>{boundText(buckets[0]?.span?.startKey?.hex, "-inf", hashed)}</code>
-        <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey?.hex, "", hashed)}</code>
-        <code>{boundText(buckets.at(-1)?.span?.endKey?.hex, "+inf", hashed)}</code>
+        <code>{boundText(buckets[0]?.span?.startKey, "-inf", hashed)}</code>
+        <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey, "", hashed)}</code>
+        <code>{boundText(buckets.at(-1)?.span?.endKey, "+inf", hashed)}</code>
       </div>
-      <Legend cluster={cluster} shares={buckets.flatMap(sharesOf)} />
+      <Legend cluster={cluster} shares={buckets.flatMap(sharesOf)} nodeId={nodeId} />
       <p class="quiet">{current === undefined ? caption : describe(current, hashed)}</p>
       <Failure of={summary} />
     </div>
   );
 }
 
-function Legend({ cluster, shares }: { cluster: Cluster; shares: readonly Share[] }): VNode {
-  const owners = new Set(shares.map((share) => share.nodeId));
+/** If there are too many owners, it names the page's own node and those with a problem first. */
+function Legend(props: {
+  cluster: Cluster;
+  shares: readonly Share[];
+  nodeId: string | undefined;
+}): VNode {
+  const { cluster, nodeId, shares } = props;
+  const rankOf = (owner: string | undefined): number =>
+    owner === undefined || owner === nodeId ? 0 : troubleOf(cluster, owner) ? 1 : 2;
+  const owners = [...new Set(shares.map((share) => share.nodeId))];
+  const byName = (a: string | undefined, b: string | undefined): number =>
+    compareNames(a ?? "", b ?? "");
+  const shown = owners
+    .toSorted((a, b) => rankOf(a) - rankOf(b) || byName(a, b))
+    .slice(0, LEGEND_OWNERS_MAX)
+    .toSorted(byName);
   return (
     <p class="legend">
-      {[...owners].map((owner) => (
+      {shown.map((owner) => (
         <span>
           <NodeLink cluster={cluster} nodeId={owner} /> {troubleOf(cluster, owner)}
         </span>
       ))}
+      {owners.length > shown.length && (
+        <span class="quiet">and {count(owners.length - shown.length, "more node")}</span>
+      )}
       {shares.some((share) => share.refusesWrites) && (
         <span>
           <i class="swatch" data-refusing="true" aria-hidden="true" />

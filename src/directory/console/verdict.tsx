@@ -1,4 +1,5 @@
-// The verdict at the top of every page: the server's list of problems, and a line of figures.
+// The verdict at the top of every page: one line with its leading cause, the number of problems of
+// each severity and a few figures, which opens to the server's list of problems.
 // Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
@@ -7,10 +8,10 @@ import { usePolled } from "./api.tsx";
 import { useMoves } from "./cluster-pages.tsx";
 import { count, linkTo } from "./parts.tsx";
 import type { Cluster, Health, ListedProblem } from "./records.tsx";
+import { useSwitch } from "./remembered.tsx";
 
 const METRICS_EVERY_MS = 15_000;
-const UNFOLDED_MAX = 5;
-const SEVERITIES = ["critical", "warning"] as const;
+const SEVERITIES = ["critical", "warning", "notice"] as const;
 const MARKS = { healthy: "✓", warning: "!", critical: "✕", notice: "?" };
 const TITLES = {
   healthy: "Healthy",
@@ -26,29 +27,41 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
   const worst = SEVERITIES.find((one) => problems.some(({ severity }) => severity === one));
   const level = health?.verdict === "healthy" ? "healthy" : (worst ?? "notice");
   const cause = leadingCause(problems);
-  const rows = problems.map((problem) => <ProblemRow problem={problem} />);
+  const [isOpen, toggle] = useSwitch("cadastre.problemsOpen");
   return (
     <section class={`verdict ${level}`}>
       <header>
         <h2 aria-live="polite">
           <i aria-hidden="true">{MARKS[level]}</i>
           {health === undefined ? "Health unknown" : TITLES[health.verdict]}
-          {cause !== undefined && <small>{printableLine(cause)}</small>}
+          {cause !== undefined && (
+            <small title={printableLine(cause)}>{printableLine(cause)}</small>
+          )}
           {health?.verdict === "noQuorum" && <small>as this server sees it</small>}
         </h2>
+        {problems.length > 0 && (
+          <button aria-expanded={isOpen} aria-controls="problems" onClick={toggle}>
+            <Counts problems={problems} />
+          </button>
+        )}
         {health !== undefined && !isStale && cluster.unavailableGroups.length === 0 && (
           <Figures cluster={cluster} health={health} />
         )}
       </header>
-      <ul>{rows.slice(0, UNFOLDED_MAX)}</ul>
-      {rows.length > UNFOLDED_MAX && (
-        <details>
-          <summary>{count(rows.length - UNFOLDED_MAX, "more problem")}</summary>
-          <ul>{rows.slice(UNFOLDED_MAX)}</ul>
-        </details>
-      )}
+      <ul id="problems" aria-label="Problems" hidden={!isOpen || problems.length === 0}>
+        {isOpen && problems.map((problem) => <ProblemRow problem={problem} />)}
+      </ul>
     </section>
   );
+}
+
+function Counts({ problems }: { problems: readonly ListedProblem[] }): VNode {
+  const tags = SEVERITIES.map((severity) => {
+    const { length } = problems.filter((problem) => problem.severity === severity);
+    const text = severity === "critical" ? `${length} critical` : count(length, severity);
+    return length > 0 && <span class={`tag ${severity}`}>{text}</span>;
+  });
+  return <>{tags}</>;
 }
 
 function ProblemRow({ problem }: { problem: ListedProblem }): VNode {

@@ -1,0 +1,49 @@
+// What the browser remembers across reloads: the colours of the nodes, and whether the list of
+// problems is open. If it refuses to store them, they last until the page is reloaded.
+import { useMemo, useRef, useState } from "preact/hooks";
+import { type Paints, paintsToText, textToPaints, withPaints } from "./model/paints.tsx";
+import type { NodeList } from "./records.tsx";
+
+const PAINTS_ITEM = "cadastre.colours";
+
+export function usePaints(list: NodeList | undefined): Paints {
+  const kept = useRef<{ clusterId?: string; paints: Paints }>({ paints: new Map() });
+  return useMemo(() => {
+    if (list === undefined) return kept.current.paints;
+    const { clusterId } = list.header;
+    const own: Paints = kept.current.clusterId === clusterId ? kept.current.paints : new Map();
+    if (own.size > 0 && list.nodes.every(({ nodeId }) => own.has(nodeId))) return own;
+    // Another tab may have seen the new nodes first.
+    const known = new Map([...textToPaints(clusterId, recall(PAINTS_ITEM)), ...own]);
+    const paints = withPaints(known, list.nodes);
+    if (paints !== known) remember(PAINTS_ITEM, paintsToText(clusterId, paints));
+    kept.current = { clusterId, paints };
+    return paints;
+  }, [list]);
+}
+
+/** A switch that is off until the visitor turns it on. */
+export function useSwitch(item: string): [isOn: boolean, toggle: () => void] {
+  const [isOn, setOn] = useState(() => recall(item) === "true");
+  const toggle = (): void => {
+    remember(item, String(!isOn));
+    setOn(!isOn);
+  };
+  return [isOn, toggle];
+}
+
+function recall(item: string): string | undefined {
+  try {
+    return localStorage.getItem(item) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function remember(item: string, text: string): void {
+  try {
+    localStorage.setItem(item, text);
+  } catch {
+    // The storage is full or forbidden, and the page works without it.
+  }
+}
