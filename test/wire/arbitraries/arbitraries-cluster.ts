@@ -45,6 +45,9 @@ export function groupStatus({
     membership,
     removed: fc.boolean(),
     membershipIndex: fc.maxSafeNat(),
+    grants: fc.option(fc.record({ count: fc.maxSafeNat(), sinceRevision: fc.maxSafeNat() }), {
+      nil: undefined,
+    }),
   });
 }
 

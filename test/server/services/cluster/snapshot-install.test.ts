@@ -188,3 +188,21 @@ test("a restarted server begins with its snapshot, and a watch can resume at it"
   expect(watcher.table).toEqual(await ranges(cluster, leader));
   expect(shard?.history.floor).toBe(restarted.core.status().snapshotIndex);
 });
+
+test("a status counts a shard's grants, and counts anew after a snapshot has skipped some", async () => {
+  const { cluster, follower, leader } = await electedCluster(LETTERS, { storage: SHORT });
+  const grants = async () => {
+    const asked = cluster.at(follower).cluster.getStatus({ linearizableGroup: SHARD }, WAIT);
+    return (await cluster.answer(asked)).groups.map((group) => group.grants);
+  };
+  const owner = await join(cluster, leader, "n1");
+  await grant(cluster, leader, [11, 12], owner);
+  expect(await grants()).toEqual([undefined, { count: 2, sinceRevision: 0 }]);
+  cluster.stall(follower, SHARD);
+  await leaveBehind(cluster, follower);
+  cluster.unstall(follower, SHARD);
+  await installed(cluster, follower);
+  const [, after] = await grants();
+  expect(after?.sinceRevision).toBeGreaterThan(0);
+  expect(after?.count).toBeLessThan(2);
+});

@@ -1,0 +1,36 @@
+// The console prints the bounds that the JSON API sends exactly as the CLI prints them.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import * as cli from "../../src/cli/render/keys.ts";
+import { bytesToHex, utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { boundText, spanText } from "../../src/directory/console/model/bounds.tsx";
+
+const keys = fc.oneof(
+  fc.uint8Array({ minLength: 1, maxLength: 12 }),
+  fc.uint8Array({ minLength: 8, maxLength: 8 }),
+  fc.constantFrom("a, b", "-inf", "0x10", " a  b ", "<b>", "\u202e", "é\\").map(utf8ToBytes),
+);
+
+test("every span and bound reads as in the CLI, in both kinds of keyspace", () => {
+  const bounds = fc.option(keys, { nil: undefined });
+  fc.assert(
+    fc.property(bounds, bounds, fc.boolean(), (start, endKey, isHashed) => {
+      const kind = isHashed ? "hash" : "range";
+      const startKey = start ?? new Uint8Array(0);
+      const sent = {
+        startKey: { hex: bytesToHex(startKey) },
+        ...(endKey && { endKey: { hex: bytesToHex(endKey) } }),
+      };
+      expect(spanText(sent, isHashed)).toBe(cli.spanText({ startKey, endKey }, kind));
+      expect(boundText(sent.endKey, "+inf", isHashed)).toBe(
+        endKey ? cli.keyText(endKey, kind) : "+inf",
+      );
+    }),
+  );
+});
+
+test("positions are decimal tokens, and an empty end is open", () => {
+  const span = { startKey: { hex: "4000000000000000" }, endKey: { hex: "" } };
+  expect(spanText(span, true)).toBe("[-4611686018427387904, +inf)");
+  expect(spanText(undefined, false)).toBe("[-inf, +inf)");
+});
