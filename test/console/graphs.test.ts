@@ -16,6 +16,7 @@ import {
   withSample,
 } from "../../src/directory/console/model/series.tsx";
 import type { Keyspace, KeyspaceList, NodeHealth } from "../../src/directory/console/records.tsx";
+import { carryingRounder } from "../../src/directory/server/features/problems/shard-findings.ts";
 import { statusOf } from "./statuses.ts";
 
 function seriesOf(values: readonly (number | undefined)[]): Series {
@@ -107,6 +108,18 @@ test("the rate of requests needs a report from every running node that owns rang
   const spare = [{ nodeId: "d", rangesOwned: "0" }];
   expect(requestRate([...known, node("d", "up")], spare)).toEqual({ value: 42 });
   expect(requestRate([...known, node("d", "unknown")], spare).value).toBeUndefined();
+});
+
+test("the small rates of many nodes are not rounded away, and an idle node stays at zero", () => {
+  const round = carryingRounder();
+  const healths = Array.from({ length: 600 }, (_, at) => node(`n${at}`, "up", round((at % 2) / 3)));
+  expect(requestRate(healths, [])).toEqual({ value: 100 });
+  expect(
+    requestRate(
+      healths.filter((_, at) => at % 2 === 0),
+      [],
+    ),
+  ).toEqual({ value: 0 });
 });
 
 test("no report at all is not a rate of zero", () => {

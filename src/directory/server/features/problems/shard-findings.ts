@@ -59,6 +59,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
       ? generationUsedText(`storage node ${foreign.nodeId}`, foreign.epoch)
       : "";
     const loads = loadsOf(groups, shard);
+    const round = carryingRounder();
     const ofNodes = [...nodes.findings, ...crashFindings(source, cluster)];
     const found = new Set(ofNodes.map(({ kind, subject }) => `${kind} ${subject}`));
     return {
@@ -79,7 +80,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
           nodeId,
           trouble,
           copies,
-          requestsPerSecond: load && Math.round(load.requestsPerSecond),
+          requestsPerSecond: load && round(load.requestsPerSecond),
         };
       }),
       keyspaces: source.shard.keyspaces
@@ -88,3 +89,16 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
     };
   },
 );
+
+/**
+ * Rounds each rate up or down so that the results add up to the rounded total. If each were rounded
+ * alone, 300 nodes that share 100 requests a second would add up to none.
+ */
+export function carryingRounder(): (rate: number) => number {
+  let total = 0;
+  return (rate) => {
+    const before = Math.round(total);
+    total += rate;
+    return Math.round(total) - before;
+  };
+}
