@@ -9,6 +9,8 @@ import type { Cluster } from "./records.tsx";
 
 const EVERY_MS = 3_000;
 const SHOWN_MAX = 8;
+/** A longer list of nodes is cut to its first name. */
+const NAMES_CHARS_MAX = 50;
 
 interface RecentEvent {
   readonly timeMs: string;
@@ -33,7 +35,7 @@ export function RecentEvents({ cluster }: { cluster: Cluster }): VNode {
     .flatMap((page, at) => page.events.map((event) => ({ ...event, ...queries[at] })))
     .toSorted((a, b) => Number(b.timeMs) - Number(a.timeMs));
   return (
-    <section>
+    <section class="events">
       <h2>
         Recent events <small>newest first, times in UTC</small>
       </h2>
@@ -65,8 +67,9 @@ function rangesOf(event: RecentEvent): VNode | string {
 }
 
 function eventText({ cause, nodeCount, nodeIds }: RecentEvent): string {
-  const more = nodeCount > nodeIds.length ? ` and ${nodeCount - nodeIds.length} more` : "";
-  const nodes = nodeIds.join(", ") + more || "a node";
+  const named = nodeIds.join(", ").length > NAMES_CHARS_MAX ? nodeIds.slice(0, 1) : nodeIds;
+  const more = nodeCount > named.length ? ` and ${nodeCount - named.length} more` : "";
+  const nodes = named.join(", ") + more || "a node";
   if (cause === "granted") return `granted to ${nodes}`;
   if (cause === "grantedNow") return `granted at once to ${nodes}`;
   if (cause === "split" || cause === "merged") return cause;

@@ -71,7 +71,7 @@ function freshOf<T>({ problem, value }: Polled<T>): T | undefined {
 export function Graphs({ trends: { grants, requests, unowned } }: { trends: Trends }): VNode {
   return (
     <section class="graphs" aria-label="Since this page was opened">
-      <Graph title="Requests/s" about="to all nodes, 1-minute mean" trend={requests} />
+      <Graph title="Requests/s" about="to nodes, 1-min mean" trend={requests} />
       <Graph title="Grants/s" about="of ranges to nodes" trend={grants} />
       <Graph title="Unowned ranges" about="in all keyspaces" trend={unowned} />
     </section>

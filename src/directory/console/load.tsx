@@ -2,7 +2,7 @@
 // collects them, and it reports the busiest ranges only.
 import type { VNode } from "preact";
 import { usePolledAll } from "./api.tsx";
-import { spansOf } from "./parts.tsx";
+import { count, spansOf } from "./parts.tsx";
 import type { Bucket, Cluster, Span } from "./records.tsx";
 
 const LOAD_EVERY_MS = 3_000;
@@ -58,7 +58,7 @@ export function LoadBars(props: {
   if (most === 0) return null;
   return (
     <>
-      <small>Load, up to {most.toLocaleString("en")} requests/s</small>
+      <small>Load, up to {count(most, "request")}/s</small>
       <div class="load">
         {rates.map((rate) => (
           <i title={`${rate} requests/s`} style={{ height: `${(100 * rate) / most}%` }} />

@@ -64,8 +64,10 @@ export function NodeTable({ cluster }: { cluster: Cluster }): VNode {
   const [filter, setFilter] = useState("");
   const [showsAll, setShowsAll] = useState(false);
   const isLong = cluster.nodes.length > ROWS_MAX;
-  const rankOf = ({ nodeId }: StorageNode): number =>
-    isLong && troubleOf(cluster, nodeId) ? 0 : 1;
+  const rankOf = ({ nodeId }: StorageNode): number => {
+    if (!isLong || troubleOf(cluster, nodeId) === undefined) return 2;
+    return healthOf(cluster, nodeId)?.state === "down" ? 1 : 0;
+  };
   const found = cluster.nodes
     .filter((node) => !isLong || matches(cluster, node, filter))
     .toSorted((a, b) => rankOf(a) - rankOf(b) || compareNames(a.nodeId, b.nodeId));

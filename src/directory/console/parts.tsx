@@ -23,7 +23,7 @@ export function count(number: string | number, noun: string): string {
 }
 
 export function seconds(ms: string | number): string {
-  return `${(Number(ms) / 1_000).toFixed(1)} s`;
+  return `${(Number(ms) / 1_000).toFixed(1)}\u00a0s`;
 }
 
 export function isHashed({ keyspaces }: Cluster, name: string): boolean {

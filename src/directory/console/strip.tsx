@@ -6,7 +6,7 @@ import { printableLine } from "../../common/base/text/printable.ts";
 import { usePolled } from "./api.tsx";
 import { LoadBars } from "./load.tsx";
 import { boundText, spanText } from "./model/bounds.tsx";
-import { compareNames } from "./model/paints.tsx";
+import { COLOURS, compareNames, PATTERNS } from "./model/paints.tsx";
 import {
   count,
   Failure,
@@ -23,7 +23,9 @@ import type { Bucket, Cluster } from "./records.tsx";
 const WIDE_PX = 700;
 const LABELLED_BUCKETS_MAX = 32;
 const WIDE_BUCKETS_MAX = 8;
-const LEGEND_OWNERS_MAX = 12;
+const LEGEND_OWNERS_MAX = COLOURS * PATTERNS;
+/** The legend of more owners than that, and the description of a block, name only so many. */
+const NAMED_MAX = 4;
 const ARROWS: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 };
 
 interface Props {
@@ -53,10 +55,15 @@ function sharesOf(bucket: Bucket): readonly Share[] {
 
 function describe(bucket: Bucket, hashed: boolean): string {
   const isOne = bucket.rangeCount === "1";
-  const owners = sharesOf(bucket).map(({ nodeId = "unowned", rangeCount, refusesWrites }) => {
+  const shares = sharesOf(bucket);
+  const named = shares.filter(
+    ({ nodeId, refusesWrites }, at) => at < NAMED_MAX || nodeId === undefined || refusesWrites,
+  );
+  const owners = named.map(({ nodeId = "unowned", rangeCount, refusesWrites }) => {
     const part = isOne ? "" : ` ${Math.round((100 * rangeCount) / bucket.sampledCount)}%`;
     return `${nodeId}${part}${refusesWrites ? " (refuses writes)" : ""}`;
   });
+  if (named.length < shares.length) owners.push(`and ${shares.length - named.length} more`);
   const what = isOne ? `Range ${bucket.firstRangeId}` : count(bucket.rangeCount, "range");
   return printableLine(`${what} ${spanText(bucket.span, hashed)}: ${owners.join(", ")}`);
 }
@@ -80,6 +87,9 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
   const current = buckets[pointed ?? -1];
   const isSampled = buckets.some((bucket) => bucket.sampledCount < Number(bucket.rangeCount));
   const total = buckets.reduce((sum, bucket) => sum + Number(bucket.rangeCount), 0);
+  const shares = buckets.flatMap(sharesOf);
+  const ownerCount = new Set(shares.map((share) => share.nodeId)).size;
+  const isCrowded = ownerCount > LEGEND_OWNERS_MAX && shares.length > buckets.length;
   const hint = isSampled ? "Colours show a sample; zoom in for all." : "Select a block to open it.";
   const caption = summary.value === undefined ? "" : `${count(total, "range")}. ${hint}`;
   return (
@@ -88,6 +98,7 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
       <div
         class="strip"
         data-wide={buckets.length <= WIDE_BUCKETS_MAX}
+        data-crowded={isCrowded}
         role="group"
         aria-label={`Ranges of ${keyspace}`}
         onKeyDown={moveFocus}
@@ -105,10 +116,8 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
                 class={paintOf(cluster, share.nodeId)}
                 data-troubled={troubleOf(cluster, share.nodeId) !== undefined}
                 data-refusing={share.refusesWrites === true}
-                style={{
-                  flexGrow: share.rangeCount,
-                  opacity: (nodeId ?? share.nodeId) === share.nodeId ? 1 : 0.18,
-                }}
+                data-chosen={nodeId === undefined ? undefined : nodeId === share.nodeId}
+                style={{ flexGrow: share.rangeCount }}
               >
                 {buckets.length <= LABELLED_BUCKETS_MAX &&
                   bucket.rangeCount === "1" &&
@@ -119,19 +128,33 @@ export function Strip({ cluster, keyspace, start, end, nodeId }: Props): VNode {
         ))}
       </div>
       <Shards cluster={cluster} keyspace={keyspace} buckets={buckets} />
-      <div class="axis">
-        <code>{boundText(buckets[0]?.span?.startKey, "-inf", hashed)}</code>
-        <code>{boundText(buckets[buckets.length >> 1]?.span?.startKey, "", hashed)}</code>
-        <code>{boundText(buckets.at(-1)?.span?.endKey, "+inf", hashed)}</code>
-      </div>
-      <Legend cluster={cluster} shares={buckets.flatMap(sharesOf)} nodeId={nodeId} />
+      <Axis buckets={buckets} hashed={hashed} />
+      <Legend cluster={cluster} shares={shares} nodeId={nodeId} />
       <p class="quiet">{current === undefined ? caption : describe(current, hashed)}</p>
       <Failure of={summary} />
     </div>
   );
 }
 
-/** If there are too many owners, it names the page's own node and those with a problem first. */
+/** The middle label is centred under the boundary that it names. */
+function Axis({ buckets, hashed }: { buckets: readonly Bucket[]; hashed: boolean }): VNode {
+  const middle = buckets.length >> 1;
+  const shift = middle === 0 ? 0 : 3 * (middle / buckets.length - 0.5);
+  const label = (text: string, flexGrow: number): VNode => (
+    <code style={{ flexGrow }} title={text}>
+      {text}
+    </code>
+  );
+  return (
+    <div class="axis">
+      {label(boundText(buckets[0]?.span?.startKey, "-inf", hashed), 1 + shift)}
+      {label(middle === 0 ? "" : boundText(buckets[middle]?.span?.startKey, "", hashed), 1)}
+      {label(boundText(buckets.at(-1)?.span?.endKey, "+inf", hashed), 1 - shift)}
+    </div>
+  );
+}
+
+/** With more owners than paints, it names only the page's own node and some with a problem. */
 function Legend(props: {
   cluster: Cluster;
   shares: readonly Share[];
@@ -143,10 +166,15 @@ function Legend(props: {
   const owners = [...new Set(shares.map((share) => share.nodeId))];
   const byName = (a: string | undefined, b: string | undefined): number =>
     compareNames(a ?? "", b ?? "");
-  const shown = owners
-    .toSorted((a, b) => rankOf(a) - rankOf(b) || byName(a, b))
-    .slice(0, LEGEND_OWNERS_MAX)
-    .toSorted(byName);
+  const sorted = owners.toSorted(byName);
+  const shown =
+    owners.length <= LEGEND_OWNERS_MAX
+      ? sorted
+      : sorted
+          .filter((owner) => rankOf(owner) < 2)
+          .toSorted((a, b) => rankOf(a) - rankOf(b))
+          .slice(0, NAMED_MAX);
+  const rest = count(owners.length - shown.length, shown.some(Boolean) ? "other node" : "node");
   return (
     <p class="legend">
       {shown.map((owner) => (
@@ -155,7 +183,7 @@ function Legend(props: {
         </span>
       ))}
       {owners.length > shown.length && (
-        <span class="quiet">and {count(owners.length - shown.length, "more node")}</span>
+        <span class="quiet">{rest}, too many to tell apart by colour</span>
       )}
       {shares.some((share) => share.refusesWrites) && (
         <span>

@@ -1,5 +1,5 @@
-// The verdict at the top of every page: one line with its leading cause, the number of problems of
-// each severity and a few figures, which opens to the server's list of problems.
+// The verdict at the top of every page: one line with its leading cause and the number of problems
+// of each severity, which opens to the server's list of problems and a few figures.
 // Each level has a mark or a word as well as a colour.
 import type { VNode } from "preact";
 import { printableLine } from "../../common/base/text/printable.ts";
@@ -28,6 +28,9 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
   const level = health?.verdict === "healthy" ? "healthy" : (worst ?? "notice");
   const cause = leadingCause(problems);
   const [isOpen, toggle] = useSwitch("cadastre.problemsOpen");
+  // The folded line has room for the figures only if it names no cause.
+  const hasFigures =
+    (isOpen || cause === undefined) && !isStale && cluster.unavailableGroups.length === 0;
   return (
     <section class={`verdict ${level}`}>
       <header>
@@ -44,9 +47,7 @@ export function Verdict({ cluster, isStale }: { cluster: Cluster; isStale: boole
             <Counts problems={problems} />
           </button>
         )}
-        {health !== undefined && !isStale && cluster.unavailableGroups.length === 0 && (
-          <Figures cluster={cluster} health={health} />
-        )}
+        {health !== undefined && hasFigures && <Figures cluster={cluster} health={health} />}
       </header>
       <ul id="problems" aria-label="Problems" hidden={!isOpen || problems.length === 0}>
         {isOpen && problems.map((problem) => <ProblemRow problem={problem} />)}
