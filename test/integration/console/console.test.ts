@@ -1,7 +1,7 @@
 // The console in a real browser, against three real servers. The tests share one cluster and one
 // page, and run in order.
 import path from "node:path";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { there } from "../../there.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
@@ -54,14 +54,44 @@ async function expectOwners(...owners: string[]): Promise<void> {
   await expect.poll(shown, { timeout: WAIT_MS }).toEqual(owners);
 }
 
+function graph(title: string): Locator {
+  return page.locator("figure", { hasText: title });
+}
+
+async function expectText(locator: Locator, text: RegExp): Promise<void> {
+  await expect.poll(() => locator.textContent(), { timeout: WAIT_MS }).toMatch(text);
+}
+
+/** Counts the unbroken lines of a graph. */
+async function runCount(title: string): Promise<number> {
+  return (await graph(title).locator(".line").getAttribute("d"))?.match(/M/g)?.length ?? 0;
+}
+
+function paintOf(nodeId: string): Promise<string | null> {
+  const link = page.getByRole("link", { name: nodeId, exact: true });
+  return page.locator(".node", { has: link }).locator(".swatch").first().getAttribute("class");
+}
+
 test("the map follows a grant", async () => {
   await page.getByText("4 unowned ranges").waitFor();
   await expectOwners("unowned", "unowned", "unowned", "unowned");
+  await expectText(graph("Unowned ranges").locator("strong"), /^4$/);
+  await expectText(graph("Grants/s").locator("strong"), /^0$/);
   await verbs.must("grant --keyspace shop --all --to n1 --reason", `${MARKUP}\u001b`);
   await expectOwners("n1", "n1", "n1", "n1");
   await page.getByText("All ranges owned").waitFor();
   await page.getByText("No moves").waitFor();
   await page.getByText("1 server can be lost").waitFor();
+});
+
+test("the graphs follow that grant, and keep their past on another page", async () => {
+  await expectText(graph("Unowned ranges").locator("strong"), /^0$/);
+  // These nodes send no load reports, which is not the same as no requests.
+  await expectText(graph("Requests/s"), /–last .*no node reports load$/);
+  await page.getByRole("link", { name: "Moves", exact: true }).click();
+  await page.getByText("No range has been moved").waitFor();
+  await page.goBack();
+  expect(await graph("Unowned ranges").textContent()).toContain("peak 4");
 });
 
 test("a search finds the owner of a key, and the keyboard opens a range", async () => {
@@ -88,7 +118,6 @@ test("the map follows a node's death", async () => {
   await page.getByRole("row", { name: /^n1 silent/ }).waitFor();
   await expectOwners("unowned", "unowned", "unowned", "unowned");
   await page.getByRole("row", { name: /^n1 down/ }).waitFor();
-  await page.locator(".verdict li", { hasText: "cadastre node remove n1" }).waitFor();
   await page.getByRole("row", { name: /4 ranges lease of n1 expired/ }).waitFor();
   await page.locator(".strip a").last().click();
   await page.locator("dd", { hasText: "unowned" }).waitFor();
@@ -96,6 +125,20 @@ test("the map follows a node's death", async () => {
   await page.goBack();
   await page.getByRole("link", { name: "n1", exact: true }).click();
   await page.getByText("cadastre node drain n1").waitFor();
+  await page.goBack();
+});
+
+test("problems are folded into one line, and stay as the keyboard left them", async () => {
+  const toggle = page.getByRole("button", { name: "1 notice" });
+  const remedy = page.locator(".verdict li", { hasText: "cadastre node remove n1" });
+  expect(await toggle.getAttribute("aria-expanded")).toBe("false");
+  expect((await page.locator(".verdict").boundingBox())?.height).toBeLessThan(60);
+  await toggle.press("Enter");
+  await page.getByRole("link", { name: "Moves", exact: true }).click();
+  await page.reload();
+  await remedy.waitFor();
+  await toggle.press("Space");
+  await remedy.waitFor({ state: "detached" });
   await page.goBack();
 });
 
@@ -127,14 +170,30 @@ test("a range's page follows its history and lineage, and the CLI agrees", async
 });
 
 test("the page says that its server is away, and reconnects after the restart", async () => {
+  await expectText(graph("Grants/s").locator("strong"), /^0$/);
+  const runsBefore = await runCount("Grants/s");
   await cluster.kill(1);
   await page.getByText("This server does not answer.").first().waitFor();
   await page.getByRole("heading", { name: "Health unknown" }).waitFor();
+  const values = (): Promise<string[]> => page.locator("figure strong").allTextContents();
+  await expect.poll(values, { timeout: WAIT_MS }).toEqual(["–", "–", "–"]);
   await cluster.startServer(1);
   await cluster.waitReady();
   await verbs.must("keyspace create later --split-at m");
   await page.getByRole("heading", { name: /^later/ }).waitFor();
   await page.getByRole("alert").waitFor({ state: "detached" });
+  // The server has applied the earlier grants again, and they must not count as new ones.
+  await expectText(graph("Grants/s"), /nodes0last .*peak 0$/);
+  expect(await runCount("Grants/s")).toBeGreaterThan(runsBefore);
+});
+
+test("the bounds of a hash keyspace are those that the CLI prints", async () => {
+  await verbs.must("keyspace create hashed --kind hash --partitions 3 --placement manual");
+  const printed = (await verbs.must("range list hashed")).match(/\[\S+, \S+\)/g);
+  expect(printed).toHaveLength(3);
+  await page.goto(`${origin}/#page=map&keyspace=hashed`);
+  await page.getByRole("link", { name: there(printed?.[1]) }).click();
+  expect(await page.locator("dd code").textContent()).toBe(printed?.[1]);
 });
 
 test("a phone's width needs no sideways scrolling, and a block zooms in", async () => {
@@ -148,7 +207,7 @@ test("a phone's width needs no sideways scrolling, and a block zooms in", async 
   expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(360);
 });
 
-test("a range's page offers a grant only to an eligible node", async () => {
+test("a range's page offers a grant only to an eligible node, and joins change no colour", async () => {
   const flags = {
     a1: "--keyspace shop --label disk=ssd",
     a2: "--label disk=hdd",
@@ -156,11 +215,14 @@ test("a range's page offers a grant only to an eligible node", async () => {
     a4: "--label disk=ssd",
     a5: "--label disk=ssd",
   };
+  const paintBefore = await paintOf("n2");
   for (const [id, more] of Object.entries(flags))
     nodes.push(await verbs.startNode(`node run ${id} ${more}`, path.join(cluster.dir, id)));
   await verbs.must("node drain a3");
   await verbs.must("keyspace create fast --data none --placement auto --require-label disk=ssd");
   await page.goto(`${origin}/#page=map&keyspace=fast`);
+  await page.getByRole("row", { name: /^a5/ }).waitFor();
+  expect(await paintOf("n2")).toBe(paintBefore);
   await page.getByRole("link", { name: /^Range \S+ \[-inf, \+inf\)/ }).click();
   await page.getByText(/--to a[45] --dry-run/).waitFor();
   // No running node has the local data of this keyspace.
@@ -170,15 +232,52 @@ test("a range's page offers a grant only to an eligible node", async () => {
   expect(await page.getByText("--dry-run").count()).toBe(0);
 });
 
+test("running nodes have different colours, which outlast a removal and a reload", async () => {
+  await page.setViewportSize({ width: 1_100, height: 700 });
+  await page.goto(`${origin}/#page=map&keyspace=fast`);
+  const paints = () => Promise.all(["a1", "a2", "a3", "a4", "a5", "n2"].map(paintOf));
+  const before = await paints();
+  expect(new Set(before.map((paint) => paint?.match(/colour\d/)?.[0])).size).toBe(6);
+  await verbs.must("node remove n1 --accept-data-loss --yes");
+  await page.reload();
+  expect(await paints()).toEqual(before);
+});
+
+test("the graph of grants shows those of the planner", async () => {
+  // A slow poll makes a gap, which may hide the grants of any one keyspace.
+  let round = 0;
+  const grantMore = async (): Promise<string | null> => {
+    await verbs.must(`keyspace create more${round++} --data none --placement auto --split-at m`);
+    return await graph("Grants/s").textContent();
+  };
+  await expect.poll(grantMore, { timeout: WAIT_MS, interval: 1_500 }).toMatch(/peak (0\.)?[1-9]/);
+});
+
 test("the verdict follows the loss of another server", async () => {
   await page.getByRole("link", { name: "Moves", exact: true }).click();
   await page.getByText("No range has been moved").waitFor();
   await page.getByRole("link", { name: "Servers", exact: true }).click();
+  const { productVersion } = JSON.parse(await verbs.must("status -o json")) as Record<
+    string,
+    string
+  >;
+  const figures = new RegExp(String.raw`^s3 reachable ${productVersion} [\d.ms ]+s? \d+ 127`);
+  await page.getByRole("row", { name: figures }).waitFor();
   await cluster.kill(3);
-  await page.getByRole("row", { name: /^s3 unreachable/ }).waitFor();
-  await page.getByText("no server can be lost").waitFor();
+  await page.getByRole("row", { name: /^s3 unreachable – – – / }).waitFor();
   await page.getByRole("heading", { name: /Degraded.*server 3 is out of service/ }).waitFor();
+  expect((await page.locator(".verdict").boundingBox())?.height).toBeLessThan(60);
+  await page.getByRole("button", { name: /\d warning/ }).click();
+  await page.getByText("no server can be lost").waitFor();
   await page.getByRole("link", { name: "Server 3 is out of service" }).waitFor();
+  await page.getByRole("button", { name: /\d warning/ }).click();
+});
+
+test("the loss of the quorum is evident while the problems are folded", async () => {
+  await cluster.kill(2);
+  await page.getByRole("heading", { name: /^No quorum/ }).waitFor();
+  await page.getByRole("button", { name: /\d critical/, expanded: false }).waitFor();
+  await page.getByRole("row", { name: /^s1 \(this one\) reachable \S+ [\d.ms ]+ – 127/ }).waitFor();
 });
 
 test("the page asked only its own server, under a policy that it never broke", async () => {

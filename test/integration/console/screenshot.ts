@@ -39,6 +39,11 @@ try {
   await page.getByText("Load, up to").waitFor();
   await page.getByText("No moves").waitFor({ timeout: 90_000 });
   await page.getByRole("heading", { name: "Healthy" }).waitFor();
+  // The graphs need some time to fill.
+  await page
+    .getByText(/^last ([45]\ds|\dm)/)
+    .first()
+    .waitFor({ timeout: 60_000 });
   await page.getByRole("searchbox").blur();
   await save("console.png");
   if (folder !== undefined) {
@@ -54,6 +59,7 @@ try {
     await page.locator(".strip a").first().waitFor();
     await save("phone.png");
     there(nodes[0]).child.kill("SIGKILL");
+    await page.locator(".verdict button").click();
     await page.getByRole("link", { name: "store-1 is down" }).waitFor();
     await save("phone-incident.png");
   }

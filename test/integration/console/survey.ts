@@ -80,6 +80,10 @@ try {
   await page.locator(".verdict button").click();
   await page.setViewportSize({ width: 360, height: 720 });
   await save("troubled-phone");
+  await page.setViewportSize({ width: 1_100, height: 720 });
+  await cluster.kill(2);
+  await page.getByRole("heading", { name: "No quorum" }).waitFor();
+  await save("no-quorum");
 } finally {
   clearInterval(load);
   await browser.close();
