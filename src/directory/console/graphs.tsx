@@ -45,9 +45,11 @@ export function useTrends(
     reading.current = answers && round && grantReading(shards, answers, round);
     return answers && round ? grantRate(before, reading.current) : { why };
   });
+  // The poll of the counts may wait for seconds when the cluster is already known not to answer.
+  const silent = { series: withSample(grants.series, nowMs(), undefined), why: "no answer" };
   return {
     requests: useTrend(health, (answer) => requestRate(answer?.nodes, cluster.nodes)),
-    grants,
+    grants: spaces.problem === undefined ? grants : silent,
     unowned: useTrend(spaces, unownedRanges),
   };
 }

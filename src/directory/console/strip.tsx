@@ -174,7 +174,6 @@ function Legend(props: {
           .filter((owner) => rankOf(owner) < 2)
           .toSorted((a, b) => rankOf(a) - rankOf(b))
           .slice(0, NAMED_MAX);
-  const rest = count(owners.length - shown.length, shown.some(Boolean) ? "other node" : "node");
   return (
     <p class="legend">
       {shown.map((owner) => (
@@ -183,7 +182,7 @@ function Legend(props: {
         </span>
       ))}
       {owners.length > shown.length && (
-        <span class="quiet">{rest}, too many to tell apart by colour</span>
+        <span class="quiet">There are too many owners to tell apart by colour.</span>
       )}
       {shares.some((share) => share.refusesWrites) && (
         <span>

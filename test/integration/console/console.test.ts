@@ -253,6 +253,20 @@ test("the graph of grants shows those of the planner", async () => {
   await expect.poll(grantMore, { timeout: WAIT_MS, interval: 1_500 }).toMatch(/peak (0\.)?[1-9]/);
 });
 
+test("hundreds of nodes are folded, and can be filtered", async () => {
+  await page.route(/listNodes/, async (route) => {
+    const list = (await (await fetch(route.request().url())).json()) as { nodes: object[] };
+    const many = Array.from({ length: 300 }, (_, at) => ({ ...list.nodes[0], nodeId: `p${at}` }));
+    await route.fulfill({ json: { ...list, nodes: many } });
+  });
+  const rows = page.getByRole("row", { name: /^p\d/ });
+  await page.getByRole("button", { name: "Show all 300 nodes" }).waitFor();
+  expect(await rows.count()).toBe(12);
+  await page.getByLabel("Filter the nodes").fill("p29");
+  await expect.poll(() => rows.count(), { timeout: WAIT_MS }).toBe(11);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("the verdict follows the loss of another server", async () => {
   await page.getByRole("link", { name: "Moves", exact: true }).click();
   await page.getByText("No range has been moved").waitFor();

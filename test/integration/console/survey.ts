@@ -60,7 +60,9 @@ try {
     await routes.withOwner(key, ({ claim }) =>
       there(nodes.find(({ id }) => id === claim.nodeId)).run(claim, () => "ok"),
     );
-  load = setInterval(() => void send(`user:${Math.random()}`).catch(() => {}), 10);
+  // A few keys are hot, so that their ranges have a rate to show.
+  const nextKey = (): string => `user:${Math.floor(1_000 * Math.random() ** 6)}`;
+  load = setInterval(() => void send(nextKey()).catch(() => {}), 10);
   await page.getByText("Load, up to").waitFor();
   await page.getByText("All ranges owned").waitFor();
   await saveAll("healthy");
@@ -81,6 +83,7 @@ try {
   await page.setViewportSize({ width: 360, height: 720 });
   await save("troubled-phone");
   await page.setViewportSize({ width: 1_100, height: 720 });
+  await page.locator(".strip a").nth(14).waitFor();
   await cluster.kill(2);
   await page.getByRole("heading", { name: "No quorum" }).waitFor();
   await save("no-quorum");
