@@ -47,7 +47,7 @@ export function unownedRanges(list: KeyspaceList | undefined): Measure {
   return { value: sum(list.keyspaces.map(({ unownedCount }) => unownedCount)) };
 }
 
-/** `answers` has a status for each of `shards`, from a server that has caught up with that shard. */
+/** `answers` has a status for each of `shards`, from a server that has caught up with it. */
 export function grantReading(
   shards: readonly string[],
   answers: readonly Status[],
