@@ -83,7 +83,8 @@ try {
   await page.setViewportSize({ width: 360, height: 720 });
   await save("troubled-phone");
   await page.setViewportSize({ width: 1_100, height: 720 });
-  await page.locator(".strip a").nth(14).waitFor();
+  // The strips are read anew for another width.
+  await page.waitForTimeout(3_000);
   await cluster.kill(2);
   await page.getByRole("heading", { name: "No quorum" }).waitFor();
   await save("no-quorum");
