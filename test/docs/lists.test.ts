@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { SUPPORTED_VERSION } from "../../src/common/base/cluster-version.ts";
+import { compareStrings } from "../../src/common/base/collections/ordered-map.ts";
 import {
   isDistrust,
   STORAGE_ERROR_CODES,
@@ -78,7 +79,7 @@ test("the index shows each decision record once under its title, and none is rep
   const records = readdirSync(new URL(folder, ROOT)).filter((file) => /^\d/.test(file));
   const entries = records.map((file) => `- [${/^# (.+)/.exec(read(folder + file))?.[1]}](${file})`);
   const listed = read(`${folder}README.md`).match(/^- .+/gm) ?? [];
-  expect(listed.toSorted()).toEqual(entries.toSorted());
+  expect(listed.toSorted(compareStrings)).toEqual(entries.toSorted(compareStrings));
 
   // A record that no longer holds is rewritten or deleted.
   const replaced = /\b(?:replaced|superseded)\s+by\s\D{0,12}\d{4}/i;

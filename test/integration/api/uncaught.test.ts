@@ -67,7 +67,7 @@ test("programs, JSON and loggers still get the fields that are not printed", () 
   const refusal = localRefusal("TRANSIENT", "no answer");
   const attempts = [{ address: "a:1", reason: "TRANSIENT", message: "m", elapsedMs: 1 }] as const;
   const error = notApplied(refusal, attempts);
-  const copies = [error, Object.assign({}, error), JSON.parse(JSON.stringify(error))];
+  const copies: unknown[] = [error, Object.assign({}, error), JSON.parse(JSON.stringify(error))];
   for (const copy of [...copies, pino.stdSerializers.err(error)]) {
     expect(copy).toMatchObject({ attempts, refusal: { reason: "TRANSIENT" } });
   }

@@ -17,7 +17,10 @@ function mentions(pattern: RegExp): (readonly [text: string, page: string])[] {
   );
 }
 
-const ROUTES = mentions(/(?<=`(?:GET )?|:\d+)\/(?:v1\/[a-z]|livez|readyz|metrics)[^`\s")]*/g);
+// `/v1/owner` is a route of sidecars and gateways, which test/integration/routing-tier asks.
+const ROUTES = mentions(
+  /(?<=`(?:GET )?|:\d+)\/(?:v1\/(?!owner\b)[a-z]|livez|readyz|metrics)[^`\s")]*/g,
+);
 // A line that follows a prompt is part of a session, which test/integration/tour types.
 const COMMANDS = mentions(/(?<=^ *|`)curl (?:\\\n|[^`\n])+/gm);
 
