@@ -6,7 +6,6 @@
 import type { Bytes } from "../../common/base/bytes.ts";
 import type { Result } from "../../common/base/result.ts";
 import type { Span } from "../../common/base/span.ts";
-import { foldFields } from "../../common/base/text/folded.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Destination } from "../client/routing/types.ts";
 import type { Signal } from "../client/signals.ts";
@@ -92,6 +91,5 @@ export class Rejection extends Error {
   constructor(reason: Reason, message: string, details: Partial<Refusal> = {}) {
     super(message);
     this.refusal = localRefusal(reason, message, details);
-    foldFields<Rejection>(this, "refusal");
   }
 }

@@ -4,7 +4,6 @@
  */
 
 import { isError } from "../../common/base/result.ts";
-import { foldFields } from "../../common/base/text/folded.ts";
 import { toError } from "../errors.ts";
 import { Rejection } from "../node/request.ts";
 import type { Reason } from "../../common/wire/errors.ts";
@@ -108,19 +107,13 @@ export function transient(cause: unknown): Rejection {
 function expiredId(why: "credentials" | "age", cause: unknown): Rejection {
   const error = new Rejection("EXPIRED_ID", textOf(cause), { metadata: { cause: why } });
   const headers = { "cadastre-outcome": "unknown", "cadastre-reason": "EXPIRED_ID" };
-  return causedBy(Object.assign(error, { statusCode: 409, headers }), cause);
+  return Object.assign(error, { cause, statusCode: 409, headers });
 }
 
 /** Express and Fastify answer with the `statusCode` of an error that the application lets pass. */
 function rejection(reason: Reason, message: string, cause: unknown): Rejection {
   const statusCode = reason === "UNCERTAIN" ? 502 : 503;
-  return causedBy(Object.assign(new Rejection(reason, message), { statusCode }), cause);
-}
-
-/** The message has the cause's text, and an error of `pg` would fill the screen with its fields. */
-function causedBy(error: Rejection, cause: unknown): Rejection {
-  foldFields(Object.assign(error, { cause }), "cause");
-  return error;
+  return Object.assign(new Rejection(reason, message), { cause, statusCode });
 }
 
 /** Node's error for a host with several addresses has a code, and no message. */

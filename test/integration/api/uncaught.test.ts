@@ -1,5 +1,6 @@
 // What a program prints when it does not catch an error of the library.
 import { execFile } from "node:child_process";
+import { inspect } from "node:util";
 import pino from "pino";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { localRefusal, notApplied } from "../../../src/library/client/errors.ts";
@@ -71,5 +72,9 @@ test("programs, JSON and loggers still get the fields that are not printed", () 
   for (const copy of [...copies, pino.stdSerializers.err(error)]) {
     expect(copy).toMatchObject({ attempts, refusal: { reason: "TRANSIENT" } });
   }
-  expect(Object.assign(error, { attempts: [] }).attempts).toEqual([]);
+  expect(inspect(error)).toMatch(/^CoordinationError: no answer\n[^]*address: 'a:1'/);
+  const twin = Object.defineProperties({}, Object.getOwnPropertyDescriptors(error));
+  expect(Object.assign(twin, { attempts: [] })).toMatchObject({ attempts: [] });
+  expect(error.attempts).toBe(attempts);
+  expect(() => Object.assign(Object.freeze(error), { attempts: [] })).toThrow(TypeError);
 });
