@@ -75,10 +75,13 @@ test("the rate of grants covers all shards", () => {
   expect(grantRate(reading(0, 10), reading(2_000, 10)).value).toBe(0);
 });
 
+test("the grants that follow a change of leader are counted", () => {
+  expect(grantRate(reading(0, 10), reading(2_000, 15, { term: "3" })).value).toBe(5);
+});
+
 test.each([
   ["a restart or a snapshot", reading(2_000, 900, { sinceRevision: "40" })],
   ["a counter that fell", reading(2_000, 3)],
-  ["a change of leader", reading(2_000, 15, { term: "3" })],
   ["a hidden tab", reading(60_000, 15)],
   ["a late answer", reading(2_000, 15, { tookMs: 4_000 })],
   ["a failed poll", undefined],

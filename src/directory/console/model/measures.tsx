@@ -16,7 +16,7 @@ export interface Measure {
 export interface GrantReading {
   readonly atMs: number;
   readonly count: number;
-  /** Names the shards, their terms and the starts of their counts. */
+  /** Names the shards and the starts of their counts. */
   readonly basis: string;
 }
 
@@ -55,13 +55,13 @@ export function grantReading(
 ): GrantReading | undefined {
   const parts = shards.flatMap((shard, at) => {
     const view = answers[at]?.groups.find(({ group }) => String(group) === shard);
-    return view?.grants === undefined ? [] : [{ shard, term: view.term, ...view.grants }];
+    return view?.grants === undefined ? [] : [{ shard, ...view.grants }];
   });
   if (parts.length < shards.length || round.endMs - round.startMs > ROUND_MS_MAX) return undefined;
   return {
     atMs: (round.startMs + round.endMs) / 2,
     count: sum(parts.map(({ count }) => count)),
-    basis: parts.map(({ shard, sinceRevision, term }) => [shard, term, sinceRevision]).join(" "),
+    basis: parts.map(({ shard, sinceRevision }) => [shard, sinceRevision]).join(" "),
   };
 }
 
