@@ -23,6 +23,7 @@ export function examplesText(examples: readonly Example[]): string {
 
 export const HELP_STYLE: HelpConfiguration = {
   showGlobalOptions: true,
+  minWidthToWrap: 30,
   styleTitle: (title: string) => styleText("bold", title, { validateStream: false }),
   formatHelp: (command: Command, help: Help) =>
     command.parent === null ? overview(command, help) : new Help().formatHelp(command, help),

@@ -37,18 +37,22 @@ type ReadmeRow = readonly [name: string, ours: string, peer: string];
 /** The README takes its wins and its losses from here, the earlier ones first. */
 export const README_ROWS: readonly ReadmeRow[] = [
   ["routed-request", "CPU time of a routed request", "a plain `node:http` request"],
-  ["grants-client", "Grants through the library, 256 at a time", "as many Puts"],
-  ["failover", "Outage if the leader is killed", "the same, until the next Put"],
-  ["grant-1", "Latency of one grant", "one Put"],
+  ["grants-client", "Grants through the library, 256 at a time", "as many writes"],
+  ["failover", "Outage if the Raft leader is killed", "the same, until the next write"],
+  ["grant-1", "Latency of one grant", "one write"],
   ["sidecar", "Requests through a sidecar", "a proxy that only forwards"],
-  ["lookups-256", "Lookups, one key a call", "linearizable reads of one key"],
+  ["lookups-256", "Lookups of one key, 256 at a time", "as many reads"],
   ["million-ranges", "Memory for a million ranges", "holding a million keys"],
   ["watch-fanout", "Delay of a change to 1,000 watchers, p99", "as many watches"],
   ["lookup-stream-txn", "Lookups in batches", "transactions of 128 reads"],
-  ["grants-batch", "Grants in batches of 128", "transactions of 128 Puts"],
+  ["grants-batch", "Grants in batches of 128", "transactions of 128 writes"],
   ["idle-server", "CPU of an idle server", "idling"],
-  ["failover-paused", "Outage if the leader freezes", "the same, until the next Put"],
-  ["replicated-writes-raw", "Writes to three replicas of your data", "Puts from a minimal client"],
+  ["failover-paused", "Outage if the Raft leader freezes", "the same, until the next write"],
+  [
+    "replicated-writes-raw",
+    "Writes to three replicas of your data",
+    "writes from a minimal client",
+  ],
 ];
 
 export const README_ROW_COUNT = 8;

@@ -47,7 +47,7 @@ test.each([
     "Grants in batches of 128 | 25 grants/s | 4 x worse than etcd",
   ],
   [{ "grants-batch": 25, "grant-1": 500 }, "Latency of one grant | 500 ms | 5 x worse than etcd"],
-  [{ "tls-grants": 1, failover: 200 }, "Outage if the leader is killed | 200 s | 2 x worse"],
+  [{ "tls-grants": 1, failover: 200 }, "Outage if the Raft leader is killed | 200 s | 2 x worse"],
   [{ "heartbeat-fleet": 200, "grant-1": 150 }, "10,000 Heartbeat nodes"],
   [{ "grant-1-raw": 200 }, "One grant alone, p50, from raw HTTP/2 | 200 ms"],
   [

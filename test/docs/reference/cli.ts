@@ -44,7 +44,7 @@ export function cliReference(): string {
   const commands = withDescendants(program).slice(1);
   const common = commands.flatMap(parametersOf).filter((one) => isCommon(usersOf(one, commands)));
   return [
-    `Commands: ${subcommands(program).map(linkTo).join(", ")}.`,
+    index(subcommands(program)),
     "## Global options",
     list(parametersOf(program).map(itemOf)),
     "## Common options",
@@ -52,6 +52,14 @@ export function cliReference(): string {
     list([...new Set(common.map(itemOf))]),
     ...commands.map((command) => section(command, commands)),
   ].join("\n\n");
+}
+
+/** The groups of `cadastre --help`. */
+function index(commands: readonly Command[]): string {
+  const headings = [...new Set(commands.map((one) => one.helpGroup()))];
+  const linksUnder = (heading: string): string[] =>
+    commands.filter((one) => one.helpGroup() === heading).map((one) => linkTo(one));
+  return headings.map((heading) => `- ${heading} ${linksUnder(heading).join(", ")}`).join("\n");
 }
 
 function section(command: Command, all: readonly Command[]): string {
