@@ -4,7 +4,7 @@ import { loadCommands } from "../../src/cli/command-loaders.ts";
 import { run } from "./run-cli.ts";
 
 test.each<[string, string[]]>([
-  ["ro", ["router", "route"]],
+  ["ro", ["route", "router"]],
   ["cluster re", ["remove", "replace", "recover"]],
   ["help sta", ["status"]],
   ["completion ", ["bash", "zsh", "fish", "help"]],
