@@ -19,8 +19,9 @@ const RESULTS = /(?<=<!-- begin results.* -->\n)[^]*(?=<!-- end results -->)/;
 const README_FIGURES = /(?<=\n## Performance\n[^|]*\n)\|[^]*?(?=\n## )/;
 const OTHER_TOPIC = "Other";
 const HOW_TO_READ = [
-  "Figures are medians over the rounds, with the lowest and the highest in brackets. The ratio is",
-  "Cadastre's figure divided by the peer's, so for times and sizes a small ratio is good.",
+  "Figures are medians over the rounds unless the row says otherwise, with the lowest and the",
+  "highest in brackets. The ratio is Cadastre's figure divided by the peer's, so for times and",
+  "sizes a small ratio is good. Where the two ranges overlap, the run has not shown a difference.",
 ];
 
 type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;
