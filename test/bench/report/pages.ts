@@ -21,7 +21,7 @@ const OTHER_TOPIC = "Other";
 const HOW_TO_READ = [
   "Figures are medians over the rounds unless the row says otherwise, with the lowest and the",
   "highest in brackets. The ratio is Cadastre's figure divided by the peer's, so for times and",
-  "sizes a small ratio is good. Where the two ranges overlap, the run has not shown a difference.",
+  "sizes a small ratio is good. If a row's brackets overlap, the run has not shown a difference.",
 ];
 
 type Files = Readonly<Record<typeof PAGE | typeof CHART | typeof README, string>>;
