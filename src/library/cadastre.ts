@@ -52,7 +52,7 @@ export class Cadastre {
 
   constructor(host: HandleHost) {
     this.client = host.client;
-    this.#host = host;
+    this.#host = { ...host, closing: this.#closed.signal };
   }
 
   /**
@@ -78,7 +78,8 @@ export class Cadastre {
 
   /**
    * Registers this process as a storage node. Ranges follow in the background, so add listeners
-   * before the next `await`. Also throws a NodeDataError if the data directory cannot be used.
+   * before the next `await`. Also throws a NodeDataError if the data directory cannot be used. If
+   * the node's local data belongs to another cluster, it warns, and waits until its own answers.
    */
   async join(options: JoinOptions): Promise<StorageNode> {
     warnOfJoinOptions(options, this.#host.log);

@@ -9,6 +9,7 @@
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
+ *   7  the lineage, witnesses of lost state, gaps in what a restore has learnt from the nodes
  */
 
 export const FIRST_VERSION = 1;
@@ -22,8 +23,9 @@ export const GRANT_EACH_VERSION = 6;
 /** Idle groups send fewer heartbeats. */
 export const IDLE_GROUPS_VERSION = 6;
 export const SPARSE_PROGRESS_VERSION = 6;
+export const LINEAGE_VERSION = 7;
 /** The highest that this program supports. */
-export const SUPPORTED_VERSION: number = NODE_NAMES_VERSION;
+export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
 
 /** How long a request for a new feature waits for a cluster that is about to raise its version. */
 export const VERSION_WAIT_MS = 3_000;

@@ -16,6 +16,7 @@ export type * from "./rpcs/imports.ts";
 export type * from "./rpcs/keyspace-deletion.ts";
 export type * from "./rpcs/keyspaces.ts";
 export type * from "./rpcs/leases.ts";
+export type * from "./rpcs/cluster/lineage.ts";
 export type * from "./rpcs/load.ts";
 export type * from "./rpcs/lookups.ts";
 export type * from "./rpcs/cluster/members.ts";

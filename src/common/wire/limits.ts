@@ -9,6 +9,8 @@ import { RECENT_REVISION_MS, REQUEST_MEMORY_MS } from "../base/time/request-timi
 
 /** Bytes of a key. Small, because every descriptor carries two and every event some of those. */
 export const KEY_BYTES_MAX: number = 4 * 1024;
+/** The epochs that a node shows to a cluster. So many of the longest keys fit into a request. */
+export const KEY_EPOCHS_MAX = 128;
 /** Characters of a name: keyspace, node id, zone, client id, import id, label. */
 export const NAME_CHARS_MAX = 64;
 export const ADDRESS_CHARS_MAX = 256;

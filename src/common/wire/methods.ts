@@ -16,6 +16,7 @@ import * as imports from "./rpcs/imports.ts";
 import * as keyspaceDeletion from "./rpcs/keyspace-deletion.ts";
 import * as keyspaces from "./rpcs/keyspaces.ts";
 import * as leases from "./rpcs/leases.ts";
+import * as lineage from "./rpcs/cluster/lineage.ts";
 import * as load from "./rpcs/load.ts";
 import * as readiness from "./rpcs/readiness.ts";
 import * as lookups from "./rpcs/lookups.ts";
@@ -41,6 +42,7 @@ type Exports = typeof backups &
   typeof keyspaceDeletion &
   typeof keyspaces &
   typeof leases &
+  typeof lineage &
   typeof load &
   typeof readiness &
   typeof lookups &
@@ -68,6 +70,7 @@ const EXPORTS: Exports = {
   ...keyspaceDeletion,
   ...keyspaces,
   ...leases,
+  ...lineage,
   ...load,
   ...readiness,
   ...lookups,

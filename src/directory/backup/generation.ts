@@ -20,6 +20,7 @@ import type { ServerRecord } from "../machine/root/types.ts";
 import type { ShardMachine } from "../machine/shard/machine.ts";
 import { highestForeign } from "../machine/shard/restore/gate.ts";
 import type { ShardReset } from "../machine/shard/restore/reset.ts";
+import { witnessesOf } from "../machine/shard/restore/witnesses.ts";
 import { LEASE_MS_MAX } from "../../common/wire/limits.ts";
 import { datalessNodeIds } from "./dataless-nodes.ts";
 import { BackupError } from "./errors.ts";
@@ -96,7 +97,11 @@ export function beginGeneration({ root, shards }: ClusterImage, next: NewGenerat
   // In a recovery, a shard may know of nodes that the root's copy does not.
   const inSession = shards.flatMap((shard) => [...shard.state.sessions.keys()]);
   const dataless = datalessNodeIds({ root, shards });
-  const known = [...state.nodes.keys(), ...inSession].filter((id) => !dataless.has(id));
+  // A witness may have joined after the moment to which the servers went back.
+  const witnesses = shards.flatMap((shard) => witnessesOf(shard.state).nodeIds);
+  const known = [...state.nodes.keys(), ...inSession, ...witnesses].filter(
+    (id) => !dataless.has(id),
+  );
   const choices = { ...next, waitForNodes: [...new Set([...known, ...next.waitForNodes])] };
   const lostIds = lost.map(({ terms }) => terms.keyspaceId);
   for (const shard of shards)

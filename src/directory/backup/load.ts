@@ -57,6 +57,21 @@ export async function loadBackup(pieces: Pieces): Promise<LoadedBackup> {
   return { header, sha256, machines: loaders.map(({ machine }) => machine) };
 }
 
+/** Reads only as far as the root group, which comes first. Throws a BackupError. */
+export async function loadRoot(pieces: Pieces): Promise<RootMachine> {
+  let loader: GroupLoader | undefined;
+  for await (const frame of decodeBackup(pieces)) {
+    if (frame.kind === "header")
+      loader = frame.header.groups[0] && new GroupLoader(frame.header.groups[0]);
+    else if (frame.kind === "end" || frame.group !== ROOT_GROUP) break;
+    else if (frame.kind === "state") loader?.takeState(frame.bytes);
+    else loader?.takeEntry(frame.entry);
+  }
+  loader?.finishState();
+  if (loader?.machine instanceof RootMachine) return loader.machine;
+  throw damagedBackup("it does not hold a cluster's root group");
+}
+
 /** Throws a BackupError unless these are the root and exactly its shards, of one generation. */
 export function imageOf(machines: readonly Machine[]): ClusterImage {
   const [root, ...shards] = machines.toSorted((a, b) => a.group - b.group);

@@ -51,7 +51,7 @@ export async function verifyBackup(path: string): Promise<VerifiedBackup> {
 
 /** Judges the options alone, for a caller that has something to delete first. */
 export function checkRestore(
-  { image }: VerifiedBackup,
+  { image }: Pick<VerifiedBackup, "image">,
   options: Pick<RestoreOptions, "generation">,
 ): number {
   const generation = nextGeneration(generationOf(image.root.revision), options.generation);
@@ -64,15 +64,25 @@ export async function restoreBackup(
   backup: VerifiedBackup,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { clusterId, servers, targets, timers } = options;
+  const { clusterId } = options;
   const { header, image } = backup;
-  const generation = checkRestore(backup, options);
+  checkRestore(backup, options);
   if (clusterId === header.clusterId && !options.isOldClusterDead) {
     throw new BackupError(
       `the configuration has the id of the cluster that was backed up, ${clusterId}`,
       "give another cluster.id, or add --old-cluster-dead if none of its servers will run again",
     );
   }
+  return await restoreImage(image, options);
+}
+
+/** Writes the image as the first state of a new generation. Throws as {@link restoreBackup}. */
+export async function restoreImage(
+  image: ClusterImage,
+  options: Omit<RestoreOptions, "isOldClusterDead">,
+): Promise<Restored> {
+  const { clusterId, servers, targets, timers } = options;
+  const generation = checkRestore({ image }, options);
   for (const { dataDir } of targets) {
     if (!(await holdsStore(dataDir))) continue;
     throw new BackupError(

@@ -29,6 +29,8 @@ export type ProblemKind =
   | "noLeader"
   | "shardSilent"
   | "restoreWaits"
+  | "stateLost"
+  | "foreignData"
   | "rangesUnowned"
   | "rangesMisplaced"
   | "keyspaceIdle"
@@ -118,6 +120,12 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `server ${subject} is behind`,
     "if it does not catch up, check its disk and its network",
+  ],
+  stateLost: () => ["critical", "the servers have gone back in time", "restore a backup"],
+  foreignData: ({ subject }) => [
+    "warning",
+    `node ${subject} has the data of another cluster`,
+    "check the servers' volumes and the node's endpoints",
   ],
   restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
   releaseSuspect: () => [
@@ -287,6 +295,7 @@ const WITH_REMEDY = new Set([
   "noLegalTarget",
   "parked",
   "restored",
+  "stateLost",
 ]);
 
 /** Divides the explanation of a range into its cause and its remedy. */

@@ -50,6 +50,18 @@ import { type WatchedShardMap, watchShardMap } from "./shards/map-watch.ts";
 const DEFAULT_DEADLINE_MS = 5_000;
 const SERVERS = new WeakMap<Client, Servers>();
 
+/** Only of clients that have opened no watch and no route cache. */
+const FORGETTERS = new WeakMap<Client, () => void>();
+
+/**
+ * Lets the client accept whichever cluster answers next. Returns false, and changes nothing, if a
+ * watch or a route cache may hold what the present cluster has said.
+ */
+export function forgetCluster(client: Client): boolean {
+  FORGETTERS.get(client)?.();
+  return FORGETTERS.has(client);
+}
+
 /** The endpoints for a client that starts later than this one, when the servers may be others. */
 export function currentEndpoints(client: Client): readonly string[] {
   return SERVERS.get(client)?.seeds ?? [];
@@ -117,6 +129,7 @@ export class Client {
       reachQuorum: (limits) =>
         this.keyspaces.listKeyspaces({ pageSize: 1, skipCounts: true }, limits),
     });
+    FORGETTERS.set(this, () => this.#forget());
     this.#methods = this.#core();
     this.#readStatus = shareStatusReads(options, defaultDeadlineMs, (group, limits) =>
       readStatus(this.#methods, group, limits),
@@ -198,6 +211,7 @@ export class Client {
     warnOfSpan(request.span, this.warningLog);
     warnOfWatchInput(request, this.warningLog);
     warnOfWatchOptions(options, this.warningLog);
+    FORGETTERS.delete(this);
     return watchFrames(this.#context, request, options);
   }
 
@@ -208,6 +222,7 @@ export class Client {
    */
   watchShardMap(options: Pick<WatchOptions, "signal"> = {}): AsyncIterable<WatchedShardMap> {
     warnOfMapWatchOptions(options, this.warningLog);
+    FORGETTERS.delete(this);
     return watchShardMap(this.#context, options.signal);
   }
 
@@ -230,6 +245,7 @@ export class Client {
   routes(options: RouteCacheOptions, limits: CallOptions = {}): Promise<RouteCache> {
     const { clock, timers, prng, defaultDeadlineMs = DEFAULT_DEADLINE_MS } = this.#options;
     const own = { client: this, clientId: randomClientId(prng), closed: this.#closing.signal };
+    FORGETTERS.delete(this);
     return RouteCache.open({ ...own, clock, timers, prng, defaultDeadlineMs }, options, limits);
   }
 
@@ -239,6 +255,12 @@ export class Client {
     this.#search.close();
     this.#window.close();
     this.#servers.close();
+  }
+
+  #forget(): void {
+    this.#seen.forget();
+    this.#shardMap.forget();
+    this.#servers.members.forget();
   }
 
   #core(): MethodCore {

@@ -45,6 +45,16 @@ export class Members {
     return header.serverId > this.#highestId && header.revision > this.#revision;
   }
 
+  /** Goes back to the endpoints, where another cluster may answer. */
+  forget(): void {
+    this.digest = undefined;
+    this.stated = new Map();
+    for (const known of [this.answeredFrom, this.#vacated, this.#stores]) known.clear();
+    this.#revision = 0 as Revision;
+    this.#highestId = 0;
+    this.#list();
+  }
+
   noteAnswer(server: ServerId, address: string): void {
     if (this.answeredFrom.get(server) === address) return;
     this.answeredFrom.set(server, address);

@@ -42,7 +42,15 @@ export class SeatGroups {
   }
 
   /** Runs until the seat has ended. Rejects only for a bug. */
-  run(): Promise<void> {
+  async run(): Promise<void> {
+    const { fail, lineage, stopped, timers } = this.#with;
+    const recording = lineage?.run(timers, stopped).catch((error: unknown) => {
+      fail("INTERNAL", `the epoch store failed, so this node has stopped: ${String(error)}`);
+    });
+    await Promise.all([this.#runParts(), recording]);
+  }
+
+  #runParts(): Promise<void> {
     return new Promise((resolve, reject) => {
       let running = 0;
       this.#start = (seat) => {

@@ -12,6 +12,7 @@ import type { Client } from "../client/client.ts";
 import type { Clock, Timers } from "../client/ports.ts";
 import type { WaitOptions } from "../client/until-available.ts";
 import type { EpochMemory } from "./epochs/epochs.ts";
+import type { NodeLineage } from "./lineage/node-lineage.ts";
 import type { OwnMeasures } from "./load/own-measures.ts";
 import type { ProcessStart } from "./process/process-start.ts";
 import type { OpenSender } from "./renewal/renewal-sender.ts";
@@ -113,6 +114,8 @@ export interface SeatOptions extends WaitOptions {
   readonly onGone?: ((keyspace: string) => void) | undefined;
   /** Set by `cadastre.join`, which measures sizes and bytes for the load reports. */
   readonly measures?: OwnMeasures | undefined;
+  /** Set by `cadastre.join`, which has compared the node's data with the cluster itself. */
+  readonly lineage?: NodeLineage | undefined;
   /** Deadline of the registration, in ms. Default: 30,000, or 300,000 on crowded servers. */
   readonly registerDeadlineMs?: number | undefined;
   /** Closes the seat without releasing its ranges. */
@@ -150,6 +153,7 @@ export const SEAT_OPTIONS: OptionNames<SeatOptions> = {
   users: true,
   onGone: true,
   measures: true,
+  lineage: true,
   registerDeadlineMs: true,
   signal: true,
   wait: true,

@@ -6,7 +6,6 @@
 
 import { crc32c } from "../../common/base/crc32c.ts";
 import type { Incarnation } from "../../common/base/brands.ts";
-import { GUARD_MS } from "../../common/base/time/lease-timing.ts";
 import { utf8ToBytes } from "../../common/base/bytes.ts";
 import type { Key, WithKey } from "../../common/base/key.ts";
 import { Prng } from "../../common/base/prng.ts";
@@ -26,8 +25,10 @@ import { admit, admitAll, type GuardRequest, type GuardWorld } from "./guard/gua
 import { KeyPositions } from "./guard/key-positions.ts";
 import { holdKindAt, isServable } from "./leases/hold.ts";
 import { closeSessions, handRangesOver } from "./leaving.ts";
+import { withLineage } from "./lineage/admission.ts";
 import { LoadMeter, type StoreUsage } from "./load/load-meter.ts";
 import { reportLoads } from "./load/load-reporter.ts";
+import { pauseJudge } from "./pause-judge.ts";
 import { registerProcess } from "./registration.ts";
 import { type SeatHold, toSeatHold } from "./seat-hold.ts";
 import {
@@ -57,12 +58,13 @@ export const DRAIN_MS = 5_000;
  *
  * Throws a CoordinationError if the registration fails: NODE_ID_TAKEN (the node id is bound to
  * another data directory), DENIED, INVALID, CLUSTER_MISMATCH, or the cluster is still unavailable
- * after `registerDeadlineMs`. A retry is safe, because an unused incarnation owns nothing.
+ * after `registerDeadlineMs`. A retry is safe, because an unused incarnation owns nothing. If the
+ * node's local data belongs to another cluster, it warns, and waits until its own answers.
  */
 export async function takeSeat(options: SeatOptions): Promise<Seat> {
   warnOfSeatOptions(options, options.client.warningLog);
-  const registered = await untilAvailable(() => registerProcess(options), options);
-  return new Seat(options, registered);
+  const admitted = await withLineage(options);
+  return new Seat(admitted, await untilAvailable(() => registerProcess(admitted), admitted));
 }
 
 /**
@@ -85,7 +87,7 @@ export class Seat {
   #addressSequence = 0;
   readonly #prng: Prng;
   readonly #running: Promise<unknown>;
-  #longestPauseMs = 0;
+  readonly #judgePauses: () => void;
 
   constructor(options: SeatOptions, registered: RegisterAnswer) {
     const { clock, drainMs = DRAIN_MS, epochs, freshNonce, nodeId, timers, client } = options;
@@ -99,12 +101,13 @@ export class Seat {
     const emit = (event: TimelessSeatEvent): void => this.#emit(event);
     const fail = (reason: Reason, message: string): void => this.#stop(reason, message);
     const onCopied = (message: string): Promise<void> => this.#runOut(message);
-    const { copies, decideBounds, isHealthy, openSender, users } = options;
+    const { copies, decideBounds, isHealthy, lineage, openSender, users } = options;
     const world = { client, clock, timers, prng: this.#prng, epochs, freshNonce, drainMs };
-    const hooks = { copies, decideBounds, isHealthy, openSender, users };
+    const hooks = { copies, decideBounds, isHealthy, lineage, openSender, users };
     const seat = { owner, stopped, ended, emit, fail, onCopied };
     const groups = new SeatGroups({ ...world, ...hooks, ...seat }, registered.shardGroups);
     this.#groups = groups.all;
+    this.#judgePauses = pauseJudge(options.longestPauseMs, groups.all, emit);
     if (users !== undefined) users.ranges.shards = groups.all;
     const unknown = new UnknownEpochs({
       client,
@@ -374,16 +377,6 @@ export class Seat {
     this.#options.onEvent?.(timed);
     if (event.kind === "renewed") this.#judgePauses();
     if (event.kind === "renewed") this.#renewed.wake();
-  }
-
-  /** A lease must outlast three pauses: one at each end of a renewal, and one in the next. */
-  #judgePauses(): void {
-    const longestPauseMs = this.#options.longestPauseMs?.() ?? 0;
-    if (longestPauseMs <= this.#longestPauseMs) return;
-    this.#longestPauseMs = longestPauseMs;
-    const leaseMs = Math.min(...this.#groups.map((group) => group.session.shortestLeaseMs()));
-    if (leaseMs >= 3 * longestPauseMs + GUARD_MS) return;
-    this.#emit({ kind: "pausesTooLong", longestPauseMs, leaseMs });
   }
 
   #stopByProcess(): void {

@@ -1,11 +1,10 @@
 /**
  * Opens what a storage node is made of: its data directory, its mover, its ranges and its seat.
- * If any step fails, what was opened before it is closed again. The data directory refuses a trial
- * restore before the store is touched, even if the marks are kept elsewhere.
+ * If any step fails, what was opened before it is closed again.
  */
 
 import { knownOptions } from "../../common/base/text/unknown-options.ts";
-import { despiteLoad, untilAvailable } from "../client/until-available.ts";
+import { untilAvailable } from "../client/until-available.ts";
 import { SEAT_OPTIONS, type SeatOptions } from "../fence/seat-options.ts";
 import { freshNonce } from "../fence/process/fresh-nonce.ts";
 import { OwnMeasures } from "../fence/load/own-measures.ts";
@@ -14,13 +13,13 @@ import { Seat } from "../fence/seat.ts";
 import type { SeatEvent } from "../fence/seat-events.ts";
 import type { Host } from "../host.ts";
 import { registeredAddress } from "../http/address.ts";
-import { keyspacesByName } from "../client/shards/keyspace-list.ts";
 import { NodeObserver } from "../observe/node-observer.ts";
 import { keyRulesOf } from "../proxy/key/rules.ts";
-import { checkJoinOptions, dataDirOf, drainTimesOf, type JoinOptions } from "./join-options.ts";
+import { checkJoinOptions, drainTimesOf, type JoinOptions } from "./join-options.ts";
 import { KnownKeyspaces } from "./known-keyspaces.ts";
 import { RangeLife } from "./life/range-life.ts";
 import { attachMover, type MoverAttachment } from "./moving/attach-mover.ts";
+import { openOwnData } from "./own-data.ts";
 import { Participants, type ParticipantsParts } from "./ranges/participants.ts";
 
 export interface NodeParts {
@@ -53,8 +52,7 @@ export async function openNode<Node>(
   checkJoinOptions(options, hooks.isWorker);
   const { client, clock, timers } = host;
   const world = { ...options, client, clock, timers };
-  const records = await untilAvailable(() => readKeyspaces(host, options), world);
-  const data = await host.openNodeData(dataDirOf(options, records, hooks.isWorker));
+  const { data, lineage, records } = await openOwnData(host, options, hooks.isWorker);
   let renewals: ReturnType<typeof host.startRenewalThread>;
   const stopping = new AbortController();
   const stopped = stopping.signal;
@@ -81,9 +79,9 @@ export async function openNode<Node>(
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;
   let seat: Seat | undefined;
   try {
-    if (data.enterCluster && client.clusterId) await data.enterCluster(client.clusterId);
     if (options.renewalThread === true) renewals = host.startRenewalThread();
-    attachment = await attachMover(options, { host, data, keyspaces, life, measures, stopped });
+    const given = { host, data, keyspaces, life, lineage, measures, stopped };
+    attachment = await attachMover(options, given);
     observer.plain = attachment?.plain;
     seat = await takeLocalSeat(host, stopped, {
       ...knownOptions(world, SEAT_OPTIONS),
@@ -93,6 +91,7 @@ export async function openNode<Node>(
       nodeId: options.id,
       reportLoad: measures !== undefined,
       measures,
+      lineage,
       ...placeOf(host, options, hooks),
       epochs: options.epochs ?? data,
       ...usersOf(life, observer),
@@ -150,11 +149,4 @@ function placeOf(
   const exclusiveAddress = sharesPorts === true || undefined;
   const keyRules = key === undefined ? undefined : keyRulesOf(key);
   return { addresses: [registeredAddress(address)], exclusiveAddress, keyRules, member: undefined };
-}
-
-function readKeyspaces(
-  { client, timers }: Host,
-  { signal, wait }: JoinOptions,
-): ReturnType<typeof keyspacesByName> {
-  return despiteLoad(() => keyspacesByName(client, { signal }), { signal, timers, wait });
 }

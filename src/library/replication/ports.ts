@@ -7,6 +7,7 @@ import { isError } from "../../common/base/result.ts";
 import type { Client } from "../client/client.ts";
 import { CoordinationError } from "../client/errors.ts";
 import type { Clock, Timers } from "../client/ports.ts";
+import type { NodeLineage } from "../fence/lineage/node-lineage.ts";
 import type { EpochMemory } from "../fence/epochs/epochs.ts";
 import type { Owner } from "../../common/wire/api.ts";
 import type { Holdings } from "./holdings/holdings.ts";
@@ -61,6 +62,7 @@ export interface MoverContext {
   readonly store: RangeMover | SelfReplicatingStore;
   readonly holdings: Holdings;
   readonly epochs: EpochMemory;
+  readonly lineage?: Pick<NodeLineage, "beforeLocalData" | "mayNeedRecord"> | undefined;
   /** undefined: the store replicates by itself. */
   readonly tail: Tail | undefined;
   readonly trails: Trails;

@@ -11,6 +11,7 @@ import {
   withOrigin,
   withoutOrigins,
 } from "../../library/fence/epochs/epoch-origins.ts";
+import type { LineageRecord } from "../../library/fence/lineage/lineage-record.ts";
 import type { NodeData } from "../../library/fence/stores/node-data.ts";
 import { NodeDataError } from "../../library/fence/epochs/node-data-error.ts";
 
@@ -23,6 +24,7 @@ interface Directory {
   isOpen: boolean;
   storeSerial?: number;
   storeIds?: NodeData["storeIds"];
+  lineage?: LineageRecord;
 }
 
 export class MemoryNodeData {
@@ -72,6 +74,11 @@ export class MemoryNodeData {
           for (const name of dropped) epochs.forget(name);
           directory.origins = withoutOrigins(directory.origins, dropped);
         },
+      },
+      lineage: {
+        place: name,
+        stored: directory.lineage,
+        write: async (record) => void (directory.lineage = record),
       },
       storeSerial: directory.storeSerial,
       storeIds: directory.storeIds,

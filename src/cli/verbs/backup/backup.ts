@@ -1,10 +1,13 @@
 // `cadastre backup`: saving, verifying and restoring backups, and the waits that follow a restore.
-// `cluster recover` is declared here too, because it is a restore from the surviving servers.
+// `cluster recover` and `cluster rebuild` are declared here too, because they are restores from the
+// surviving servers and from the storage nodes.
 import type { Command } from "commander";
 import { parseServerId } from "../../flags/arguments.ts";
 import type { RecoverFlags } from "./recover.ts";
 import {
   addGenerationOptions,
+  addOverruleOption,
+  addRebuildOptions,
   addRestoreOptions,
   addResumeOptions,
   explained,
@@ -89,9 +92,12 @@ function registerWaits(backup: Command, context: CliContext, world: VerbWorld): 
     .description("Show what a restored or recovered cluster waits for before it grants ranges.")
     .action(() => showWaits(world, context));
   addExamples(status, [{ run: "npx cadastre backup status", does: "old leases, nodes' epochs" }]);
-  const command = addResumeOptions(
-    backup.command("resume").description("End a wait of a restored or recovered cluster early."),
-  ).action((flags: ResumeFlags) => resume(world, context, flags));
+  const command = backup
+    .command("resume")
+    .description("End a wait of a restored or recovered cluster early, or overrule a witness.");
+  addOverruleOption(addResumeOptions(command)).action((flags: ResumeFlags) =>
+    resume(world, context, flags),
+  );
   addExamples(command, [
     { run: "npx cadastre backup resume --owners-stopped", does: "do not wait for old leases" },
   ]);
@@ -118,5 +124,26 @@ export function registerRecover(cluster: Command, context: CliContext, world: Ve
   addExamples(command, [
     { run: "npx cadastre cluster recover", does: "show the plan" },
     { run: "npx cadastre cluster recover --yes", does: "apply it" },
+  ]);
+}
+
+export function registerRebuild(cluster: Command, context: CliContext): void {
+  const command = cluster
+    .command("rebuild")
+    .description(
+      "Rebuild the map from the storage nodes, when all servers and all backups are lost. Run it " +
+        "on an empty data directory for every server of the new cluster, with the same options, " +
+        "and with the configuration of `serve`.",
+    );
+  addConfigOptions(addRebuildOptions(command)).action(async (flags: RestoreFlags) => {
+    const { config } = await loadServeConfig(command.optsWithGlobals<ServeOptions>(), context);
+    const { rebuild } = await import("./offline.ts");
+    await explained(() => rebuild(context, config, flags));
+  });
+  addExamples(command, [
+    {
+      run: "npx cadastre cluster rebuild --config server-1.yaml --wait-for-node a --wait-for-node b",
+      does: "then start the server",
+    },
   ]);
 }

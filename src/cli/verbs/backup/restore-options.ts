@@ -10,6 +10,7 @@ import { durationToText } from "../../render/duration.ts";
 export interface ResumeFlags {
   readonly ownersStopped?: boolean;
   readonly acceptDataLoss?: boolean;
+  readonly overrule?: readonly string[];
 }
 
 export interface GenerationFlags extends ResumeFlags {
@@ -24,17 +25,42 @@ export interface RestoreFlags extends GenerationFlags {
 const IDS_SHOWN = 10;
 const LONGEST_LEASE = durationToText(LEASE_MS_MAX);
 
-export function addResumeOptions(command: Command): Command {
-  return command
+function addStoppedOption(command: Command): Command {
+  return command.option(
+    "--owners-stopped",
+    "state that no storage node still serves under a lease of the old cluster (default: grant " +
+      `nothing for ${LONGEST_LEASE}, the longest permitted lease)`,
+  );
+}
+
+export function addOverruleOption(command: Command): Command {
+  return command.option(
+    "--overrule <id>",
+    "grant again although this storage node's epochs show that the servers have lost state; if " +
+      "the node is right, old values are served and newer copies may be deleted; repeatable",
+    addNodeId,
+  );
+}
+
+export function addRebuildOptions(command: Command): Command {
+  return addStoppedOption(command)
     .option(
-      "--owners-stopped",
-      "state that no storage node still serves under a lease of the old cluster (default: grant " +
-        `nothing for ${LONGEST_LEASE}, the longest permitted lease)`,
+      "--generation <n>",
+      "the new generation, above any that the cluster has had (default: 1)",
+      parseGeneration,
     )
     .option(
-      "--accept-data-loss",
-      "grant ranges with local data without waiting for every node's epochs; an older copy may win",
+      "--wait-for-node <id>",
+      "a storage node with local data; name them all, each with its own flag",
+      addNodeId,
     );
+}
+
+export function addResumeOptions(command: Command): Command {
+  return addStoppedOption(command).option(
+    "--accept-data-loss",
+    "grant ranges with local data without waiting for every node's epochs; an older copy may win",
+  );
 }
 
 export function addGenerationOptions(command: Command): Command {
@@ -42,12 +68,12 @@ export function addGenerationOptions(command: Command): Command {
     .option(
       "--generation <n>",
       "the new generation, above any that the cluster has had (default: the old one plus 1)",
-      (text) => parseWholeNumber(text, { min: 1, max: GENERATION_LIMIT - 1, what: "a generation" }),
+      parseGeneration,
     )
     .option(
       "--wait-for-node <id>",
       "also wait for the epochs of this storage node, which registered later; repeatable",
-      (id, before: readonly string[] | undefined) => [...(before ?? []), parseNodeId(id)],
+      addNodeId,
     );
 }
 
@@ -105,6 +131,14 @@ export async function explained<T>(run: () => Promise<T>): Promise<T> {
     const remedy = "remedy" in error ? { remedy: String(error.remedy) } : {};
     throw new CliError({ message: error.message, cause: error, ...remedy });
   }
+}
+
+function parseGeneration(text: string): number {
+  return parseWholeNumber(text, { min: 1, max: GENERATION_LIMIT - 1, what: "a generation" });
+}
+
+function addNodeId(id: string, before: readonly string[] | undefined): string[] {
+  return [...(before ?? []), parseNodeId(id)];
 }
 
 function parseNodeId(text: string): string {

@@ -20,21 +20,29 @@ export async function resume(
   flags: ResumeFlags,
 ): Promise<void> {
   const { acceptDataLoss, ownersStopped } = choicesOf(flags);
-  if (!acceptDataLoss && !ownersStopped) {
-    throw usageError("no wait was named", "add --owners-stopped, --accept-data-loss or both");
+  const { overrule: overruledNodeIds } = flags;
+  if (!acceptDataLoss && !ownersStopped && overruledNodeIds === undefined) {
+    throw usageError("no wait was named", "add --owners-stopped, --accept-data-loss or --overrule");
   }
   await withConnection(world, context, async ({ client }, call) => {
-    print(context, await client.cluster.resumeGrants({ acceptDataLoss, ownersStopped }, call));
+    const request = { acceptDataLoss, ownersStopped, overruledNodeIds };
+    print(context, await client.cluster.resumeGrants(request, call));
   });
 }
 
 function print(context: CliContext, status: RestoreStatus): void {
-  const { awaitedNodeIds, conflict, header, waitMs } = status;
+  const { awaitedNodeIds, conflict, header, waitMs, witnessNodeIds = [] } = status;
   const { generation } = header;
   const waits = waitLines(status);
+  if (witnessNodeIds.length > 0) {
+    const names = witnessNodeIds.join(", ");
+    waits.push(
+      `the epochs of ${names} show that the servers have lost state; see \`cadastre status\``,
+    );
+  }
   const verdict = waits.length === 0 ? "Nothing holds grants back." : "Grants wait:";
   const summary =
-    generation === 0
+    generation === 0 && waits.length === 0
       ? "This cluster was never restored or recovered."
       : `Generation ${generation}. ${verdict}`;
   context.print({
@@ -43,6 +51,7 @@ function print(context: CliContext, status: RestoreStatus): void {
       waitMs,
       awaitedNodeIds,
       conflict: conflict === "" ? null : conflict,
+      ...(witnessNodeIds.length > 0 && { witnessNodeIds }),
     }),
     text: () => [summary, ...waits.map((line) => `  ${line}`)].join("\n"),
   });

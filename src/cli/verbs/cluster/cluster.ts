@@ -22,7 +22,7 @@ import type { CliContext, CommandModule } from "../../context.ts";
 import { addExamples } from "../../messages/help.ts";
 import { askServers, nobodyAnswers } from "../status/ask-servers.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
-import { registerRecover } from "../backup/backup.ts";
+import { registerRebuild, registerRecover } from "../backup/backup.ts";
 
 interface TransferOptions {
   readonly group: number;
@@ -49,6 +49,7 @@ export function clusterCommand(world: VerbWorld): CommandModule {
       registerRemove(cluster, context, world);
       registerReplace(cluster, context, world);
       registerRecover(cluster, context, world);
+      registerRebuild(cluster, context);
     },
   };
 }

@@ -21,6 +21,7 @@ import { gatherPairs, parseName } from "../directory/options.ts";
 import { notePartial } from "../directory/partial.ts";
 import { usageError } from "../../messages/failure.ts";
 import { addExamples } from "../../messages/help.ts";
+import { registerAdopt } from "./adopt.ts";
 import { registerLifeCycle } from "./life-cycle.ts";
 import { registerReOnboard } from "./re-onboard.ts";
 import { type NodeWorld, runNode } from "./run-node.ts";
@@ -86,6 +87,7 @@ export function nodeCommand(
       registerLifeCycle(node, context, world);
       registerCanStop(node, context, world);
       registerReOnboard(node, context, world);
+      registerAdopt(node, context, world);
     },
   };
 }

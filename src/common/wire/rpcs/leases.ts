@@ -14,6 +14,8 @@ import { rejectType } from "../protobuf/mistyped.ts";
 import { bool, enumOf, flag, uint32, uint64, varint, word } from "../protobuf/scalars.ts";
 import { type Loose, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, type Owner, owner, span } from "./common.ts";
+import { type KeyEpoch, keyEpochs } from "./cluster/lineage.ts";
+import { uuid } from "./nodes.ts";
 import type { HashFunction } from "./keyspaces.ts";
 import { type RangeRecord, rangeRecord } from "./records.ts";
 
@@ -30,6 +32,16 @@ export interface OpenSessionRequest {
   /** The caller understands `reportEpochsFirst`. */
   readonly canReportEpochs?: boolean | undefined;
   readonly hasReportedEpochs?: boolean | undefined;
+  /** The lineage of the node's local data. A cluster of another lineage opens no session. */
+  readonly lineage?: string | undefined;
+  readonly seen?: SeenEpochs | undefined;
+}
+
+/** The latest epochs that a node has learnt from one cluster. They can prove that it lost state. */
+export interface SeenEpochs {
+  readonly clusterId: string;
+  readonly lineage: string;
+  readonly epochs: readonly KeyEpoch[];
 }
 
 export interface LeaseDuration {
@@ -48,6 +60,8 @@ export interface OpenSessionAnswer {
   readonly durations: readonly LeaseDuration[];
   /** No session was opened: a restored cluster wants the node's high-water marks first (law 31). */
   readonly reportEpochsFirst?: boolean | undefined;
+  /** The cluster's lineage; undefined: it has none yet. */
+  readonly lineage?: string | undefined;
 }
 
 const durations: Codec<readonly LeaseDuration[]> = list(
@@ -66,8 +80,21 @@ export const openSession: Rpc<"ownership", OpenSessionRequest, OpenSessionAnswer
   {
     ...KEEPS_RANGES,
     onSplit: "byCaller",
-    request: message({ owner, group: uint32(), canReportEpochs: flag, hasReportedEpochs: flag }),
-    answer: message({ header, alreadyOpen: bool, durations, reportEpochsFirst: flag }),
+    request: message({
+      owner,
+      group: uint32(),
+      canReportEpochs: flag,
+      hasReportedEpochs: flag,
+      lineage: optional(uuid),
+      seen: optional(message({ clusterId: name, lineage: uuid, epochs: keyEpochs })),
+    }),
+    answer: message({
+      header,
+      alreadyOpen: bool,
+      durations,
+      reportEpochsFirst: flag,
+      lineage: optional(uuid),
+    }),
   },
 );
 

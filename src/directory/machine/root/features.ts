@@ -15,6 +15,7 @@ import {
   type RootResult,
 } from "./commands.ts";
 import { KEYSPACES } from "./keyspaces.ts";
+import { LINEAGE } from "./lineage.ts";
 import { NODES } from "./nodes.ts";
 import { REBINDING } from "./rebinding.ts";
 import { SERVERS } from "./servers.ts";
@@ -37,6 +38,7 @@ const FEATURES: { readonly [Name in keyof RootFeatures]: RootFeature<Name> } = {
     },
   },
   servers: SERVERS,
+  lineage: LINEAGE,
   keyspaces: KEYSPACES,
   nodes: NODES,
   unusedNodes: UNUSED_NODES,

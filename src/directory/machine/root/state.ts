@@ -44,6 +44,8 @@ export interface RootState {
   timeMs: LogTimeMs;
   /** undefined until the first leader's initCluster. */
   cluster: ClusterRecord | undefined;
+  /** Of the storage nodes' data (law 49). undefined until it is set, from cluster version 7. */
+  lineage: string | undefined;
   /** The cluster version (law 37). Never goes back. */
   version: number;
   /** Whether the operator has enabled the shards beyond the first. Never goes back. */
@@ -110,6 +112,7 @@ export function emptyRoot(
     revision,
     timeMs: 0 as LogTimeMs,
     cluster: undefined,
+    lineage: undefined,
     version: FIRST_VERSION,
     usesAllShards: false,
     split: undefined,

@@ -77,6 +77,7 @@ export const REFUSAL_REASONS = [
   "oldNode",
   "packConflict",
   "sessionHoldsLease",
+  "stateLost",
 ] as const;
 
 export type RefusalReason = (typeof REFUSAL_REASONS)[number];

@@ -21,6 +21,7 @@ import { MOVES } from "./moves/feature.ts";
 import { NEW_STORES } from "./moves/new-stores.ts";
 import { SURPLUS } from "./moves/surplus.ts";
 import { BOUNDS } from "./ranges/bounds.ts";
+import { LOST_STATE } from "./restore/lost-state.ts";
 import { RESTORE } from "./restore/reports.ts";
 import { CLOSING } from "./sessions/closing.ts";
 import { NODE_REMOVAL } from "./sessions/node-removal.ts";
@@ -53,6 +54,7 @@ const FEATURES: { readonly [Name in keyof ShardFeatures]: ShardFeature<Name> } =
   packs: PACKS,
   untrusted: UNTRUSTED,
   restore: RESTORE,
+  lostState: LOST_STATE,
   digestMark: digestMark(80),
   moves: MOVES,
   surplus: SURPLUS,

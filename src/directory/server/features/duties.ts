@@ -17,6 +17,8 @@ import {
 } from "./cluster/duties.ts";
 import { holdPoll } from "./cluster/version-holds.ts";
 import { keyspaceCreator, keyspaceDeleter, keyspaceUpdater } from "./keyspaces/duties.ts";
+import { lineageFounder } from "./lineage/founding.ts";
+import { witnessRelay } from "./lineage/witnesses.ts";
 import { nodeForgetting } from "./nodes/forgetting.ts";
 import { nodeExpiry } from "./nodes/node-expiry.ts";
 import type { Serving } from "./serving.ts";
@@ -41,6 +43,8 @@ export function dutiesOf(groups: Serving, options: DutyOptions): readonly Duty[]
     keyspaceUpdater(groups),
     keyspaceDeleter(groups),
     versionRaiser(groups),
+    lineageFounder(groups),
+    witnessRelay(groups),
     holdPoll(groups),
     expireAfterMs === undefined ? nodeForgetting(groups) : nodeExpiry(groups, expireAfterMs),
     splitter(groups),

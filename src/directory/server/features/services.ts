@@ -27,6 +27,8 @@ import * as shards from "./shards/shards.ts";
 import * as splits from "./splits/splits.ts";
 import * as renewal from "./leases/renew.ts";
 import * as sessions from "./leases/sessions.ts";
+import { checkLineage } from "./lineage/check.ts";
+import { adoptNode } from "./lineage/strays.ts";
 import * as load from "./load/load.ts";
 import * as readiness from "./nodes/readiness.ts";
 import * as lifecycle from "./nodes/lifecycle.ts";
@@ -68,6 +70,8 @@ export const HANDLERS: { readonly [Name in keyof Rpcs]: Handler<Name> } = {
   ...shardMoves,
   ...renewal,
   ...sessions,
+  checkLineage,
+  adoptNode,
   ...load,
   ...readiness,
   ...lifecycle,

@@ -4,6 +4,7 @@
  */
 
 import { type FenceRecord, stageStore, writeFence } from "../../backup/data-dir.ts";
+import { expectedLineage } from "../../machine/root/lineage.ts";
 import type { Logger } from "../../replica/ports.ts";
 import { StorageError } from "../../../common/disk/errors.ts";
 import type { ServerConfig } from "../config/schema.ts";
@@ -19,6 +20,8 @@ import { openBackup } from "../features/backups/take.ts";
 const RESTART_DELAY_MS = 50;
 /** Covers the first election after a start. */
 const SNAPSHOT_TIMEOUT_MS = 30_000;
+/** A new cluster's first backup waits so long for a lineage, without which it is never deleted. */
+const FOUNDING_MS = 10_000;
 
 export function backupPorts(
   { server: { dataDir } }: ServerConfig,
@@ -51,7 +54,12 @@ export function backupSchedule(
     ...backup,
     dir: backup.dir,
     prefix: `${cluster.name}-${cluster.id.slice(0, 8)}-s${server.id}-`,
-    isActive: () => clusterFacts.abstention() === undefined,
+    isActive: () => {
+      const knowsItself = expectedLineage(groups.rootState) !== undefined;
+      const isFounded =
+        knowsItself || groups.rootState.generation > 0 || clusterFacts.uptimeMs() > FOUNDING_MS;
+      return isFounded && clusterFacts.abstention() === undefined;
+    },
     open: () => openBackup(source, SNAPSHOT_TIMEOUT_MS),
     clock: systemClock,
     wallNowMs: Date.now,

@@ -44,6 +44,14 @@ export class SeenRevisions {
     return this.#clusterId;
   }
 
+  /** The next answer fixes the cluster anew. */
+  forget(): void {
+    this.#groups.clear();
+    this.#floors = undefined;
+    this.#clusterId = undefined;
+    this.#founderMark = undefined;
+  }
+
   /** The largest revision seen of a group; undefined: none yet. */
   revision(group: GroupId): Revision | undefined {
     return this.#groups.get(group)?.revision;

@@ -51,6 +51,10 @@ export class ShardMapCache {
     return spans.find(({ span }) => spanContains(span, position))?.group;
   }
 
+  forget(): void {
+    this.#keyspaces.clear();
+  }
+
   /** Keyspaces that an answer of the root has named. */
   noteKeyspaces({ revision }: Header, records: readonly KeyspaceRecord[]): void {
     for (const record of records) {

@@ -5,6 +5,7 @@
 
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
+import type { LineageMemory } from "../lineage/lineage-record.ts";
 
 /** An epoch about to be used for a span. */
 export interface RememberedEpoch {
@@ -53,6 +54,11 @@ export interface EpochMemory {
    * the memory of a real node, not a copy. {@link openNodeData} provides it.
    */
   enterCluster?(clusterId: string): Promise<void>;
+  /**
+   * Records which cluster the node's data belongs to (law 49). {@link openNodeData} and {@link
+   * openEpochFile} provide it. Without it, the seat trusts whichever cluster answers.
+   */
+  readonly lineage?: LineageMemory | undefined;
   /** The keyspaces that have a mark. */
   markedKeyspaces?(): Iterable<string>;
   /**

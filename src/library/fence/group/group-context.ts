@@ -13,6 +13,7 @@ import type { Owner } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import type { NodeLineage } from "../lineage/node-lineage.ts";
 import type { TimelessSeatEvent } from "../seat-events.ts";
 
 export interface GroupContext {
@@ -30,6 +31,8 @@ export interface GroupContext {
   /** Nothing is served any more. */
   readonly ended: AbortSignal;
   readonly epochs: EpochMemory;
+  /** undefined: the node's memory cannot record one. */
+  readonly lineage?: NodeLineage | undefined;
   /** How long what was admitted may take to end when a range is handed over. */
   readonly drainMs: number;
   /** Begins the watch anew, at another server. */

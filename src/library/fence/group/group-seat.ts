@@ -13,7 +13,7 @@ import type { Bytes } from "../../../common/base/bytes.ts";
 import { spanCovers } from "../../../common/base/span.ts";
 import { onAbort } from "../../client/wait.ts";
 import type { Descriptor, HandedOn, WatchFrame } from "../../../common/wire/api.ts";
-import type { Hold, Reshaping } from "../leases/hold.ts";
+import type { EndCause, Hold, Reshaping } from "../leases/hold.ts";
 import { LeaseKeeper } from "../leases/lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
 import { GroupSession, type SessionContext } from "../renewal/session.ts";
@@ -27,6 +27,9 @@ import { WatchRepair } from "./watch-repair.ts";
 import { Wishes, type WishesContext } from "./wishes.ts";
 
 export type GroupSeatContext = SessionContext & HandOverContext & WishesContext;
+
+/** After these ends of a hold, another node probably has the range. */
+const PASSED_ON: ReadonlySet<EndCause> = new Set(["released", "handedOver", "successor"]);
 
 export class GroupSeat {
   readonly keeper: LeaseKeeper;
@@ -224,6 +227,7 @@ export class GroupSeat {
       case "suspect":
         return emit(Object.assign(range, { kind, remainingMs }));
       case "ended":
+        if (PASSED_ON.has(event.why)) this.#with.lineage?.onEnded(range);
         return emit(Object.assign(range, { kind, why: event.why }));
     }
   }

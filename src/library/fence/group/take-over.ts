@@ -53,12 +53,15 @@ export class TakeOver {
       const fresh = foreign.length === 0 ? queued : await this.#dropMarks(foreign, queued);
       if (fresh === undefined) return "failed";
       const proven = this.#judge(fresh, (hold) => this.#flawOf(hold));
-      const { copies, group } = this.#with;
+      const { copies, group, lineage } = this.#with;
+      const needsRecord = proven.length > 0 && lineage?.mayNeedRecord === true;
+      const own = needsRecord ? await this.#heed(this.#recordLineage(proven), proven) : proven;
+      if (own === undefined) return "failed";
       const objections = copies?.objectTo?.(
         group,
-        proven.flatMap((hold) => (hold.isKept ? [] : hold.record)),
+        own.flatMap((hold) => (hold.isKept ? [] : hold.record)),
       );
-      const trusted = objections ? await this.#heed(objections, proven) : proven;
+      const trusted = objections ? await this.#heed(objections, own) : own;
       if (trusted === undefined) return "failed";
       const untrusted = this.#on.mayGiveUp() ? this.#keeper.queued("untrusted", ITEMS_MAX) : [];
       if (queued.length + untrusted.length === 0) return "idle";
@@ -95,6 +98,26 @@ export class TakeOver {
     const checked = new Set(holds.map(({ keyspace }) => keyspace));
     const queued = this.#keeper.queued("unaccepted", ITEMS_MAX);
     return queued.filter(({ keyspace }) => checked.has(keyspace));
+  }
+
+  /** Returns the objections by range id. If the node's directory fails, the seat stops. */
+  async #recordLineage(holds: readonly Hold[]): Promise<ReadonlyMap<string, string>> {
+    const { fail, lineage, stopped } = this.#with;
+    const granted = holds.map(({ epoch, keyspace, template: { epochFloor } }) => ({
+      epoch,
+      epochFloor,
+      keyspace,
+    }));
+    const byKeyspace = await lineage?.prepare(granted, stopped).catch((error: unknown) => {
+      if (error instanceof CoordinationError) throw error;
+      fail("INTERNAL", storeFailure(error));
+    });
+    const objections = new Map<string, string>();
+    for (const { keyspace, rangeId } of holds) {
+      const why = byKeyspace?.get(keyspace);
+      if (why !== undefined) objections.set(rangeId, why);
+    }
+    return objections;
   }
 
   /** Returns those that still wait and meet no objection. undefined: try again after a while. */
@@ -140,8 +163,8 @@ export class TakeOver {
         "keep the data directory, and check it and the endpoints; after a trial restore, see " +
         "docs/reference/recovery.md#trial-restores; if this cluster was restored, restore it " +
         `again with a --generation above ${generation}; ` +
-        "only if the cluster was created anew and " +
-        "this data is not needed, start this node with an empty data directory"
+        "if its state is lost, restore a backup or run `cadastre cluster rebuild`; only if this " +
+        "data is not needed, start this node with an empty data directory"
       );
     }
     if (isKept || hold.template.mustHoldEpoch === 0) return undefined;
@@ -183,7 +206,7 @@ export class TakeOver {
 
   /** False: try again after a while. */
   async #takeOver(due: readonly Hold[]): Promise<boolean> {
-    const { client, copies, emit, epochs, fail, group, owner, stopped } = this.#with;
+    const { client, copies, emit, epochs, fail, group, lineage, owner, stopped } = this.#with;
     try {
       const keyspaces = [...new Set(due.map(({ keyspace }) => keyspace))];
       if (epochs.origins && client.clusterId)
@@ -193,6 +216,7 @@ export class TakeOver {
       fail("INTERNAL", storeFailure(error));
       return false;
     }
+    lineage?.onStored(group, due);
     const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
       const isSame = this.#keeper.hold(rangeId)?.number === number;
       return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];

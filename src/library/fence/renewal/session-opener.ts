@@ -6,16 +6,18 @@
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { CallOptions } from "../../client/calls/call.ts";
 import type { Client } from "../../client/client.ts";
-import { asCoordinationError } from "../../client/errors.ts";
+import { asCoordinationError, localError } from "../../client/errors.ts";
 import type { OpenSessionAnswer, Owner } from "../../../common/wire/api.ts";
 import { BULK_BYTES_MAX, ITEMS_MAX } from "../../../common/wire/limits.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+import type { NodeLineage } from "../lineage/node-lineage.ts";
 
 export interface OpenerContext {
   readonly client: Pick<Client, "ownership" | "keyspaces">;
   readonly owner: Owner;
   readonly group: GroupId;
   readonly epochs: EpochMemory;
+  readonly lineage?: NodeLineage | undefined;
 }
 
 export class SessionOpener {
@@ -29,21 +31,28 @@ export class SessionOpener {
 
   /** Throws a CoordinationError. */
   async open(options: CallOptions): Promise<OpenSessionAnswer> {
-    const { client, epochs, group, owner } = this.#with;
+    const { client, epochs, group, lineage, owner } = this.#with;
     for (;;) {
       const offer = {
         canReportEpochs: epochs.marks !== undefined,
         hasReportedEpochs: this.#hasReported,
+        ...lineage?.sessionFields,
       };
       let answer: OpenSessionAnswer;
       try {
         answer = await client.ownership.openSession({ owner, group, ...offer }, options);
       } catch (error) {
-        if (asCoordinationError(error).reason === "NOT_FOUND") await this.#checkCluster(options);
+        const { reason, refusal } = asCoordinationError(error);
+        if (reason === "NOT_FOUND") await this.#checkCluster(options);
+        if (reason === "UNTRUSTED" && refusal.field === "lineage" && lineage !== undefined)
+          throw localError(reason, lineage.otherClusterText, refusal);
         throw error;
       }
       this.#hasReported = false;
-      if (answer.reportEpochsFirst !== true) return answer;
+      if (answer.reportEpochsFirst !== true) {
+        lineage?.onSessionOpened(answer);
+        return answer;
+      }
       for (const part of inParts([...(epochs.marks?.() ?? [])])) {
         await client.ownership.reportEpochs({ owner, group, ...part }, options);
       }

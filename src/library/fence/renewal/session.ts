@@ -323,10 +323,10 @@ export class GroupSession {
       this.#on.step({ kind: "sessionEnded" });
       return undefined;
     }
-    if (reason === "STALE_INCARNATION") {
-      fail(reason, message);
-      return undefined;
-    }
+    if (reason === "STALE_INCARNATION") fail(reason, message);
+    // A shard that is behind this node's view has lost state. Opening the session tells it so.
+    const isAhead = reason === "INVALID" && failure.refusal.field === "as_of";
+    if (reason === "STALE_INCARNATION" || isAhead) return undefined;
     if (isCopied) this.#copied = message;
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;

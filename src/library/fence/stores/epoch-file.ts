@@ -10,7 +10,13 @@
 import { randomUUID } from "node:crypto";
 import path from "node:path";
 import type { Epoch } from "../../../common/base/brands.ts";
-import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import {
+  type Bytes,
+  bytesEqual,
+  bytesToUtf8,
+  EMPTY_BYTES,
+  utf8ToBytes,
+} from "../../../common/base/bytes.ts";
 import {
   brandedUint,
   byteString,
@@ -31,6 +37,8 @@ import { NodeFileStore } from "../../../common/disk/node-files.ts";
 import { EpochMap, spanKey } from "../epochs/epoch-map.ts";
 import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
 import { NodeDataError, untrusted } from "../epochs/node-data-error.ts";
+import { jsonToLineage, type LineageMemory, lineageToJson } from "../lineage/lineage-record.ts";
+import { sealed, unsealed } from "./node-records.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<EpochFileOptions>("openEpochFile", {
   dataDir: true,
@@ -38,6 +46,8 @@ const warnOfUnknown: OptionCheck = optionCheck<EpochFileOptions>("openEpochFile"
 });
 
 const FILE = "cadastre-epochs";
+/** A file of its own, so that older releases can still read the epochs. */
+const LINEAGE_FILE = "cadastre-lineage";
 /** 1: the first. */
 const FORMAT = 1;
 
@@ -82,9 +92,34 @@ export async function openEpochFile(
   const bytes = await translated(file, files.readWhole(FILE));
   const found = bytes === undefined ? undefined : decodeContent(bytes, file);
   const content = trustedContent(found, mark, file);
-  const opened = new StoredEpochs({ files, file, bytes: bytes ?? EMPTY_BYTES, content });
+  const lineage = await openLineage(files, dataDir, content.dataUuid);
+  const opened = new StoredEpochs({ files, file, bytes: bytes ?? EMPTY_BYTES, content, lineage });
   await opened.write(content.epochs);
   return opened;
+}
+
+/** A record that names another uuid is left from an epoch file that was deleted, and is ignored. */
+async function openLineage(
+  files: FileStore,
+  dataDir: string,
+  dataUuid: string,
+): Promise<LineageMemory> {
+  const file = path.join(dataDir, LINEAGE_FILE);
+  const bytes = await translated(file, files.readWhole(LINEAGE_FILE));
+  const json = bytes && unsealed(LINEAGE_FILE, bytesToUtf8(bytes) ?? "");
+  if (bytes !== undefined && json === undefined) throw untrusted("damaged", `${file} is damaged`);
+  const found = json === undefined ? undefined : (JSON.parse(json) as { dataUuid: string });
+  let lastWrite = Promise.resolve();
+  return {
+    place: path.resolve(dataDir),
+    stored: found?.dataUuid === dataUuid ? jsonToLineage(found) : undefined,
+    write(record) {
+      const next = sealed(LINEAGE_FILE, JSON.stringify({ dataUuid, ...lineageToJson(record) }));
+      const publish = (): Promise<void> => publishWhole(files, LINEAGE_FILE, utf8ToBytes(next));
+      lastWrite = lastWrite.then(() => translated(file, publish()));
+      return lastWrite;
+    },
+  };
 }
 
 /** What the memory starts from, if the mark agrees with what was found. */
@@ -108,6 +143,7 @@ function trustedContent(
 
 class StoredEpochs implements EpochFile {
   readonly dataUuid: string;
+  readonly lineage: LineageMemory;
   readonly #files: FileStore;
   readonly #file: string;
   readonly #epochs = new EpochMap();
@@ -122,11 +158,13 @@ class StoredEpochs implements EpochFile {
     readonly file: string;
     readonly content: Content;
     readonly bytes: Bytes;
+    readonly lineage: LineageMemory;
   }) {
     const { dataUuid, writeCount, epochs } = opened.content;
     this.#files = opened.files;
     this.#file = opened.file;
     this.dataUuid = dataUuid;
+    this.lineage = opened.lineage;
     this.#writeCount = writeCount;
     this.#bytes = opened.bytes;
     this.#epochs.apply({ put: epochs, drop: [] });

@@ -13,14 +13,9 @@ import { randomUUID } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import path from "node:path";
 import type { Level } from "level";
-import { isError } from "../../../common/base/result.ts";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
-import {
-  type DirectoryLock,
-  FolderInUseError,
-  mayRunFlock,
-} from "../../../common/disk/directory-lock.ts";
+import { type DirectoryLock, mayRunFlock } from "../../../common/disk/directory-lock.ts";
 import { findManifestDamage } from "../../../common/disk/level/level-files.ts";
 import { loadLevel } from "../../../common/disk/level/load-level.ts";
 import { LockedLevel } from "../../../common/disk/level/locked-level.ts";
@@ -41,6 +36,7 @@ import {
   textToMeta,
   unsealed,
 } from "./node-records.ts";
+import { fromOpenError } from "./open-errors.ts";
 import { originalInode } from "./trial-guard.ts";
 
 /** Beside whatever else the node keeps in its data directory. */
@@ -163,6 +159,7 @@ class LevelNodeData implements NodeData {
   readonly storeSerial: number;
   readonly predatesStoreSerial: boolean;
   readonly storeIds: StoreIds | undefined;
+  readonly lineage: EpochMemory["lineage"];
   readonly origins: EpochMemory["origins"] = {
     note: (keyspaces, clusterId) =>
       this.#inTurn(async () => {
@@ -199,8 +196,13 @@ class LevelNodeData implements NodeData {
       readonly epochs: EpochMap;
     },
   ) {
-    const { dataUuid, inode, origins, storeIds, storeSerial } = opened;
-    this.#meta = { dataUuid, inode, origins, storeIds, storeSerial };
+    const { dataUuid, inode, lineage: stored, origins, storeIds, storeSerial } = opened;
+    this.#meta = { dataUuid, inode, lineage: stored, origins, storeIds, storeSerial };
+    this.lineage = {
+      place: path.dirname(opened.folder),
+      stored,
+      write: (lineage) => this.#inTurn(() => this.#putMeta({ lineage })),
+    };
     this.storeSerial = storeSerial ?? 0;
     this.predatesStoreSerial = storeSerial === undefined;
     this.storeIds = storeIds;
@@ -358,38 +360,4 @@ async function* pagesOf(store: Level<string, string>): AsyncGenerator<[string, s
 
 function damaged(folder: string, what: string): NodeDataError {
   return untrusted("damaged", `${folder}: ${what}`);
-}
-
-const OPEN_REMEDIES: Readonly<Record<string, string>> = {
-  ERR_ACCESS_DENIED: "name it in Node's --allow-fs-read and --allow-fs-write",
-  EROFS: "its file system is read-only, so put dataDir or --data-dir on a writable volume",
-  ENOSPC: "its file system is full, so free some space there",
-};
-
-function fromOpenError(error: unknown, folder: string): NodeDataError {
-  const code = codeOf(error);
-  const cause = { cause: error };
-  const isOurs = error instanceof FolderInUseError && error.holder === "this process";
-  if (isOurs) return locked(folder, "this process already");
-  if (code === "LEVEL_LOCKED") return locked(folder, "another process", cause);
-  if (code === "LEVEL_CORRUPTION") return untrusted("damaged", `${folder} is corrupt`, cause);
-  const remedy = OPEN_REMEDIES[code ?? ""] ?? "check the directory and its permissions";
-  const message = `${folder} can't be opened (${String(code ?? error)}); ${remedy}`;
-  return new NodeDataError("unusable", message, cause);
-}
-
-function locked(folder: string, by: string, cause?: ErrorOptions): NodeDataError {
-  return new NodeDataError(
-    "locked",
-    `${folder} is in use by ${by}; close it there, or give this node its own data directory`,
-    cause,
-  );
-}
-
-/** LevelDB's reason stands in the cause of the error that `level` throws. */
-function codeOf(error: unknown): string | undefined {
-  if (!isError(error)) return undefined;
-  const inner = codeOf(error.cause);
-  if (inner !== undefined) return inner;
-  return "code" in error && typeof error.code === "string" ? error.code : undefined;
 }

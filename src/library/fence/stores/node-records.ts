@@ -5,6 +5,7 @@
 
 import { crc32c } from "../../../common/base/crc32c.ts";
 import type { Origins } from "../epochs/epoch-origins.ts";
+import { jsonToLineage, type LineageRecord, lineageToJson } from "../lineage/lineage-record.ts";
 
 export const FORMAT = 1;
 const SCRATCH = Buffer.alloc(4 * 1024);
@@ -25,11 +26,23 @@ export interface Meta {
   readonly origins: Origins;
   /** Of the folder that last joined a cluster which was no trial. */
   readonly inode?: string | undefined;
+  /** A release before 0.6.0 drops it when it writes the record. */
+  readonly lineage?: LineageRecord | undefined;
 }
 
-export function metaToText({ dataUuid, inode, origins, storeIds, storeSerial = 0 }: Meta): string {
+export function metaToText(meta: Meta): string {
+  const { dataUuid, inode, origins, storeIds, storeSerial = 0 } = meta;
+  const lineage = meta.lineage && lineageToJson(meta.lineage);
   const more = origins.size > 0 && { origins: Object.fromEntries(origins) };
-  return JSON.stringify({ format: FORMAT, dataUuid, storeSerial, storeIds, inode, ...more });
+  return JSON.stringify({
+    format: FORMAT,
+    dataUuid,
+    storeSerial,
+    storeIds,
+    inode,
+    lineage,
+    ...more,
+  });
 }
 
 export function textToMeta(text: string): Meta | undefined {
@@ -42,8 +55,9 @@ export function textToMeta(text: string): Meta | undefined {
   const stored = "origins" in meta ? (meta.origins as Record<string, readonly string[]>) : {};
   const origins = new Map(Object.entries(stored));
   const inode = "inode" in meta ? String(meta.inode) : undefined;
+  const lineage = "lineage" in meta ? jsonToLineage(meta.lineage) : undefined;
   return typeof dataUuid === "string"
-    ? { dataUuid, storeSerial, storeIds, origins, inode }
+    ? { dataUuid, storeSerial, storeIds, origins, inode, lineage }
     : undefined;
 }
 

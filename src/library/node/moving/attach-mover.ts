@@ -4,6 +4,7 @@
  */
 
 import type { NodeData } from "../../fence/stores/node-data.ts";
+import type { NodeLineage } from "../../fence/lineage/node-lineage.ts";
 import type { OwnMeasures } from "../../fence/load/own-measures.ts";
 import type { BoundsDecision, WishedBounds } from "../../fence/group/wishes.ts";
 import { DRAIN_MS, type Seat } from "../../fence/seat.ts";
@@ -51,6 +52,7 @@ interface Parts {
   readonly data: NodeData;
   readonly keyspaces: KnownKeyspaces;
   readonly life: RangeLife;
+  readonly lineage: NodeLineage | undefined;
   readonly measures: OwnMeasures | undefined;
   readonly stopped: AbortSignal;
 }
@@ -58,7 +60,7 @@ interface Parts {
 /** undefined: the node has no mover. */
 export async function attachMover(
   options: JoinOptions,
-  { data, host, keyspaces, life, measures, stopped }: Parts,
+  { data, host, keyspaces, life, lineage, measures, stopped }: Parts,
 ): Promise<MoverAttachment | undefined> {
   const { copyTimeoutMs = COPY_TIMEOUT_MS, id, mover: store } = options;
   if (store === undefined) return undefined;
@@ -110,7 +112,7 @@ export async function attachMover(
       const world = { client, clock, timers, stopped, warn, endpoint, copyTimeoutMs, vacate };
       const onReady = (): void => life.queue.wake();
       const node = { seat, ranges: life.ranges, keyspaces, onReady, measures, ownStore: store };
-      mover = new Mover({ ...world, ...opened, ...node });
+      mover = new Mover({ ...world, ...opened, ...node, lineage });
       life.ranges.add(mover.owned);
       WRITE_FENCES.set(store, new WriteFence({ ...world, ...opened, mover, life, keyspaces }));
       mover.start(groups);

@@ -177,6 +177,7 @@ export class Receiver {
     const { acceptance } = this.#with;
     if (!acceptance.isOwn) await acceptance.checkCopy(record, this.#isMember(descriptor));
     const { epoch, keyspace } = descriptor;
+    if (this.#with.lineage?.mayNeedRecord) await this.#with.lineage.beforeLocalData(keyspace);
     const namespace = namespaceOf({ keyspace, epochFloor });
     // After a split, an owner may finish its writes under the bounds that this copy has from it.
     const held = holdings.at(namespace, descriptor.span.startKey);

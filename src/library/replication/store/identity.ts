@@ -28,6 +28,7 @@ import { entryOf } from "./reading.ts";
 import { compareGrants } from "./unlabelled.ts";
 
 const NAMESPACE = "#serial";
+export const IDENTITY_NAMESPACE: string = NAMESPACE;
 const LABEL_KEY = utf8ToBytes("id");
 
 /** Release 0.4.0 reads this record too. */

@@ -55,9 +55,11 @@ export interface ResumeGrantsRequest {
   readonly ownersStopped: boolean;
   /** Ranges with local data do not wait for the nodes' epochs. */
   readonly acceptDataLoss: boolean;
+  /** What these nodes have reported so far no longer proves that the cluster has lost state. */
+  readonly overruledNodeIds?: readonly string[] | undefined;
 }
 
-export interface RecoverRequest extends ResumeGrantsRequest {
+export interface RecoverRequest extends Omit<ResumeGrantsRequest, "overruledNodeIds"> {
   readonly apply: boolean;
   /** Default: one above the current one. */
   readonly generation: number | undefined;
@@ -115,6 +117,8 @@ export interface RestoreStatus {
   readonly awaitedNodeIds: readonly string[];
   /** Not empty: a node remembers an epoch that this cluster could issue again. */
   readonly conflict: string;
+  /** The nodes whose epochs prove that the cluster has lost state. Absent: there are none. */
+  readonly witnessNodeIds?: readonly string[] | undefined;
 }
 
 const restoreStatus: Codec<RestoreStatus> = message({
@@ -122,6 +126,7 @@ const restoreStatus: Codec<RestoreStatus> = message({
   waitMs: uint32(),
   awaitedNodeIds: list(name),
   conflict: string,
+  witnessNodeIds: optional(list(name)),
 });
 
 export const getRestoreStatus: Rpc<"cluster", object, RestoreStatus> = unary(
@@ -145,7 +150,11 @@ export const resumeGrants: Rpc<"cluster", ResumeGrantsRequest, RestoreStatus> = 
     retry: "idempotent",
     group: "root",
     onSplit: "byHandler",
-    request: message({ ownersStopped: bool, acceptDataLoss: bool }),
+    request: message({
+      ownersStopped: bool,
+      acceptDataLoss: bool,
+      overruledNodeIds: optional(list(name, { max: ITEMS_MAX })),
+    }),
     answer: restoreStatus,
   },
 );

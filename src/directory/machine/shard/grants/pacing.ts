@@ -10,6 +10,7 @@ import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, uint } from "../../../../common/base/codec.ts";
 import { table } from "../../common/snapshot/table.ts";
 import { grantAll } from "../ranges/ranges.ts";
+import { isHalted } from "../restore/witnesses.ts";
 import type { EntryScope, Session, ShardFeature, ShardState } from "../state.ts";
 import type { RangeSlot } from "../types.ts";
 
@@ -88,6 +89,7 @@ export function grantIntended(
   const countMax = Math.min(Math.ceil(share), roomOf(state, session));
   const slots: RangeSlot[] = [];
   for (const [keyspaceId, set] of intended.sets.entries()) {
+    if (isHalted(state, keyspaceId)) continue;
     // A grant would prolong the deletion of its keyspace. Without pacing, older servers make it.
     if (state.sliceSize !== undefined && state.keyspaces.get(keyspaceId)?.isClosed === true)
       continue;

@@ -5,6 +5,7 @@
 
 import { revisionToEpoch } from "../../../../common/base/brands.ts";
 import type { ShardResult } from "../answers.ts";
+import { isHalted } from "../restore/witnesses.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import type { CleanUp } from "./commands.ts";
@@ -71,11 +72,13 @@ export function isCleanUpDue(
 }
 
 function deletable(
-  { moves }: ShardState,
+  state: ShardState,
   record: RangeRecord,
   copyCount: number,
   timeMs: number,
 ): readonly RetiredCopy[] {
+  if (isHalted(state, record.keyspaceId)) return [];
+  const { moves } = state;
   const { acceptedEpoch, epoch, owner, rangeId, replicas } = record;
   const inSyncCount = Math.max(1, replicas.filter(({ inSync }) => inSync).length);
   if (owner === undefined || acceptedEpoch !== epoch || inSyncCount < copyCount) return [];

@@ -28,6 +28,7 @@ import {
   movesOwner,
   type MoveStep,
 } from "./records.ts";
+import { isHalted, witnessesOf } from "../restore/witnesses.ts";
 import { judgeSealedMove } from "../split/seal.ts";
 import { filterList } from "./tables.ts";
 
@@ -88,6 +89,8 @@ function judgeRange(state: ShardState, slot: RangeSlot, command: StartMove): Ref
   const { rangeId } = range;
   const keyspace = keyspaceOf(state, slot);
   if (keyspace.isClosed) return refused("keyspaceClosed", keyspace.terms.name);
+  const witnessId = witnessesOf(state).against(keyspace.terms);
+  if (witnessId !== undefined) return refused("stateLost", witnessId);
   const earlier = state.moves.of(rangeId);
   // A lost copy is rebuilt at once, and a reversal is meant for a move that has not settled.
   const maySettle = command.cause === "repair" || command.cause === "reverse";
@@ -318,6 +321,7 @@ function reasonToAbort(
   move: MoveRecord,
 ): string | undefined {
   const { senderId, step, toNodeId } = move;
+  if (isHalted(state, move.keyspaceId)) return "the cluster has lost state";
   if (owner === undefined || epoch !== move.epoch) {
     return `${senderId} restarted, or lost its lease on the range`;
   }

@@ -11,6 +11,7 @@ import { inherits } from "../grants/inheritance.ts";
 import type { MapDraft } from "../keyspaces/map-draft.ts";
 import { detach, sessionOf, startLease } from "../leases/leases.ts";
 import { grantCopies, mayOwn } from "../moves/copies.ts";
+import { isHalted } from "../restore/witnesses.ts";
 import type { EntryScope, Keyspace, Session, ShardState } from "../state.ts";
 import {
   type HoldChange,
@@ -125,7 +126,7 @@ export function grantToSuccessors(
     if (successor === undefined) continue;
     if (slot.record.keyspaceId !== keyspaceId) flush();
     keyspaceId = slot.record.keyspaceId;
-    const session = liveSuccessor(state, successor);
+    const session = isHalted(state, keyspaceId) ? undefined : liveSuccessor(state, successor);
     if (session === undefined || !mayOwn(slot.record, session.nodeId))
       lifted.push(changeSuccessor(state, slot, undefined));
     else granted.push(grantRange(state, scope, slot, session));

@@ -101,6 +101,15 @@ export class ClaimTables {
     return found;
   }
 
+  /** Whether any segment of the name passes the test. */
+  some(name: string, test: (segment: Segment) => boolean): boolean {
+    for (const [, one] of this.segments.entriesFrom(keyOf({ name, startKey: EMPTY_BYTES }))) {
+      if (one.name !== name) return false;
+      if (test(one)) return true;
+    }
+    return false;
+  }
+
   /** A claim replaces those of its node's earlier processes, since the store may have changed. */
   add(name: string, span: Span, claim: Claim): void {
     const replaces = (a: Claim, b: Claim): boolean => {

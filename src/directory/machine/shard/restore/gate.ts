@@ -5,6 +5,8 @@
  *                  without a session nothing can be granted in any way.
  *   epochReports   a node that has not reported may have newer local data than all that have.
  *   generation     a node remembers an epoch that this cluster could issue again.
+ *
+ * Witnesses of lost state (witnesses.ts) hold grants back in the same way, until the next restore.
  */
 
 import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
@@ -16,6 +18,7 @@ import { type Refused, refused } from "../answers.ts";
 import type { ShardState } from "../state.ts";
 import { epochCodec, type KeyspaceTerms, revisionCodec } from "../types.ts";
 import { claimsOf } from "./claims.ts";
+import { witnessesOf } from "./witnesses.ts";
 
 export interface RestorePoint {
   /** Of every grant up to this revision, the saved state tells who accepted it. */
@@ -81,7 +84,7 @@ export const GATE_TABLES: readonly Table<ShardState>[] = [
 ];
 
 export interface Blocked extends Refused {
-  readonly reason: "oldLeasesRun" | "epochsAwaited" | "generationUsed";
+  readonly reason: "oldLeasesRun" | "epochsAwaited" | "generationUsed" | "stateLost";
 }
 
 function blocked(reason: Blocked["reason"], subject: string, waitMs?: number): Blocked {
@@ -97,6 +100,8 @@ export function restoreBlock(
   terms?: KeyspaceTerms,
   timeMs: number = state.timeMs,
 ): Blocked | undefined {
+  const witnessId = terms && witnessesOf(state).against(terms);
+  if (witnessId !== undefined) return blocked("stateLost", witnessId);
   if (state.generation === 0) return undefined;
   const { awaited, foreignEpochs, point } = gateOf(state);
   if (point === undefined) return undefined;
@@ -116,7 +121,7 @@ export function restoreBlock(
 /** The names of the keyspaces in which nothing may be granted. */
 export function blockedKeyspaces(state: ShardState, timeMs: number): ReadonlySet<string> {
   const isOpen = gateOf(state).awaited.size === 0 && !restoreBlock(state, undefined, timeMs);
-  const all = isOpen ? [] : state.keyspaces.toValues();
+  const all = isOpen && witnessesOf(state).nodeIds.length === 0 ? [] : state.keyspaces.toValues();
   const waiting = all.filter(({ terms }) => restoreBlock(state, terms, timeMs) !== undefined);
   return new Set(waiting.map(({ terms }) => terms.name));
 }
@@ -125,6 +130,12 @@ export function blockedKeyspaces(state: ShardState, timeMs: number): ReadonlySet
 export function missingReports(state: ShardState): string[] {
   const isLocal = state.keyspaces.toValues().some(({ terms }) => terms.dataKind === "local");
   return isLocal || claimsOf(state).rules === undefined ? gateOf(state).awaited.toValues() : [];
+}
+
+/** Whether a restore is still finding out where the data is, and which epochs were used. */
+export function isCollectingReports(state: ShardState): boolean {
+  if (state.generation === 0) return false;
+  return restoreBlock(state) !== undefined || missingReports(state).length > 0;
 }
 
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {

@@ -12,12 +12,13 @@ import {
   spansEqual,
   spansOverlap,
 } from "../../../../common/base/span.ts";
+import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import { copyOf, retire } from "../moves/copies.ts";
 import { carryOutSplit } from "../ranges/bounds.ts";
 import { changeSlot } from "../ranges/slots.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
-import type { RangeRecord, RangeSlot } from "../types.ts";
+import { type RangeRecord, type RangeSlot, UNKNOWN_HOLDER } from "../types.ts";
 import { type Claim, claimsOf, type Segment } from "./claims.ts";
 import { comparePositions, ofKeyspace, type Verdict, verdictOf } from "./verdict.ts";
 
@@ -52,8 +53,11 @@ export class Holders {
         const floor = Math.max(deletedUpTo, claim.epochFloor ?? 0);
         return claimed === name && claim.epoch > floor && this.#isOld(claim);
       });
+      const hadGaps = keyspace !== undefined && this.#gapVerdict(keyspace) !== undefined;
       for (const one of valid) this.#file(keyspace, one);
-      if (keyspace !== undefined) this.settle(keyspace, valid);
+      if (keyspace === undefined) continue;
+      const opensGaps = !hadGaps && this.#gapVerdict(keyspace) !== undefined;
+      this.settle(keyspace, opensGaps ? [WHOLE_SPAN] : valid);
     }
   }
 
@@ -62,9 +66,27 @@ export class Holders {
     if (!isLocal(keyspace)) return;
     const changed = this.#adoptFloor(keyspace) ? [WHOLE_SPAN] : spans;
     const records = changed.flatMap((span) => recordsIn(keyspace, span));
+    const gap = this.#gapVerdict(keyspace);
     for (const record of new Map(records.map((one) => [one.rangeId, one])).values()) {
-      if (this.#isOld(record)) this.#settleRange(keyspace, record);
+      if (this.#isOld(record)) this.#settleRange(keyspace, record, gap);
     }
+  }
+
+  /**
+   * The verdict on keys that no node claims; undefined: they start empty. If only the nodes know a
+   * keyspace, such keys may be on a node that nobody has named, so they wait for it (law 49).
+   */
+  #gapVerdict(keyspace: Keyspace): Verdict | undefined {
+    const tables = claimsOf(this.#state);
+    const { name } = keyspace.terms;
+    const { isInBackup, newest } = tables.historyOf(name);
+    if (this.#state.version < LINEAGE_VERSION || isInBackup || newest === undefined)
+      return undefined;
+    if (tables.rules?.acceptsLoss === true) return undefined;
+    const hasData = tables.some(name, (segment) => claimsIn(keyspace, segment).length > 0);
+    return hasData
+      ? { holder: UNKNOWN_HOLDER, epoch: (keyspace.epochFloor + 1) as Epoch }
+      : undefined;
   }
 
   #file(keyspace: Keyspace | undefined, { claim, name, ...span }: SpanClaim): void {
@@ -108,12 +130,13 @@ export class Holders {
     return true;
   }
 
-  #settleRange(keyspace: Keyspace, range: RangeRecord): void {
+  #settleRange(keyspace: Keyspace, range: RangeRecord, gap: Verdict | undefined): void {
     const [state, scope] = [this.#state, this.#scope];
     const runs: { startKey: Span["startKey"]; verdict: Verdict; claims: Claim[] }[] = [];
     for (const segment of claimsOf(state).within(keyspace.terms.name, range)) {
       const claims = claimsIn(keyspace, segment);
-      const verdict = verdictOf(claims, claimsOf(state).rules?.acceptsLoss === true);
+      const claimed = verdictOf(claims, claimsOf(state).rules?.acceptsLoss === true);
+      const verdict = claims.length === 0 ? (gap ?? claimed) : claimed;
       const last = runs.at(-1);
       if (last && isSame(last.verdict, verdict)) last.claims.push(...claims);
       else runs.push({ startKey: (last ? segment : range).startKey, verdict, claims });

@@ -17,6 +17,7 @@ import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type Holder, type KeyspaceTerms, knownHolder, UNKNOWN_HOLDER } from "../types.ts";
 import { raiseVersion } from "../upgrade.ts";
 import { gateOf, type RestorePoint } from "./gate.ts";
+import { witnessesOf } from "./witnesses.ts";
 import { type Claim, claimsOf, type NameHistory } from "./claims.ts";
 
 export interface ShardReset extends RestorePoint {
@@ -42,6 +43,7 @@ export function resetShard(state: ShardState, scope: EntryScope, reset: ShardRes
   const { addressChanges, imports, incarnations, overlaps, sessions } = state;
   for (const map of [sessions, incarnations, addressChanges, overlaps, imports]) map.clear();
   gate.foreignEpochs.clear();
+  witnessesOf(state).clear();
   state.grace = NO_GRACE;
   // `origin` and `handedOn` stay: they lead to a range by its id, and to a key's history.
   state.seal = state.outbound = undefined;

@@ -20,6 +20,7 @@ import { vacateAll } from "../leases/mass-expiry.ts";
 import { grantAll, grantToSuccessors, liveSession } from "../ranges/ranges.ts";
 import type { RangeSet } from "../ranges/store/range-set.ts";
 import { restoreBlock } from "../restore/gate.ts";
+import { isHalted } from "../restore/witnesses.ts";
 import {
   BASE_DURATION_MS,
   BASE_KEYSPACE_ID,
@@ -225,7 +226,9 @@ function endRestarted(state: ShardState, scope: EntryScope, dead: Session): Rang
   const sets = dead.held.toValues();
   const isPaced = sets.reduce((sum, { size }) => sum + size, 0) > (state.sliceSize ?? Infinity);
   const isKept = ({ rows: { keyspaceId } }: RangeSet): boolean =>
-    state.keyspaces.get(keyspaceId)?.isClosed === false && inherits(state, nodeId, keyspaceId);
+    state.keyspaces.get(keyspaceId)?.isClosed === false &&
+    !isHalted(state, keyspaceId) &&
+    inherits(state, nodeId, keyspaceId);
   const awaited = sets.flatMap((held) => {
     const isAwaited = isPaced && isKept(held);
     return vacateAll(state, scope, held, { cause: "restarted", nodeId, isAwaited });

@@ -8,6 +8,7 @@ import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { queryShards } from "../../calls/every-shard.ts";
+import { overrule, witnessIds } from "../lineage/witnesses.ts";
 import { generationUsedText } from "./phrases.ts";
 import { RESTORE_WAITS } from "./waits.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
@@ -30,6 +31,8 @@ export const recover: Handler<"recover"> = async (groups, request) => {
 export const getRestoreStatus: Handler<"getRestoreStatus"> = async (groups, _request, context) => {
   const read = await queryShards(groups, RESTORE_WAITS, {}, context);
   if (!read.ok) return read;
+  const witnesses = await witnessIds(groups, { withOverruled: false }, context);
+  if (!witnesses.ok) return witnesses;
   const waits = read.value;
   const [worst] = waits
     .flatMap(({ foreign }) => foreign ?? [])
@@ -39,14 +42,18 @@ export const getRestoreStatus: Handler<"getRestoreStatus"> = async (groups, _req
     waitMs: Math.max(0, ...waits.map(({ waitMs }) => waitMs)),
     awaitedNodeIds: [...new Set(waits.flatMap(({ awaited }) => awaited))].toSorted(compareStrings),
     conflict: worst ? generationUsedText(`storage node ${worst.nodeId}`, worst.epoch) : "",
+    ...(witnesses.value.length > 0 && { witnessNodeIds: witnesses.value }),
   });
 };
 
 export const resumeGrants: Handler<"resumeGrants"> = async (
   groups,
-  { acceptDataLoss, ownersStopped },
+  { acceptDataLoss, overruledNodeIds = [], ownersStopped },
   context,
 ) => {
+  const standing =
+    overruledNodeIds.length > 0 && (await overrule(groups, overruledNodeIds, context));
+  if (standing) return failed(standing);
   const before = await getRestoreStatus(groups, {}, context);
   // A cluster that was never restored may have servers that cannot read the command.
   if (!before.ok || before.value.header.generation === 0) return before;

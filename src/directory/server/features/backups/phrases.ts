@@ -34,8 +34,15 @@ export const RESTORE_PHRASES = {
       "a storage node remembers epochs that this cluster could repeat, so nothing is granted; " +
       `restore again with --generation ${next}`,
   },
+  stateLost: {
+    reason: "UNTRUSTED",
+    text: (id: string): string =>
+      `storage node ${id} proves that the servers have lost state, so nothing is granted or ` +
+      "moved; `cadastre status` has the remedy",
+  },
 } as const;
 
 export function explainBlock({ reason, subject }: Blocked): { reason: string; message: string } {
-  return { reason: "restored", message: RESTORE_PHRASES[reason].text(subject) };
+  const message = RESTORE_PHRASES[reason].text(subject);
+  return { reason: reason === "stateLost" ? reason : "restored", message };
 }

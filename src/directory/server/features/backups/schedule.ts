@@ -1,13 +1,17 @@
 /**
  * Scheduled backups into a folder, with retention. Each server that has `backup.dir` takes its own,
  * so that no backup depends on who leads. Servers may share a folder: file names hold the cluster's
- * and the server's ids, and a server deletes only files with its own.
+ * and the server's ids, and a server deletes only files with its own. Servers that have started
+ * without their data have the same ids, so a file must also be of the cluster's lineage (law 49).
  */
 
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupMetrics } from "../../../admin/port.ts";
-import { PARTIAL_SUFFIX, saveBackup } from "../../../backup/file.ts";
+import { BackupError } from "../../../backup/errors.ts";
+import { PARTIAL_SUFFIX, readBackupFile, saveBackup } from "../../../backup/file.ts";
+import { loadRoot } from "../../../backup/load.ts";
+import { expectedLineage } from "../../../machine/root/lineage.ts";
 import { InvariantError } from "../../../../common/base/assert.ts";
 import { Backoff } from "../../../../common/base/time/backoff.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
@@ -41,6 +45,8 @@ export class BackupSchedule {
   #open: OpenBackup | undefined;
   #isStopped = false;
   #failures = 0;
+  /** By path, so that each file is read once. */
+  #lineages = new Map<string, string>();
   #last: { readonly atMs: number; readonly bytes: number } | undefined;
 
   constructor(options: ScheduleOptions) {
@@ -88,7 +94,7 @@ export class BackupSchedule {
   }
 
   async #save(): Promise<void> {
-    const { clock, dir, everyMs, keep, logger, prefix, wallNowMs } = this.#options;
+    const { clock, dir, everyMs, logger, prefix, wallNowMs } = this.#options;
     const startMs = clock.nowMs();
     const opened = await this.#options.open();
     if (!opened.ok) throw new Error(opened.error.message);
@@ -107,9 +113,23 @@ export class BackupSchedule {
     }
     this.#dueAtMs = startMs + everyMs;
     this.#backoff.reset();
-    // The new file stays even if the wall clock was set back, and its name is the oldest.
-    const others = (await this.#ownFiles()).filter(({ path }) => path !== file);
-    for (const { path } of others.toReversed().slice(keep - 1)) await rm(path, { force: true });
+    await this.#rotate(file);
+  }
+
+  /** The new file stays even if the wall clock was set back, and its name is the oldest. */
+  async #rotate(newest: string): Promise<void> {
+    const lineages = new Map<string, string>();
+    for (const { path } of await this.#ownFiles()) {
+      const lineage = this.#lineages.get(path) ?? (await lineageOfFile(path));
+      if (lineage !== undefined) lineages.set(path, lineage);
+    }
+    this.#lineages = lineages;
+    const own = lineages.get(newest);
+    const others = [...lineages.keys()].filter(
+      (path) => path !== newest && lineages.get(path) === own,
+    );
+    for (const path of others.toReversed().slice(this.#options.keep - 1))
+      await rm(path, { force: true });
   }
 
   #onFailed(error: unknown): void {
@@ -135,5 +155,19 @@ export class BackupSchedule {
       const atMs = Date.parse(rest.replace(STAMPED, "$1-$2-$3T$4:$5:$6.$7Z"));
       return [{ path: join(dir, name), atMs }];
     });
+  }
+}
+
+/**
+ * What tells the backups of one cluster from those of another; undefined: the file cannot be read,
+ * and may be anybody's. A restored cluster that has no lineage yet goes by its generation.
+ */
+async function lineageOfFile(path: string): Promise<string | undefined> {
+  try {
+    const { state } = await loadRoot(readBackupFile(path));
+    return expectedLineage(state) ?? `generation ${state.generation}`;
+  } catch (error) {
+    if (error instanceof BackupError) return undefined;
+    throw error;
   }
 }

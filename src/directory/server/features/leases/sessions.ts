@@ -14,6 +14,8 @@ import type * as api from "../../../../common/wire/api.ts";
 import { refuseDisplaced } from "../nodes/key-rules.ts";
 import { readRegistration } from "../nodes/registration.ts";
 import { needsReport } from "../backups/epoch-reports.ts";
+import { refuseOtherLineage } from "../lineage/check.ts";
+import { hearEpochs } from "../lineage/witnesses.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Phrases } from "../../calls/refusals.ts";
@@ -25,6 +27,10 @@ const UNSTATED = 0 as Revision;
 /** The root's record of the registration, which the session goes by, is read first (law 13). */
 export const openSession: Handler<"openSession"> = async (groups, request, context) => {
   const { nodeId, incarnation } = request.owner;
+  const foreign = await refuseOtherLineage(groups, request, context);
+  if (foreign !== undefined) return failed(foreign);
+  const unheard = await hearEpochs(groups, request, context);
+  if (unheard !== undefined) return failed(unheard);
   const registered = await readRegistration(groups, request.owner, context);
   if (!registered.ok) return registered;
   const displaced = await refuseDisplaced(groups, request.owner, context);
@@ -44,7 +50,8 @@ export const openSession: Handler<"openSession"> = async (groups, request, conte
   if (!answered.ok) return answered;
   const { header, result, shard } = answered.value;
   const durations = result.durations.map((term) => toLeaseDuration(groups, shard.state, term));
-  return ok({ header, alreadyOpen: result.alreadyOpen, durations });
+  const { lineage } = groups.rootState;
+  return ok({ header, alreadyOpen: result.alreadyOpen, durations, ...(lineage && { lineage }) });
 };
 
 export const closeSession: Handler<"closeSession"> = async (groups, { group, owner }, context) => {

@@ -5,6 +5,7 @@
 import { COPIES_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import { spanIntersection, spansOverlap } from "../../../../common/base/span.ts";
 import { type Deletion, MOVE_LIMITS, type Purge } from "../../../machine/shard/moves/records.ts";
+import { witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { addressOf } from "./reading.ts";
@@ -26,6 +27,7 @@ export function deletionsFor(
   }));
   return [...ofCopies, ...(isCurrent ? ofKeyspaces : [])]
     .filter(({ deletionId, rangeId }) => !done.has(`${deletionId} ${rangeId}`))
+    .filter(({ keyspace: name }) => !witnessesOf(shard).against({ name, dataKind: "local" }))
     .slice(0, MOVE_LIMITS.deletionsPerNode);
 }
 

@@ -12,6 +12,8 @@ import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import { generationUsedText } from "../backups/phrases.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { strayFindings } from "../lineage/strays.ts";
+import { witnessFindings } from "../lineage/witnesses.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
@@ -65,6 +67,8 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
     return {
       findings: inOrder([
         ...restoreFindings({ awaitedNodeIds: awaited, conflict, waitMs }, secondsText),
+        ...witnessFindings(source.shard),
+        ...strayFindings(shard, source.nowMs),
         ...rangeFindings(source, cluster),
         ...keyRuleFindings(source, shard),
         ...misplacedFindings(source),

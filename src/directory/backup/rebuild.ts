@@ -1,0 +1,32 @@
+/**
+ * The state from which a cluster is rebuilt when its servers and its backups are all lost. It is an
+ * empty cluster without a lineage. Restored like a backup, it learns the rest from its nodes.
+ */
+
+import type { GroupId, LogIndex, LogTimeMs, Term } from "../../common/base/brands.ts";
+import { LINEAGE_VERSION } from "../../common/base/cluster-version.ts";
+import type { EntryMeta } from "../machine/group.ts";
+import { RootMachine } from "../machine/root/machine.ts";
+import { raiseTo } from "../machine/root/servers.ts";
+import type { ClusterRecord } from "../machine/root/types.ts";
+import { ShardMachine } from "../machine/shard/machine.ts";
+import type { ClusterImage } from "./load.ts";
+
+/** It depends on the record alone, so every server computes the same bytes. */
+export function emptyImage(cluster: ClusterRecord): ClusterImage {
+  const root = new RootMachine();
+  const serverIds = cluster.servers.map(({ serverId }) => serverId);
+  root.apply(entry(1), { requestId: undefined, command: { kind: "initCluster", cluster } });
+  root.apply(entry(2), { requestId: undefined, command: raiseTo(LINEAGE_VERSION, serverIds) });
+  return { root, shards: cluster.shardGroups.map(emptyShard) };
+}
+
+function emptyShard(group: GroupId): ShardMachine {
+  const shard = new ShardMachine(group);
+  shard.apply(entry(1), { ...shard.expireRequest(), version: LINEAGE_VERSION });
+  return shard;
+}
+
+function entry(index: number): EntryMeta {
+  return { index: index as LogIndex, term: 1 as Term, timeMs: 0 as LogTimeMs, isSuccession: false };
+}

@@ -1,0 +1,59 @@
+/**
+ * The cluster's lineage (law 49): a random id that tells the data of this cluster's storage nodes
+ * from any other data. It is set once. Backups, restores and recoveries keep it.
+ */
+
+import { generationOf } from "../../../common/base/brands.ts";
+import { LINEAGE_VERSION as version } from "../../../common/base/cluster-version.ts";
+import { struct, text } from "../../../common/base/codec.ts";
+import { table } from "../common/snapshot/table.ts";
+import type { RootFeature, RootState } from "./state.ts";
+
+declare module "./commands.ts" {
+  interface RootFeatures {
+    lineage: { command: SetLineage; result: never };
+  }
+}
+
+/** Only the first one has an effect. */
+export interface SetLineage {
+  readonly kind: "setLineage";
+  readonly lineage: string;
+}
+
+export const LINEAGE: RootFeature<"lineage"> = {
+  commands: {
+    setLineage: {
+      tag: 240,
+      version,
+      fields: struct({ lineage: text }),
+      apply(state, _events, { lineage }) {
+        if (state.version >= version) state.lineage ??= lineage;
+        return { kind: "done" };
+      },
+    },
+  },
+  tables: [
+    table<RootState, { kind: "lineage"; lineage: string }>({
+      position: 240,
+      records: {
+        lineage: { tag: 240, version, after: ["start"], fields: struct({ lineage: text }) },
+      },
+      cut: ({ lineage }) => (lineage === undefined ? [] : [{ kind: "lineage", lineage }]),
+      load: (state) => ({ take: ({ lineage }) => void (state.lineage = lineage) }),
+    }),
+  ],
+};
+
+/**
+ * The lineage that the cluster has, or will get at version 7. A cluster that was never restored
+ * takes the random id of its first founder's store, so its earlier backups and disk snapshots turn
+ * out to have the same lineage.
+ */
+export function expectedLineage(state: RootState): string | undefined {
+  if (state.lineage !== undefined || generationOf(state.revision) > 0) return state.lineage;
+  const founder = state.cluster?.servers[0];
+  const storeUuid = founder && state.servers.get(founder.serverId)?.storeUuid;
+  const digits = storeUuid?.replaceAll("-", "") ?? "";
+  return /^[0-9a-f]{32}$/.test(digits) ? digits : undefined;
+}

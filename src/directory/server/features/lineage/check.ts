@@ -1,0 +1,110 @@
+/**
+ * Admits a storage node only if its local data belongs to this cluster (law 49). A starting node
+ * asks before it registers, and a running one states its lineage whenever it asks for a session.
+ */
+
+import { generationOf, ROOT_GROUP, type Revision } from "../../../../common/base/brands.ts";
+import { FIRST_VERSION, LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
+import { failed, ok } from "../../../../common/base/result.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { askRoot } from "../../calls/group-calls.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { requireVersion } from "../../calls/versions.ts";
+import { headerOf } from "../../groups/cluster-groups.ts";
+import type { Answered } from "../../peers/methods.ts";
+import type { Handler, Serving } from "../serving.ts";
+import { ownLineage } from "./founding.ts";
+import { holdingsOf } from "./holdings.ts";
+import { noteStray } from "./strays.ts";
+
+const STRAY_RETRY_MS = 2_000;
+
+export const checkLineage: Handler<"checkLineage"> = async (groups, request, context) => {
+  const unread = await readLineage(groups, context);
+  if (unread !== undefined) return failed(unread);
+  const answer = (isAdmitted: boolean): api.CheckLineageAnswer => ({
+    header: headerOf(groups, ROOT_GROUP),
+    lineage: groups.rootState.lineage,
+    isAdmitted,
+  });
+  const { epochs, lineage } = request;
+  const isPlain =
+    lineage === undefined ? epochs.length === 0 : lineage === groups.rootState.lineage;
+  if (isPlain) return ok(answer(true));
+  const holdings = await holdingsOf(groups, request, context);
+  if (!holdings.ok) {
+    // Servers of an older release cannot be asked, and they would admit the node themselves.
+    const isOlder = groups.rootState.version < LINEAGE_VERSION && lineage === undefined;
+    return isOlder ? failed(refusal("INVALID", holdings.error.message)) : holdings;
+  }
+  const { isAhead, isExpected, isListed } = holdings.value;
+  const isOwn =
+    lineage === undefined ? ok(isListed) : await takes(groups, lineage, isExpected, context);
+  if (!isOwn.ok) return isOwn;
+  if (isOwn.value) return ok(answer(true));
+  const { dataUuid, generation, nodeId } = request;
+  const stray = { nodeId, dataUuid, lineage, generation, isAhead };
+  const isAdopted = await noteStray(groups, stray, context);
+  return ok({ ...answer(isAdopted), ...(isAdopted && { isAdopted }) });
+};
+
+/** Refuses the session of a running node whose servers were replaced by those of another lineage. */
+export async function refuseOtherLineage(
+  groups: Serving,
+  { lineage, owner: { incarnation, nodeId } }: api.OpenSessionRequest,
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  // A lineage never changes, so a match needs no read.
+  if (lineage === undefined || lineage === groups.rootState.lineage) return undefined;
+  const unread = await readLineage(groups, context);
+  if (unread !== undefined) return unread;
+  const root = groups.rootState;
+  const isRegistered = root.nodes.get(nodeId)?.incarnation === incarnation;
+  // A process that a restored cluster does not know is told to restart, and is judged then.
+  if (root.lineage === undefined && root.generation > 0 && !isRegistered) return undefined;
+  const isOwn = await takes(groups, lineage, root.generation > 0, context);
+  if (!isOwn.ok) return isOwn.error;
+  if (isOwn.value) return undefined;
+  const generation = generationOf(incarnation as number as Revision);
+  const stray = { nodeId, dataUuid: undefined, lineage, generation, isAhead: true };
+  await noteStray(groups, stray, context);
+  const message = "the local data of this node belongs to another cluster; check the endpoints";
+  return refusal("UNTRUSTED", message, { field: "lineage", retryAfterMs: STRAY_RETRY_MS });
+}
+
+/** A read of the root, after which a new cluster has its lineage. */
+async function readLineage(
+  groups: Serving,
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const unread = await readBarrier(groups.root, context);
+  if (unread !== undefined) return unread;
+  if (groups.rootState.version === FIRST_VERSION && groups.supportedVersion > FIRST_VERSION)
+    await requireVersion(groups, "a lineage", context);
+  const root = groups.rootState;
+  if (root.lineage !== undefined || root.generation > 0 || root.version < LINEAGE_VERSION)
+    return undefined;
+  const set = await askRoot(groups, { command: ownLineage(root) }, context);
+  return set.ok ? await readBarrier(groups.root, context) : set.error;
+}
+
+/**
+ * Whether the cluster has this lineage. One that was restored without any takes it from a node that
+ * it expects. Below version 7 it cannot record that yet, and the node asks again later.
+ */
+async function takes(
+  groups: Serving,
+  lineage: string,
+  isExpected: boolean,
+  context: CallContext,
+): Answered<boolean> {
+  if (groups.rootState.lineage === undefined && isExpected) {
+    if (groups.rootState.version < LINEAGE_VERSION) return ok(true);
+    const set = await askRoot(groups, { command: { kind: "setLineage", lineage } }, context);
+    const unread = set.ok ? await readBarrier(groups.root, context) : set.error;
+    if (unread !== undefined) return failed(unread);
+  }
+  return ok(groups.rootState.lineage === lineage);
+}

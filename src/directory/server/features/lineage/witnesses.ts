@@ -1,0 +1,154 @@
+/**
+ * The server's part in noticing lost state (law 49): it puts a node's epochs before the shard,
+ * passes witnesses on to the other shards, and shows them to the operator.
+ */
+
+import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
+import { list, struct } from "../../../../common/base/codec.ts";
+import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
+import { ok } from "../../../../common/base/result.ts";
+import { commandLine } from "../../../../common/base/text/command-line.ts";
+import { isTrialCluster } from "../../../../common/base/trial-cluster.ts";
+import type * as api from "../../../../common/wire/api.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
+import { refusal } from "../../../../common/wire/refusal.ts";
+import { newWitnesses } from "../../../machine/shard/restore/lost-state.ts";
+import { witnessCodec, Witnesses, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
+import type { Finding } from "../../../verdict/problems.ts";
+import { queryShards, tellEveryShard } from "../../calls/every-shard.ts";
+import { ask } from "../../calls/group-calls.ts";
+import { readBarrier } from "../../calls/read-barrier.ts";
+import { queryShard, shardQuery } from "../../calls/shard-queries.ts";
+import type { ShardGroup } from "../../groups/cluster-groups.ts";
+import { type Duty, shardLeader, STEP_TIMEOUT_MS } from "../../groups/duty-runner.ts";
+import type { Answered } from "../../peers/methods.ts";
+import type { Serving } from "../serving.ts";
+
+const PASS_ON_MS = 2_000;
+/** The most nodes and keyspaces that the problem names. */
+const NAMED_MAX = 10;
+
+const WITNESSES = shardQuery("Witnesses", struct({}), list(witnessCodec), ({ shard }) =>
+  witnessesOf(shard).records.toValues(),
+);
+
+/**
+ * Has the shard judge the epochs that a node has seen, before its session can bring it any range.
+ * The node need not be registered, because the cluster may have lost that too.
+ */
+export async function hearEpochs(
+  groups: Serving,
+  { group, owner: { nodeId }, seen }: api.OpenSessionRequest,
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  if (seen === undefined) return undefined;
+  const unread = groups.rootState.lineage ? undefined : await readBarrier(groups.root, context);
+  if (unread !== undefined) return unread;
+  const { cluster, lineage } = groups.rootState;
+  const isOurs = seen.lineage === lineage && seen.clusterId === cluster?.clusterId;
+  const shard = groups.shards.get(group);
+  if (!isOurs || isTrialCluster(seen.clusterId) || shard === undefined) return undefined;
+  const allowed = context.caller?.identity.keyspaces;
+  const epochs = seen.epochs.filter(({ keyspace }) => allowed?.includes(keyspace) ?? true);
+  const command = { kind: "showEpochs", nodeId, epochs } as const;
+  // An old state of the shard may still wait for a restore, and would find nothing.
+  const lagging = shard.state.generation > 0 ? await readBarrier(shard.access, context) : undefined;
+  if (lagging !== undefined) return lagging;
+  if (newWitnesses(shard.state, command).length === 0) return undefined;
+  const judged = await ask(groups, group, "done", { command }, context);
+  return judged.ok ? undefined : judged.error;
+}
+
+/** A second witness stops the keyspaces of every shard, also of one that was down or is new. */
+export function witnessRelay(groups: Serving): Duty<ShardGroup> {
+  const led = shardLeader(groups);
+  const step = { timeoutMs: STEP_TIMEOUT_MS };
+  const passOn = async ({ state }: ShardGroup, group: ShardState["group"]): Promise<void> => {
+    const known = await queryShard(groups, { group, query: WITNESSES, question: {} }, step);
+    if (!known.ok) return;
+    const theirs = new Witnesses();
+    for (const witness of known.value) theirs.add(witness);
+    const news = witnessesOf(state)
+      .records.toValues()
+      .filter((one) => theirs.isNews(one));
+    if (news.length === 0) return;
+    const command = { kind: "noteWitnesses", witnesses: news.slice(0, ITEMS_MAX) } as const;
+    await ask(groups, group, "done", { command }, step);
+  };
+  return {
+    where: () => led().filter(({ state }) => witnessesOf(state).nodeIds.length > 0),
+    everyMs: PASS_ON_MS,
+    wakesOn: ({ state }) => witnessesOf(state).nodeIds,
+    next: (shard) => {
+      const others = groups.rootState.cluster?.shardGroups.filter(
+        (one) => one !== shard.state.group,
+      );
+      return Promise.all((others ?? []).map((group) => passOn(shard, group)));
+    },
+  };
+}
+
+/** The nodes that some shard has as witnesses, in ascending order. */
+export async function witnessIds(
+  groups: Serving,
+  { withOverruled }: { readonly withOverruled: boolean },
+  context: CallContext,
+): Answered<readonly string[]> {
+  if (groups.rootState.version < LINEAGE_VERSION) return ok([]);
+  const parts = await queryShards(groups, WITNESSES, {}, context);
+  if (!parts.ok) return parts;
+  const all = parts.value.flat().filter(({ isOverruled }) => withOverruled || !isOverruled);
+  return ok([...new Set(all.map(({ nodeId }) => nodeId))].toSorted(compareStrings));
+}
+
+export async function overrule(
+  groups: Serving,
+  nodeIds: readonly string[],
+  context: CallContext,
+): Promise<api.Refusal | undefined> {
+  const known = await witnessIds(groups, { withOverruled: true }, context);
+  if (!known.ok) return known.error;
+  const unknown = nodeIds.find((nodeId) => !known.value.includes(nodeId));
+  if (unknown !== undefined) {
+    const message = `storage node ${unknown} is no witness of lost state; see \`cadastre status\``;
+    return refusal("NOT_FOUND", message, { field: "overruled_node_ids" });
+  }
+  const untold = await tellEveryShard(groups, { kind: "overrule", nodeIds }, context);
+  if (untold === undefined) groups.logger.warn("witnessesOverruled", { nodeIds });
+  if (untold?.isPartial !== true) return untold?.error;
+  return refusal("UNCERTAIN", "some shards have not answered; repeat the request");
+}
+
+export function witnessFindings(shard: ShardState): Finding[] {
+  const standing = witnessesOf(shard).standing();
+  const { nodeIds } = witnessesOf(shard);
+  const [first] = standing;
+  if (first === undefined) return [];
+  const { epoch, keyspace, mapEpoch, nodeId } = first;
+  const known = mapEpoch === 0 ? "none" : `only ${mapEpoch}`;
+  const others = nodeIds.length > 1 ? `, and ${named(nodeIds.slice(1))} can show the like` : "";
+  const scope =
+    nodeIds.length > 1
+      ? "every keyspace with data"
+      : named([...new Set(standing.map((one) => one.keyspace))]);
+  const overruling = commandLine("backup resume", [], { overrule: nodeId });
+  return [
+    {
+      kind: "stateLost",
+      subject: "servers",
+      cause:
+        `node ${nodeId} has stored epoch ${epoch} for a key of ${keyspace}, where the map has ` +
+        `${known}${others}, so grants, moves and deletions have stopped in ${scope}`,
+      remedy:
+        "run `cadastre backup save` and restore that backup, which finds the newest data on the " +
+        `nodes; only if the node's own directory is at fault, run \`${overruling}\``,
+    },
+  ];
+}
+
+function named(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return names.slice(0, NAMED_MAX).join(", ") + more;
+}

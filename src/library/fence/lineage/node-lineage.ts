@@ -1,0 +1,296 @@
+/**
+ * A storage node's side of law 49. It asks a cluster whether the node's data belongs there, records
+ * the lineage before the first local data, and remembers the epochs by which the node can later
+ * prove that the cluster has gone back in time.
+ */
+
+import type { GroupId } from "../../../common/base/brands.ts";
+import { WHOLE_SPAN } from "../../../common/base/span.ts";
+import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
+import type * as api from "../../../common/wire/api.ts";
+import type { Client } from "../../client/client.ts";
+import { asCoordinationError, CoordinationError } from "../../client/errors.ts";
+import type { Timers } from "../../client/ports.ts";
+import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
+import { sleep, Waker } from "../../client/wait.ts";
+import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+import type { EventRange } from "../seat-events.ts";
+import type { LineageMemory, LineageRecord } from "./lineage-record.ts";
+import {
+  generationOfEpoch,
+  highestEpochs,
+  highestGeneration,
+  type LineageStore,
+  markedKeyspaces,
+  otherClusterText,
+} from "./own-data.ts";
+import { withEpochs } from "./seen-epochs.ts";
+
+/** A cluster without a lineage is asked for one at these intervals, which double. */
+const ASK_MS = { first: 1_000, most: 20_000 };
+/** Many ranges leave a node at once, and one lookup speaks for them all. */
+const LOOKUP_PAUSE_MS = 100;
+
+/** Twice as many as a cluster can have, so the rest are of deleted keyspaces. */
+const KINDS_MAX = 2_000;
+
+export interface LineageParts {
+  readonly client: Client;
+  readonly nodeId: string;
+  readonly dataUuid: string;
+  readonly memory: LineageMemory;
+  readonly epochs: EpochMemory;
+  readonly store?: LineageStore | undefined;
+}
+
+type Granted = Pick<EventRange, "epoch" | "epochFloor" | "keyspace">;
+
+export class NodeLineage {
+  readonly #with: LineageParts;
+  #record: LineageRecord;
+  /** The write that has made `#record` durable, or will. */
+  #written: Promise<void> = Promise.resolve();
+  #storeLineage: string | undefined;
+  /** undefined: the cluster has none yet. */
+  #clusterLineage: string | undefined;
+  /** Whether the cluster has accounted for the data that the node had before this process. */
+  #isVouchedFor = false;
+  /** By keyspace name: whether it has local data, as of an epoch floor. */
+  readonly #kinds = new Map<string, { readonly epochFloor: number; readonly isLocal: boolean }>();
+  /** The unproven keyspaces that the cluster could not account for, since it had no such data. */
+  #unjudged: readonly string[] = [];
+  /** By shard and keyspace: the range that left the node last. */
+  readonly #left = new Map<string, EventRange>();
+  readonly #learnt: api.KeyEpoch[] = [];
+  readonly #news = new Waker();
+  readonly #lineageLost = new Waker();
+
+  constructor(parts: LineageParts) {
+    this.#with = parts;
+    const { epochs, memory, store } = parts;
+    this.#record = memory.stored ?? {
+      lineage: undefined,
+      unproven: markedKeyspaces(epochs),
+      seen: undefined,
+    };
+    this.#storeLineage = store?.lineage;
+  }
+
+  /** What the node states when it asks for a session. */
+  get sessionFields(): Pick<api.OpenSessionRequest, "lineage" | "seen"> {
+    const { lineage, seen } = this.#record;
+    return { ...(lineage && { lineage }), ...(seen && { seen }) };
+  }
+
+  /** Why the node takes no part in a cluster of another lineage. */
+  get otherClusterText(): string {
+    const { memory, nodeId, store } = this.#with;
+    return otherClusterText(nodeId, memory.place, store !== undefined);
+  }
+
+  /** Before the registration. Returns why the node must not join. Throws if a call or disk fails. */
+  async check(signal: AbortSignal | undefined): Promise<string | undefined> {
+    const { client, epochs, store } = this.#with;
+    const own = [...new Set([this.#record.lineage, this.#storeLineage])].filter(Boolean);
+    const { unproven } = this.#record;
+    if (own.length === 0) await this.#readKinds(undefined, signal);
+    const isLocal = (name: string): boolean => this.#kinds.get(name)?.isLocal === true;
+    const isUnproven = (name: string): boolean => unproven.includes(name) && isLocal(name);
+    const shown = own.length === 0 ? await highestEpochs(epochs, store, isUnproven) : [];
+    let answer = await this.#ask(own[0], shown, signal);
+    if (answer === undefined) {
+      // An older release runs the servers. Only a restore leads back to it from version 7.
+      const { header } = await client.keyspaces.listKeyspaces(
+        { pageSize: 1, skipCounts: true },
+        { signal },
+      );
+      this.#isVouchedFor = own.length > 0 || shown.length === 0;
+      return own.length > 0 && header.generation === 0 ? this.otherClusterText : undefined;
+    }
+    if (answer.isAdmitted && own.length > 1 && answer.lineage !== undefined)
+      answer = { ...answer, isAdmitted: false };
+    if (!answer.isAdmitted && own.length > 0) {
+      // These epochs tell whether an operator may adopt the node.
+      await this.#readKinds(undefined, signal);
+      const other = own.find((one) => one !== answer?.lineage);
+      answer = await this.#ask(other, await highestEpochs(epochs, store, isLocal), signal);
+    }
+    if (answer?.isAdmitted !== true) return this.otherClusterText;
+    this.#isVouchedFor = true;
+    this.#clusterLineage = answer.lineage;
+    if (own.length === 0) this.#unjudged = unproven.filter((name) => !isLocal(name));
+    const lineage = answer.lineage ?? own[0];
+    if (lineage === undefined || own.length + shown.length === 0) return undefined;
+    if (answer.isAdopted === true) {
+      await store?.record(lineage);
+      this.#storeLineage = lineage;
+    }
+    if (lineage !== this.#record.lineage) await this.#write({ lineage, unproven: [] });
+    return undefined;
+  }
+
+  onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
+    this.#clusterLineage = lineage;
+    if (lineage === undefined) this.#lineageLost.wake();
+  }
+
+  /**
+   * Records the lineage if one of these grants brings local data. Returns why the node must not
+   * take a keyspace's ranges, by its name. Throws if a call or the disk fails.
+   */
+  async prepare(
+    granted: readonly Granted[],
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, string>> {
+    const byName = new Map(granted.map((one) => [one.keyspace, one]));
+    const stale = [...byName.values()].filter(
+      ({ epochFloor = 0, keyspace }) => this.#kinds.get(keyspace)?.epochFloor !== epochFloor,
+    );
+    if (stale.length > 0) await this.#readKinds(stale, signal);
+    const objections = new Map<string, string>();
+    for (const grant of byName.values()) {
+      if (this.#kinds.get(grant.keyspace)?.isLocal === false) continue;
+      if (this.#hasForeignMarks(grant)) objections.set(grant.keyspace, this.otherClusterText);
+      else await this.beforeLocalData(grant.keyspace);
+    }
+    return objections;
+  }
+
+  /** Whether {@link prepare} may have anything to do. */
+  get mayNeedRecord(): boolean {
+    const { lineage } = this.#record;
+    const isStoreBehind = this.#with.store !== undefined && this.#storeLineage !== lineage;
+    return lineage === undefined || isStoreBehind || this.#unjudged.length > 0;
+  }
+
+  /** Resolves when the node may store local data of the keyspace. Rejects if its directory fails. */
+  async beforeLocalData(keyspace: string): Promise<void> {
+    const { unproven } = this.#record;
+    if (this.#record.lineage === undefined) {
+      const lineage = this.#isVouchedFor ? this.#clusterLineage : undefined;
+      if (lineage !== undefined) void this.#write({ lineage, unproven: [] });
+      else if (!unproven.includes(keyspace))
+        void this.#write({ unproven: [...unproven, keyspace] });
+    }
+    await this.#written;
+    const { lineage } = this.#record;
+    if (lineage === undefined || lineage === this.#storeLineage) return;
+    // A store that fails or hangs stores no data either, and must not keep the node from saying so.
+    this.#storeLineage = lineage;
+    this.#with.store?.record(lineage).catch(() => (this.#storeLineage = undefined));
+  }
+
+  /** The node has stored the epochs of these ranges. */
+  onStored(group: GroupId, ranges: readonly RememberedEpoch[]): void {
+    for (const { epoch, keyspace, span } of ranges)
+      this.#learnt.push({ keyspace, key: span.startKey, epoch, group });
+    this.#news.wake();
+  }
+
+  /**
+   * A range has left. An old map would give it back to this node, whose copy is stale by then. So
+   * the node learns its successor's epoch, and need not wait for that node to say so.
+   */
+  onEnded(range: EventRange): void {
+    if (this.#record.lineage === undefined) return;
+    this.#left.set(`${range.group} ${range.keyspace}`, range);
+    this.#news.wake();
+  }
+
+  /** Runs until the node stops. Rejects if its directory fails. */
+  async run(timers: Timers, stopped: AbortSignal): Promise<void> {
+    await Promise.all([this.#recordEpochs(timers, stopped), this.#awaitLineage(timers, stopped)]);
+  }
+
+  async #recordEpochs(timers: Timers, stopped: AbortSignal): Promise<void> {
+    const { client } = this.#with;
+    for (let isLast = false; !isLast; await sleep(timers, LOOKUP_PAUSE_MS, stopped)) {
+      await this.#news.pause(timers, undefined, stopped);
+      isLast = stopped.aborted;
+      for (const [name, { keyspace, span }] of Array.from(this.#left)) {
+        this.#left.delete(name);
+        const key = span.startKey;
+        const found = await client.directory
+          .lookup({ keyspace, key }, { signal: stopped })
+          .catch(asCoordinationError);
+        if (found instanceof CoordinationError) continue;
+        const { epoch, group } = found.route.descriptor;
+        this.#learnt.push({ keyspace, key, epoch, group });
+      }
+      const learnt = this.#learnt.splice(0);
+      const { clusterId } = client;
+      const lineage = this.#clusterLineage;
+      if (clusterId === undefined || lineage === undefined || isTrialCluster(clusterId)) continue;
+      const seen = withEpochs(this.#record.seen, { clusterId, lineage }, learnt);
+      if (seen !== this.#record.seen) await this.#write({ seen });
+    }
+  }
+
+  /** A cluster gets its lineage at version 7, or after a restore from this very question. */
+  async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
+    const { epochs, store } = this.#with;
+    for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
+      if (this.#clusterLineage !== undefined)
+        await this.#lineageLost.pause(timers, undefined, stopped);
+      await sleep(timers, pauseMs, stopped);
+      pauseMs = Math.min(2 * pauseMs, ASK_MS.most);
+      const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);
+      if (answer instanceof CoordinationError || answer?.isAdmitted !== true) continue;
+      this.#clusterLineage = answer.lineage;
+      if (answer.lineage === undefined || this.#record.lineage !== undefined) continue;
+      const { unproven } = this.#record;
+      const isLocal = (name: string): boolean =>
+        unproven.includes(name) && this.#kinds.get(name)?.isLocal === true;
+      const [first] = await highestEpochs(epochs, store, isLocal).catch(() => []);
+      if (first !== undefined) await this.beforeLocalData(first.keyspace);
+    }
+  }
+
+  /** undefined: the servers are of a release that knows no lineages. */
+  async #ask(
+    lineage: string | undefined,
+    shown: readonly api.KeyEpoch[],
+    signal: AbortSignal | undefined,
+  ): Promise<api.CheckLineageAnswer | undefined> {
+    const { client, dataUuid, epochs, nodeId } = this.#with;
+    const generation = highestGeneration(epochs, shown);
+    const request = { nodeId, dataUuid, lineage, epochs: shown, generation };
+    try {
+      return await client.ownership.checkLineage(request, { signal });
+    } catch (error) {
+      if (asCoordinationError(error).reason === "INVALID") return undefined;
+      throw error;
+    }
+  }
+
+  /** Reads the keyspaces of these grants, or all. A name has one kind for each epoch floor. */
+  async #readKinds(
+    granted: readonly Granted[] | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const names = granted?.map(({ keyspace }) => keyspace);
+    const records = await keyspacesByName(this.#with.client, { names, signal });
+    if (granted === undefined || this.#kinds.size > KINDS_MAX) this.#kinds.clear();
+    const floors = new Map(granted?.map(({ epochFloor, keyspace }) => [keyspace, epochFloor]));
+    for (const name of names ?? records.keys()) {
+      const isLocal = records.get(name)?.dataKind === "local";
+      this.#kinds.set(name, { epochFloor: floors.get(name) ?? 0, isLocal });
+    }
+  }
+
+  /** Marks from before lineages, in a keyspace that this cluster has only made since the check. */
+  #hasForeignMarks({ epoch, epochFloor, keyspace }: Granted): boolean {
+    if (!this.#unjudged.includes(keyspace)) return false;
+    const mark = this.#with.epochs.highWater(keyspace, WHOLE_SPAN);
+    if (mark > (epochFloor ?? 0) && generationOfEpoch(mark) >= generationOfEpoch(epoch))
+      return true;
+    this.#unjudged = this.#unjudged.filter((name) => name !== keyspace);
+    return false;
+  }
+
+  #write(change: Partial<LineageRecord>): Promise<void> {
+    this.#record = { ...this.#record, ...change };
+    this.#written = this.#with.memory.write(this.#record);
+    return this.#written;
+  }
+}
