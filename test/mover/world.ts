@@ -24,7 +24,7 @@ import { World } from "../kit/virtual/world.ts";
 import { there } from "../there.ts";
 
 /** Remembers what was done to it, so that it can make an image of itself. */
-class RecordedStore extends MemoryStore {
+export class RecordedStore extends MemoryStore {
   readonly #done: ((store: MemoryStore) => unknown)[] = [];
 
   image(): MemoryStore {

@@ -30,11 +30,22 @@ interface Directory {
 export class MemoryNodeData {
   readonly #bootId = randomUUID();
   readonly #directories = new Map<string, Directory>();
+  #fileCount = 0;
+
+  /** Replaces a directory with a copy of one that may be on another machine, or deletes it. */
+  replace(name: string, from?: MemoryNodeData, fromName: string = name): void {
+    const original = from === undefined ? undefined : from.#directories.get(fromName);
+    if (original === undefined) return void this.#directories.delete(name);
+    const epochs = new EpochMap();
+    epochs.apply({ put: [...original.epochs.marks()], drop: [] });
+    const lockFile = `0:${++this.#fileCount}`;
+    this.#directories.set(name, { ...original, epochs, lockFile, isOpen: false });
+  }
 
   async open(name: string): Promise<NodeData> {
     const directory: Directory = this.#directories.get(name) ?? {
       dataUuid: randomUUID(),
-      lockFile: `0:${this.#directories.size + 1}`,
+      lockFile: `0:${++this.#fileCount}`,
       epochs: new EpochMap(),
       origins: new Map(),
       startCount: 0,

@@ -26,7 +26,8 @@ const MEMORY_FULL_RETRY_MS = 1_000;
 
 /** The caller has seen a later generation, so this server must not judge its session. */
 export function refuseSuperseded(): Refusal {
-  return refusal("TRANSIENT", "this server is from before a restore or recovery; try another");
+  const message = "this server is from before a restore or recovery; try another";
+  return refusal("TRANSIENT", message, { metadata: { cause: "superseded" } });
 }
 
 /** A read that this replica may not answer. */

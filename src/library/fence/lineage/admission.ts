@@ -12,6 +12,7 @@ import { NodeLineage } from "./node-lineage.ts";
 
 const ASK_EVERY_MS = 2_000;
 const WARN_EVERY_MS = 60_000;
+const REPLACED = "the endpoints answer for another cluster than before; restart this process";
 
 export interface AdmissionOptions extends Pick<
   SeatOptions,
@@ -70,8 +71,11 @@ async function askAgain(
   signal: AbortSignal,
   problem: string,
 ): Promise<string | undefined> {
+  const before = lineage.clusterLineage;
   try {
-    return await lineage.check(signal);
+    const found = await lineage.check(signal);
+    if ((before ?? lineage.clusterLineage) === lineage.clusterLineage) return found;
+    throw localError("CLUSTER_MISMATCH", REPLACED);
   } catch (error) {
     if (!(error instanceof CoordinationError)) throw error;
     if (!forgetCluster(client) && error.reason === "CLUSTER_MISMATCH") throw error;

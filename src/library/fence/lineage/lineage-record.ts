@@ -12,6 +12,8 @@ export interface LineageRecord {
   /** The keyspaces in which the node may have stored local data before it knew a lineage. */
   readonly unproven: readonly string[];
   readonly seen: SeenEpochs | undefined;
+  /** The last step that the node's store is known to have recorded. One with less is an old image. */
+  readonly storeStep?: number | undefined;
 }
 
 /** Where the record is kept. */
@@ -24,9 +26,7 @@ export interface LineageMemory {
   write(record: LineageRecord): Promise<void>;
 }
 
-interface StoredForm {
-  readonly lineage?: string | undefined;
-  readonly unproven: readonly string[];
+interface StoredForm extends Omit<LineageRecord, "seen"> {
   readonly seen?:
     | (Omit<SeenEpochs, "epochs"> & {
         readonly epochs: readonly (readonly [string, GroupId, string, Epoch])[];
@@ -34,19 +34,19 @@ interface StoredForm {
     | undefined;
 }
 
-export function lineageToJson({ lineage, seen, unproven }: LineageRecord): StoredForm {
+export function lineageToJson({ lineage, seen, storeStep, unproven }: LineageRecord): StoredForm {
   const epochs = (seen?.epochs ?? []).map(
     ({ epoch, group, key, keyspace }) =>
       [keyspace, group, Buffer.from(key).toString("base64"), epoch] as const,
   );
-  return { lineage, unproven, seen: seen && { ...seen, epochs } };
+  return { lineage, unproven, storeStep, seen: seen && { ...seen, epochs } };
 }
 
 /** The caller has verified the checksum of the text that `json` was parsed from. */
 export function jsonToLineage(json: unknown): LineageRecord {
-  const { lineage, seen, unproven } = json as StoredForm;
+  const { lineage, seen, storeStep, unproven } = json as StoredForm;
   const epochs = (seen?.epochs ?? []).map(([keyspace, group, base64, epoch]) => {
     return { keyspace, group, key: new Uint8Array(Buffer.from(base64, "base64")), epoch };
   });
-  return { lineage, unproven, seen: seen && { ...seen, epochs } };
+  return { lineage, unproven, storeStep, seen: seen && { ...seen, epochs } };
 }

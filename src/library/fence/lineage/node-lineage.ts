@@ -51,6 +51,7 @@ export class NodeLineage {
   /** The write that has made `#record` durable, or will. */
   #written: Promise<void> = Promise.resolve();
   #storeLineage: string | undefined;
+  #storeStep: number;
   /** undefined: the cluster has none yet. */
   #clusterLineage: string | undefined;
   /** Whether the cluster has accounted for the data that the node had before this process. */
@@ -63,7 +64,7 @@ export class NodeLineage {
   readonly #left = new Map<string, EventRange>();
   readonly #learnt: api.KeyEpoch[] = [];
   readonly #news = new Waker();
-  readonly #lineageLost = new Waker();
+  readonly #doubts = new Waker();
 
   constructor(parts: LineageParts) {
     this.#with = parts;
@@ -74,6 +75,18 @@ export class NodeLineage {
       seen: undefined,
     };
     this.#storeLineage = store?.lineage;
+    this.#storeStep = Math.max(store?.step ?? 0, this.#record.storeStep ?? 0);
+  }
+
+  /** Of the cluster that has answered last; undefined: it has none yet. */
+  get clusterLineage(): string | undefined {
+    return this.#clusterLineage;
+  }
+
+  /** The store was put back to an image from before the node's last grant or hand-over. */
+  get isStoreOlder(): boolean {
+    const { memory, store } = this.#with;
+    return store !== undefined && store.step < (memory.stored?.storeStep ?? 0);
   }
 
   /** What the node states when it asks for a session. */
@@ -115,9 +128,9 @@ export class NodeLineage {
       const other = own.find((one) => one !== answer?.lineage);
       answer = await this.#ask(other, await highestEpochs(epochs, store, isLocal), signal);
     }
+    this.#clusterLineage = answer?.lineage;
     if (answer?.isAdmitted !== true) return this.otherClusterText;
     this.#isVouchedFor = true;
-    this.#clusterLineage = answer.lineage;
     if (own.length === 0) this.#unjudged = unproven.filter((name) => !isLocal(name));
     const lineage = answer.lineage ?? own[0];
     if (lineage === undefined || own.length + shown.length === 0) return undefined;
@@ -131,7 +144,21 @@ export class NodeLineage {
 
   onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
     this.#clusterLineage = lineage;
-    if (lineage === undefined) this.#lineageLost.wake();
+    if (lineage === undefined) this.#doubts.wake();
+  }
+
+  /** False: the refusal is from another lineage, or from a shard that is behind the node's view. */
+  isOwnRefusal({ metadata }: api.Refusal, asOf: number): boolean {
+    const { lineage } = this.#record;
+    if (lineage === undefined) return true;
+    return (
+      (metadata["lineage"] ?? lineage) === lineage && Number(metadata["revision"] ?? asOf) >= asOf
+    );
+  }
+
+  /** Servers of an earlier generation never ask for a session, so they are told in another way. */
+  onRefused({ metadata }: api.Refusal): void {
+    if (metadata["cause"] === "superseded" && this.#record.lineage) this.#doubts.wake();
   }
 
   /**
@@ -222,16 +249,33 @@ export class NodeLineage {
       const lineage = this.#clusterLineage;
       if (clusterId === undefined || lineage === undefined || isTrialCluster(clusterId)) continue;
       const seen = withEpochs(this.#record.seen, { clusterId, lineage }, learnt);
-      if (seen !== this.#record.seen) await this.#write({ seen });
+      if (seen === this.#record.seen) continue;
+      await this.#write({ seen });
+      if (!isLast) void this.#stepStore(stopped);
     }
+  }
+
+  /** The store goes first, so a crash can only leave it ahead. A failure is noticed elsewhere. */
+  async #stepStore(stopped: AbortSignal): Promise<void> {
+    const { store } = this.#with;
+    if (store === undefined || this.#record.lineage === undefined) return;
+    const step = ++this.#storeStep;
+    const storeStep = await store.recordStep(step).then(
+      () => step,
+      () => 0,
+    );
+    if (stopped.aborted || storeStep <= (this.#record.storeStep ?? 0)) return;
+    await this.#write({ storeStep }).catch(() => {});
   }
 
   /** A cluster gets its lineage at version 7, or after a restore from this very question. */
   async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
     const { epochs, store } = this.#with;
     for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
-      if (this.#clusterLineage !== undefined)
-        await this.#lineageLost.pause(timers, undefined, stopped);
+      if (this.#clusterLineage !== undefined) {
+        await this.#doubts.pause(timers, undefined, stopped);
+        pauseMs = ASK_MS.first;
+      }
       await sleep(timers, pauseMs, stopped);
       pauseMs = Math.min(2 * pauseMs, ASK_MS.most);
       const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);

@@ -20,6 +20,9 @@ export interface OpenerContext {
   readonly lineage?: NodeLineage | undefined;
 }
 
+/** The cluster has heard the node's epochs by then, and only a new registration can follow. */
+const FORGOTTEN = "the servers have lost the registration of this process; restart it";
+
 export class SessionOpener {
   readonly #with: OpenerContext;
   /** Since the last session. The cluster may reject sessions for minutes after the report. */
@@ -44,6 +47,8 @@ export class SessionOpener {
       } catch (error) {
         const { reason, refusal } = asCoordinationError(error);
         if (reason === "NOT_FOUND") await this.#checkCluster(options);
+        if (reason === "NOT_FOUND" && refusal.field === "owner.incarnation" && offer.seen)
+          throw localError("STALE_INCARNATION", FORGOTTEN);
         if (reason === "UNTRUSTED" && refusal.field === "lineage" && lineage !== undefined)
           throw localError(reason, lineage.otherClusterText, refusal);
         throw error;

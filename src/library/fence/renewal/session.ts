@@ -14,7 +14,7 @@ import { leaseCall } from "../../client/calls/lease-call.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { limited, Waker } from "../../client/wait.ts";
-import type { LeaseDuration, RangeRecord, RenewAnswer } from "../../../common/wire/api.ts";
+import type { LeaseDuration, RenewAnswer } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
@@ -31,6 +31,7 @@ import {
   type OpenSender,
   type RenewalSender,
 } from "./renewal-sender.ts";
+import { unhealthyRanges } from "./unhealthy-ranges.ts";
 
 /** A session's base duration; a third of it is the longest interval. */
 const SESSION_DURATION_MS = 10_000;
@@ -310,8 +311,9 @@ export class GroupSession {
   }
 
   #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
-    const { client, clock, emit, fail, group } = this.#with;
+    const { client, clock, emit, fail, group, lineage } = this.#with;
     const { reason, message } = failure;
+    lineage?.onRefused(failure.refusal);
     this.#failedMeanwhile = undefined;
     this.#isRoutine = false;
     // A directory that is away gets one renewal at a time, which its servers keep for a leader.
@@ -320,7 +322,9 @@ export class GroupSession {
     this.#isClusterAway = AWAY.has(reason);
     this.#on.step({ kind: "notRenewed", isAway: this.#isClusterAway });
     if (reason === "NO_SESSION") {
-      this.#on.step({ kind: "sessionEnded" });
+      // Other servers cannot end the session. It may live on when the node's own are back.
+      const isOwn = lineage?.isOwnRefusal(failure.refusal, sent.asOf) ?? true;
+      if (isOwn) this.#on.step({ kind: "sessionEnded" });
       return undefined;
     }
     if (reason === "STALE_INCARNATION") fail(reason, message);
@@ -341,25 +345,11 @@ export class GroupSession {
 
   /** undefined while the view has to come, or to be refreshed. */
   #freshRenewal(firstSentMs: MonotonicMs): SentRenewal | undefined {
-    const sent = this.#keeper.renewal(firstSentMs, this.#unhealthy());
+    const sent = this.#keeper.renewal(firstSentMs, unhealthyRanges(this.#with, this.#keeper));
     this.#awaitsView = sent === undefined || sent.asOf === this.#tooOldAsOf;
     if (!this.#awaitsView) return sent;
     this.#repair.expect((this.#tooOldAsOf ?? 0) + 1);
     return undefined;
-  }
-
-  #unhealthy(): readonly RangeRecord[] {
-    const { group, isHealthy } = this.#with;
-    if (isHealthy === undefined) return [];
-    const records = this.#keeper.holds().map(({ record }) => record);
-    return records.filter(({ descriptor: { epoch, keyspace, rangeId, span } }) => {
-      try {
-        return !isHealthy({ group, keyspace, rangeId, span, epoch });
-      } catch {
-        // One range's trouble must not cost the others their leases.
-        return true;
-      }
-    });
   }
 
   /** Until each deadline; negative: since when it is over. */

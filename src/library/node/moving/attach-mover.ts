@@ -67,7 +67,8 @@ export async function attachMover(
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
   const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
-  const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal };
+  const isStoreOlder = lineage?.isStoreOlder;
+  const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal, isStoreOlder };
   const opened = await openStore(store, user, clock, host.moverLimits);
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;

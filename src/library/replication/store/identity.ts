@@ -58,6 +58,8 @@ export interface StoreUser {
   readonly epochs: EpochMemory;
   /** Whether the cluster has such a keyspace with local data. */
   readonly isLocal: (keyspace: string) => boolean;
+  /** The directory has seen a later state of the store, so its marks vouch for nothing there. */
+  readonly isStoreOlder?: boolean | undefined;
 }
 
 /** It has taken the place of the node's own store, and no operator has confirmed that. */
@@ -108,7 +110,8 @@ export async function identifyStore(
   // A directory without an id of its missing store gets one that no store has.
   const accepted = known?.accepted ?? (isSame ? storeId : randomUUID());
   const serial = Math.max(expected, stamp?.serial ?? 0) + (isSame && stamp ? 0 : 1);
-  const emptiedEpoch = isSame ? (stamp?.emptiedEpoch ?? 0) : highestEpoch(epochs);
+  const isOlder = user.isStoreOlder === true && !isDamaged(store, holdings, epochs);
+  const emptiedEpoch = isSame && !isOlder ? (stamp?.emptiedEpoch ?? 0) : highestEpoch(epochs);
   const refilled = known?.refilled ?? [];
   if (!isSame) {
     // The node has acknowledged writes to its other store, perhaps under these copies' own epochs.
@@ -129,7 +132,7 @@ export async function identifyStore(
     // A store that may be another node's is claimed only when the node starts on it again.
     const owner = match === "unknown" ? label?.owner : self;
     const isRecorded = known && serial === expected && isDeepStrictEqual(label?.owner, owner);
-    if (!isRecorded) await record({ accepted, last: accepted }, owner);
+    if (!isRecorded || isOlder) await record({ accepted, last: accepted }, owner);
     return { emptiedEpoch, identity: { kind: "own" } };
   }
   // Data of another origin keeps its owner or has none, so that its real owner can have it back.
@@ -190,12 +193,13 @@ async function matchOf(
     if (owner && owner.nodeId !== nodeId && owner.dataUuid !== dataUuid) return "differ";
     return compareGrants(store, holdings, data, isLocal);
   }
-  // Damage can take these records too, and the store itself then refuses what it has lost.
+  return isDamaged(store, holdings, epochs) ? "agree" : "differ";
+}
+
+/** Damage can take the library's records too, and the store itself then refuses what it has lost. */
+function isDamaged(store: RangeMover, holdings: Holdings, epochs: EpochMemory): boolean {
   const namespaces = [...holdings.namespaces(), ...(epochs.markedKeyspaces?.() ?? [])];
-  const isDamaged = namespaces.some((namespace) =>
-    store.damage?.in({ namespace, span: WHOLE_SPAN }),
-  );
-  return isDamaged ? "agree" : "differ";
+  return namespaces.some((namespace) => store.damage?.in({ namespace, span: WHOLE_SPAN }));
 }
 
 function highestEpoch(epochs: EpochMemory): number {

@@ -19,6 +19,7 @@ import {
   struct,
   text,
 } from "../../../../common/base/codec.ts";
+import { SLICE_SIZE } from "../grants/pacing.ts";
 import { DELETED_KEPT } from "../keyspaces/deletion.ts";
 import type { Keyspace, ShardFeature, ShardState } from "../state.ts";
 import { epochCodec } from "../types.ts";
@@ -72,7 +73,7 @@ export const LOST_STATE: ShardFeature<"lostState"> = {
       version,
       fields: struct({ nodeId: text, epochs: list(keyEpochCodec) }),
       apply(state, _scope, command) {
-        for (const witness of newWitnesses(state, command)) witnessesOf(state).add(witness);
+        addWitnesses(state, newWitnesses(state, command));
         return { kind: "done" };
       },
     },
@@ -81,7 +82,7 @@ export const LOST_STATE: ShardFeature<"lostState"> = {
       version,
       fields: struct({ witnesses: list(witnessCodec) }),
       apply(state, _scope, { witnesses }) {
-        for (const witness of witnesses) witnessesOf(state).add(witness);
+        addWitnesses(state, witnesses);
         return { kind: "done" };
       },
     },
@@ -99,6 +100,12 @@ export const LOST_STATE: ShardFeature<"lostState"> = {
   },
   tables: [WITNESSES_TABLE],
 };
+
+function addWitnesses(state: ShardState, witnesses: readonly Witness[]): void {
+  for (const witness of witnesses) witnessesOf(state).add(witness);
+  // Only with pacing may a range wait for a node that has a session, and be granted to it later.
+  if (witnesses.length > 0) state.sliceSize ??= SLICE_SIZE;
+}
 
 /**
  * What the epochs prove, beyond what is on record. A replica that lags may find too much, so only

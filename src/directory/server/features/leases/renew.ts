@@ -42,7 +42,7 @@ export const renew: Handler<"renew"> = async (groups, request, context) => {
   if (outcome.kind === "failed") return failed(refuseSubmit(shard.access, outcome));
   const { revision, answers } = outcome;
   const [answer] = answers;
-  if (answer?.kind !== "extended") return failed(refuseRenewal(request, revision, answer));
+  if (answer?.kind !== "extended") return failed(refuseRenewal(groups, request, revision, answer));
   const ranges = answer.changes.map(({ range }) => range);
   const behind = await catchUp(shard, ranges, revision, context);
   if (behind !== undefined) return failed(behind);
@@ -113,6 +113,7 @@ function isDeleted({ state }: ShardGroup, keyspace: string): boolean {
 }
 
 function refuseRenewal(
+  { rootState: { lineage } }: ClusterGroups,
   { owner, asOf, pair }: api.RenewRequest,
   revision: Revision,
   answer: Exclude<RenewalAnswer, { readonly kind: "extended" }> | undefined,
@@ -122,7 +123,9 @@ function refuseRenewal(
   switch (answer?.kind) {
     case "noSession": {
       const message = `storage node ${nodeId} has no open session of this incarnation; open one`;
-      return refusal("NO_SESSION", message, { metadata });
+      return refusal("NO_SESSION", message, {
+        metadata: { ...metadata, ...(lineage && { lineage }) },
+      });
     }
     case "asOfAhead": {
       const message = `as_of ${asOf} is above the renewal's revision ${revision}; refresh the view`;

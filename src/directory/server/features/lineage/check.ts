@@ -21,7 +21,8 @@ import { noteStray } from "./strays.ts";
 
 const STRAY_RETRY_MS = 2_000;
 
-export const checkLineage: Handler<"checkLineage"> = async (groups, request, context) => {
+export const checkLineage: Handler<"checkLineage"> = async (groups, given, context) => {
+  const request = { ...given, dataUuid: given.dataUuid.replaceAll("-", "").toLowerCase() };
   const unread = await readLineage(groups, context);
   if (unread !== undefined) return failed(unread);
   const answer = (isAdmitted: boolean): api.CheckLineageAnswer => ({

@@ -1,0 +1,118 @@
+// Clusters that take their lineage from their nodes: a rebuild, and a restore of an old backup.
+import { expect, test } from "vitest";
+import { there } from "../there.ts";
+import { NOT_FOUND, Site, UNSERVED } from "./site.ts";
+
+test.each([1, 3])(
+  "a rebuild reads every write back, with %d copies after moves",
+  async (replicas) => {
+    const site = await Site.filled("abcd", { count: 3, keyspace: { replicas } });
+    const { lineage } = site.cluster.root;
+    await site.drain("a");
+    await site.writeAll("second");
+    site.putServers(undefined);
+    await site.pass(10_000);
+    await site.restart("ab");
+    await site.rebuild(["a", "b", "c", "d"]);
+    await site.untilRead("second");
+    await site.untilHealthy();
+    await site.writeAll("third");
+    expect(site.cluster.root.lineage).toBe(lineage);
+  },
+);
+
+test("the keys of a node that nobody has named wait for it, and are not answered as missing", async () => {
+  const site = await Site.filled("ab");
+  await site.kill();
+  await site.rebuild(["a"]);
+  site.start("a");
+  await site.pass(60_000);
+  expect(new Set(await site.readAll())).toEqual(new Set(["first", UNSERVED]));
+  site.start("b");
+  await site.untilRead("first");
+});
+
+test("those keys start empty once the operator accepts the loss", async () => {
+  const site = await Site.filled("ab");
+  await site.kill();
+  await site.rebuild(["a"]);
+  site.start("a");
+  await site.pass(20_000);
+  await site.cli("backup resume --accept-data-loss");
+  await site.untilHealthy();
+  await site.pass(2_000);
+  expect(new Set(await site.readAll())).toEqual(new Set(["first", NOT_FOUND]));
+});
+
+test("a stray that calls first does not give a rebuilt cluster its lineage", async () => {
+  const stray = (await Site.filled("x", {}, "stray")).image();
+  const site = await Site.filled("a");
+  await site.kill();
+  await site.rebuild(["a"]);
+  site.putDirectory("x", stray);
+  site.putStore("x", stray);
+  site.start("x");
+  await site.pass(120_000);
+  expect(site.cluster.root.lineage).toBeUndefined();
+  site.start("a");
+  await site.untilRead("first");
+  expect((await site.verdict()).kinds).toEqual(["foreignData x"]);
+});
+
+test("an empty cluster names the generation for the rebuild, and a lower one grants nothing", async () => {
+  const site = await Site.filled("a");
+  await site.restore(await site.backup());
+  await site.untilRead("first");
+  await site.kill();
+  site.putServers(undefined);
+  site.start("a");
+  await site.pass(5_000);
+  expect((await site.verdict()).problems[0]?.remedy).toContain("cluster rebuild --generation 2");
+  await site.rebuild(["a"]);
+  await site.until(async () => (await site.verdict()).kinds.includes("restoreWaits generation"));
+  await site.rebuild(["a"], { generation: 2 });
+  await site.untilRead("first");
+});
+
+test.each([
+  { isRunning: true, isHeld: false, acceptDataLoss: false },
+  { isRunning: true, isHeld: true, acceptDataLoss: false },
+  { isRunning: false, isHeld: true, acceptDataLoss: false },
+  { isRunning: false, isHeld: false, acceptDataLoss: true },
+])(
+  "a backup without a lineage takes that of its nodes: %o",
+  async ({ acceptDataLoss, isHeld, isRunning }) => {
+    let version = 6;
+    const site = await Site.filled("ab", { versionOf: () => version });
+    const backup = await site.backup();
+    version = 7;
+    site.cluster.restartAll();
+    await site.pass(25_000);
+    const lineage = there(site.cluster.root.lineage);
+    if (!isRunning) await site.kill();
+    version = isHeld ? 6 : 7;
+    await site.restore(backup, { acceptDataLoss });
+    if (!isRunning) {
+      await site.pass(120_000);
+      for (const id of "ab") site.start(id);
+    }
+    await site.untilRead("first");
+    version = 7;
+    site.cluster.restartAll();
+    await site.pass(120_000);
+    expect(site.cluster.root.lineage).toBe(lineage);
+  },
+);
+
+test("a restored cluster whose nodes have no lineage draws one, and they take it", async () => {
+  let version = 6;
+  const site = await Site.filled("a", { versionOf: () => version });
+  const backup = await site.backup();
+  version = 7;
+  await site.restore(backup);
+  await site.until(async () => site.cluster.root.lineage !== undefined, 90_000);
+  await site.pass(25_000);
+  await site.kill();
+  const { lineage } = await site.directories.open("a");
+  expect(lineage?.stored?.lineage).toBe(site.cluster.root.lineage);
+});
