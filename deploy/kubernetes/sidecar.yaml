@@ -66,7 +66,7 @@ spec:
             capabilities: { drop: [ALL] }
       containers:
         - name: cadastre
-          image: REGISTRY/cadastre:0.5.0
+          image: REGISTRY/cadastre:0.6.0
           args:
             - sidecar
             - $(POD_NAME)
