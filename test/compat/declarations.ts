@@ -59,7 +59,9 @@ export function edited(
  * without it. Reading it gives the same type either way, so it is optional again.
  */
 export function loosenPartitions(text: string, file: string): string {
-  return file === "library/work/runs.d.ts" ? text.replace("readonly partitions", "$&?") : text;
+  return file === "library/work/runs.d.ts"
+    ? text.replace("readonly partitions:", "readonly partitions?:")
+    : text;
 }
 
 /** The names of the values and types of an entry point. */

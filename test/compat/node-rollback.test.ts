@@ -5,17 +5,30 @@
 
 import { cpSync } from "node:fs";
 import path from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
+import { connect } from "../../src/index.ts";
 import * as nodeData from "../../src/library/fence/stores/node-data.ts";
 import * as level from "../../src/library/level/index.ts";
 import * as holdings from "../../src/library/replication/holdings/holdings.ts";
 import { openStore } from "../../src/library/replication/store/open-store.ts";
 import { VirtualClock } from "../../src/testing/index.ts";
-import { moduleOf, type Release, releasedBuild } from "../kit/processes/builds.ts";
+import { moduleOf, type Release, releasedBuild, TODAY } from "../kit/processes/builds.ts";
 import { freshFolder } from "../kit/processes/cleanups.ts";
-import { COUNTERS_DATA, COUNTERS_DATA_0_4 } from "./counters/counters.ts";
+import { RealCluster } from "../kit/processes/cluster.ts";
+import { NodeGroup } from "../kit/processes/nodes.ts";
+import { WAIT_MS } from "../kit/processes/waiting.ts";
+import {
+  counterNode,
+  Counters,
+  COUNTERS_DATA,
+  COUNTERS_DATA_0_4,
+  COUNTERS_DATA_0_5,
+  repeated,
+  SOLE,
+  throughRoutes,
+} from "./counters/counters.ts";
 
 const released = await releasedBuild("0.3.0");
 const today = { ...level, ...holdings };
@@ -27,6 +40,7 @@ const UNREADABLE = "#holdings cannot be read; use the release that wrote it";
 const RECORDED = [
   ["0.3.0", COUNTERS_DATA],
   ["0.4.0", COUNTERS_DATA_0_4],
+  ["0.5.0", COUNTERS_DATA_0_5],
 ] as const;
 
 async function openNodeDataWith(release: Release, dir: string): Promise<nodeData.NodeData> {
@@ -136,4 +150,25 @@ test("a store with an identity goes back to 0.4.0, and is its node's own afterwa
   await data.origins?.note(["new"], "c1");
   await Promise.all([data.close(), store.close()]);
   expect(await startToday()).toBe(count);
+});
+
+// Whole nodes run here, so the directory has every record that today's library writes in service.
+test("a node that today's library has started goes back to 0.5.0, and forward again", async () => {
+  const cluster = await RealCluster.start(1);
+  const cadastre = connect(cluster.endpoints, { timeoutMs: WAIT_MS });
+  onTestFinished(() => cadastre.close());
+  const nodes = new NodeGroup(cluster.endpoints, freshFolder(), counterNode());
+  await nodes.start("a", TODAY);
+  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local" });
+  const counters = new Counters();
+  const send = throughRoutes(await cadastre.routes(SOLE));
+  await counters.incrementEach(send);
+  const last = await releasedBuild("0.5.0");
+  for (const build of [last, TODAY, last]) {
+    await nodes.stop("a", "SIGKILL");
+    await nodes.start("a", build);
+    expect(await repeated(send, counters.acknowledged)).toEqual(counters.acknowledged);
+    await counters.incrementEach(send);
+    expect(await counters.faults(send)).toEqual([]);
+  }
 });

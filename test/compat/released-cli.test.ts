@@ -1,8 +1,10 @@
 // The released command line still parses: verbs, arguments, flags, defaults, variables, exit codes.
+import { existsSync } from "node:fs";
 import path from "node:path";
 import type { Command } from "commander";
 import { expect, test } from "vitest";
 import * as commandTable from "../kit/command-table.ts";
+import type * as loaders from "../../src/cli/command-loaders.ts";
 import type { CliContext } from "../../src/cli/context.ts";
 import * as program from "../../src/cli/program.ts";
 import * as settings from "../../src/directory/server/config/settings.ts";
@@ -21,10 +23,11 @@ async function syntaxes(released: Build): Promise<[Syntax, Syntax]> {
   // The command table of 0.2.0 has a top-level await, so `moduleOf` cannot load it.
   const load = <Module>(file: string) =>
     import(path.join(released.root, "dist/cli", file)) as Promise<Module>;
-  const old = syntaxOf(
-    await load<typeof program>("program.js"),
-    await load<typeof commandTable>("command-table.js"),
-  );
+  // From 0.5.0 on, the package has only the loaders of its commands.
+  const table = existsSync(path.join(released.root, "dist/cli/command-table.js"))
+    ? await load<typeof commandTable>("command-table.js")
+    : { COMMANDS: await (await load<typeof loaders>("command-loaders.js")).loadCommands([]) };
+  const old = syntaxOf(await load<typeof program>("program.js"), table);
   return [old, syntaxOf(program, commandTable)];
 }
 

@@ -26,7 +26,7 @@ const OPEN_UNIONS = [
   { name: "Request", files: ["library/replication/messages.d.ts", "mover/messages.d.ts"] },
 ] as const;
 const FIRST_SERVICES = ["directory", "ownership", "keyspaces", "cluster"];
-const ENTRY_POINTS = { "0.1.0": 6, "0.2.0": 7, "0.3.0": 9, "0.4.0": 9 };
+const ENTRY_POINTS = { "0.1.0": 6, "0.2.0": 7, "0.3.0": 9, "0.4.0": 9, "0.5.0": 9 };
 /** A function that takes a Client takes today's, which has more methods than the released one. */
 const FLAGS = "--skipLibCheck --strictFunctionTypes false";
 

@@ -18,6 +18,10 @@ import { KEYSPACE } from "../replicated/nodes.ts";
 export const COUNTERS_DATA: string = fileURLToPath(new URL("data", import.meta.url));
 /** The same with release 0.4.0, which also has the keyspace `SOLE` and an export archive. */
 export const COUNTERS_DATA_0_4: string = `${COUNTERS_DATA}-0.4.0`;
+/** The same with release 0.5.0, which adds store ids and the token of a Heartbeat node. */
+export const COUNTERS_DATA_0_5: string = `${COUNTERS_DATA}-0.5.0`;
+/** The address is part of the data. On its own port, 0.5.0 can be tested beside the others. */
+export const BASE_PORT_0_5 = 9_600;
 /** A keyspace of counters without replicas. Each node has the only copy of one range. */
 export const SOLE = "sole";
 export const COUNTER_KEYS: readonly string[] = Array.from({ length: 12 }, (_, at) => `k${at}`);
@@ -40,6 +44,8 @@ export interface Recorded {
   readonly increments: readonly Increment[];
   /** Those of the keyspace `SOLE`. */
   readonly sole?: readonly Increment[];
+  /** In hex, the last token of a node on `Heartbeat`. */
+  readonly token?: string;
 }
 
 /** Repeats the operation until it is acknowledged, and returns the number in its answer. */

@@ -2,27 +2,30 @@
  * Records the data of a release: a server with a checkpoint of each group, a backup, and three
  * `cadastre/level` nodes that have each owned every range and hold its receipts. From 0.4.0 on,
  * the nodes also have sole copies, table files and receipts that have left the change log, and
- * there is an export archive. The committed data must keep opening, so never run this to make a
- * failing test pass:
+ * there is an export archive. From 0.5.0 on, there is a Heartbeat token. The committed data must
+ * keep opening, so never run this to make a failing test pass:
  *
- *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts 0.4.0
+ *     node --import ./test/typescript.mjs test/compat/counters/record-data.ts 0.5.0
  */
 
 import path from "node:path";
 import type * as library from "../../../src/index.ts";
-import { moduleOf, releasedBuild } from "../../kit/processes/builds.ts";
+import { isRelease, moduleOf, type Release, releasedBuild } from "../../kit/processes/builds.ts";
 import { type Running, start } from "../../kit/processes/child.ts";
 import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
+import { there } from "../../there.ts";
 import { DevCluster } from "../dev-cluster.ts";
 import { BASE_PORT, ONE_SERVER } from "../replicated/contents.ts";
 import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "../replicated/nodes.ts";
 import { killAndSave } from "../replicated/recording.ts";
 import {
+  BASE_PORT_0_5,
   counterNode,
   Counters,
   COUNTERS_DATA,
   COUNTERS_DATA_0_4,
+  COUNTERS_DATA_0_5,
   type Increment,
   type Recorded,
   SOLE,
@@ -30,18 +33,27 @@ import {
   throughGateway,
   throughRoutes,
 } from "./counters.ts";
+import { recordToken } from "./heartbeat.ts";
 
 const SMALL_LOG = { CADASTRE_STORAGE_CHECKPOINT_BYTES_MIN: "1024" };
 const COPIES = "--replicas 3 --min-in-sync 2 --repair-after 30m";
-const TARGETS = { "0.3.0": COUNTERS_DATA, "0.4.0": COUNTERS_DATA_0_4 };
+const TARGETS: Partial<Record<Release, string>> = {
+  "0.3.0": COUNTERS_DATA,
+  "0.4.0": COUNTERS_DATA_0_4,
+  "0.5.0": COUNTERS_DATA_0_5,
+};
 
-const [release] = process.argv.slice(2);
-if (release !== "0.3.0" && release !== "0.4.0") throw new Error("give a release: 0.3.0 or 0.4.0");
+const [release = ""] = process.argv.slice(2);
+const target = isRelease(release) ? TARGETS[release] : undefined;
+if (!isRelease(release) || target === undefined)
+  throw new Error(`give a release: ${Object.keys(TARGETS).join(", ")}`);
+const hasHeartbeat = release === "0.5.0";
+const basePort = hasHeartbeat ? BASE_PORT_0_5 : BASE_PORT;
 const isExtended = release !== "0.3.0";
 if (isExtended) process.env["COUNTERS_LOG_BYTES"] = "4096";
 const build = await releasedBuild(release);
 const folder = freshFolder();
-const startDev = () => DevCluster.start(build, path.join(folder, "dev"), BASE_PORT, ONE_SERVER);
+const startDev = () => DevCluster.start(build, path.join(folder, "dev"), basePort, ONE_SERVER);
 let cluster = await startDev();
 const cadastre = moduleOf<typeof library>(build, "index.js").connect(cluster.endpoints);
 const { client } = cadastre;
@@ -73,12 +85,15 @@ try {
   await cluster.must("backup save", path.join(folder, "cluster.backup"));
   await nodes.handOver(NODE_IDS);
   await counters.incrementEach(throughGateway(await startGateway(cluster)));
+  // This node joins after the backup, because a restore would wait for its report of epochs.
+  const token = hasHeartbeat ? await recordToken(there(cluster.endpoints[0])) : undefined;
   const recorded: Recorded = {
     increments: counters.acknowledged,
     ...(sole && { sole: await sole() }),
+    ...(token && { token }),
   };
   if (isExtended) await cluster.must(`data export ${KEYSPACE} --to`, path.join(folder, "export"));
-  await killAndSave({ client, cluster, folder, nodes }, TARGETS[release], recorded);
+  await killAndSave({ client, cluster, folder, nodes }, target, recorded);
 } finally {
   await cadastre.close();
   await cleanUp();

@@ -1,179 +1,39 @@
-// What releases 0.2.0 (./data), 0.3.0 and 0.4.0 (../counters) stored opens and restores whole. All
-// have the same server address, so their tests share a file and run in turn.
-import { cpSync, readFileSync } from "node:fs";
-import path from "node:path";
-import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import * as library from "../../../src/index.ts";
-import { connect } from "../../../src/library/client/grpc/index.ts";
-import { DemoClient, NodeStubs } from "../../../src/cli/demo/client.ts";
-import { releasedBuild, TODAY } from "../../kit/processes/builds.ts";
-import { cleanUp, freshFolder } from "../../kit/processes/cleanups.ts";
-import { NodeGroup } from "../../kit/processes/nodes.ts";
-import { WAIT_MS } from "../../kit/processes/waiting.ts";
+// What the last release stored (../counters) opens and restores whole.
+import { afterEach, expect, test } from "vitest";
+import { hexToBytes } from "../../../src/common/base/bytes.ts";
+import { decodeToken } from "../../../src/directory/server/features/heartbeat/token.ts";
+import { cleanUp } from "../../kit/processes/cleanups.ts";
+import { there } from "../../there.ts";
+import { BASE_PORT_0_5, COUNTERS_DATA_0_5, type Recorded } from "../counters/counters.ts";
+import { resumeToken } from "../counters/heartbeat.ts";
 import {
-  counterNode,
-  Counters,
-  COUNTERS_DATA,
-  COUNTERS_DATA_0_4,
-  type Recorded,
-  repeated,
-  type Send,
-  SOLE,
-  startGateway,
-  throughGateway,
-  throughRoutes,
-} from "../counters/counters.ts";
-import { DevCluster } from "../dev-cluster.ts";
-import { toJson } from "../stored-contents.ts";
-import { BASE_PORT, clusterContents, DATA, type Expected, ONE_SERVER } from "./contents.ts";
-import { KEYSPACE, NODE_IDS, ReplicatedNodes } from "./nodes.ts";
+  expectedIn,
+  expectEveryIdReplayed,
+  open,
+  type Recording,
+  testArchive,
+  testRecording,
+} from "./stored-data.ts";
 
-type Opened = Awaited<ReturnType<typeof open>>;
+const RECORDING: Recording = {
+  data: COUNTERS_DATA_0_5,
+  basePort: BASE_PORT_0_5,
+  groups: [1, 1, 1, 1, 1, 1, 1],
+  expectWhole: expectEveryIdReplayed,
+};
 
 afterEach(cleanUp);
 
-describe.each([
-  { release: "0.2.0", data: DATA, groups: [1, 1, 2, 2], expectWhole: expectEveryCopyWhole },
-  {
-    release: "0.3.0",
-    data: COUNTERS_DATA,
-    groups: [1, 1, 1, 1],
-    expectWhole: expectEveryIdReplayed,
-  },
-  {
-    release: "0.4.0",
-    data: COUNTERS_DATA_0_4,
-    groups: [1, 1, 1, 1, 1, 1, 1],
-    expectWhole: expectEveryIdReplayed,
-  },
-])("release $release", ({ data, expectWhole, groups }) => {
-  const expected = expectedIn<Pick<Expected, "directory">>(data);
+testRecording(RECORDING);
+testArchive(COUNTERS_DATA_0_5);
 
-  test("the shards and their replicated nodes open with every range, copy and value", async () => {
-    const opened = await open(data, "dev", []);
-    expect(opened.contents).toMatchObject(expected.directory);
-    expect(opened.contents.ranges.map(({ descriptor }) => descriptor.group)).toEqual(groups);
-    await expectWhole(opened);
-  });
-
-  test("a backup restores the shards, and the nodes keep what was written after it", async () => {
-    const backup = path.join(data, "cluster.backup");
-    const opened = await open(data, "restored", ["--restore", backup, "--owners-stopped"]);
-    const { keyspaces, nodes, ranges } = expected.directory;
-    expect(opened.contents).toMatchObject({
-      keyspaces,
-      nodes: nodes.map(({ nodeId }) => ({ nodeId })),
-      ranges: ranges.map(({ descriptor: { group, rangeId, span } }) => ({
-        descriptor: { group, rangeId, span },
-      })),
-    });
-    await expectWhole(opened);
-  });
+test("a Heartbeat node goes on with its token of form 1, and does not register again", async () => {
+  const hex = there(expectedIn<Recorded>(COUNTERS_DATA_0_5).token);
+  const recorded = there(decodeToken(hexToBytes(hex)));
+  expect(hex).toMatch(/^01/);
+  expect(recorded.cursors).toHaveLength(1);
+  const { cluster } = await open(RECORDING, "dev", []);
+  const next = there(decodeToken(await resumeToken(there(cluster.endpoints[0]), hex)));
+  expect(next.incarnation).toBe(recorded.incarnation);
+  expect(next.cursors[0]?.sequence).toBeGreaterThan(there(recorded.cursors[0]).sequence);
 });
-
-test("an export archive of 0.4.0 loads into a new cluster with other bounds", async () => {
-  const { cadastre, cluster, nodes } = await newCluster();
-  await nodes.start("a");
-  await cadastre.ensureKeyspace("loaded", { partitions: 2, data: "local" });
-  await cluster.must("data import loaded --from", path.join(COUNTERS_DATA_0_4, "export"));
-  const counters = new Counters(expectedIn<Recorded>(COUNTERS_DATA_0_4).increments);
-  expect(await counters.faults(throughRoutes(await cadastre.routes("loaded")))).toEqual([]);
-});
-
-// The recorded data of 0.3.0 has replicas only, which could hide a store that opens empty.
-test("the sole copies of a killed node of 0.3.0 open whole, also at the second start", async () => {
-  const { cadastre, nodes } = await newCluster();
-  await nodes.start("a", await releasedBuild("0.3.0"));
-  await cadastre.ensureKeyspace(SOLE, { partitions: 2, data: "local" });
-  const [counters, send] = [new Counters(), throughRoutes(await cadastre.routes(SOLE))];
-  await counters.incrementEach(send);
-  for (let starts = 0; starts < 2; starts++) {
-    await nodes.stop("a", "SIGKILL");
-    await nodes.start("a");
-    await expectCounting(counters, send);
-  }
-});
-
-async function newCluster() {
-  const folder = freshFolder();
-  const cluster = await DevCluster.start(TODAY, path.join(folder, "dev"), undefined, ONE_SERVER);
-  const nodes = new NodeGroup(cluster.endpoints, folder, counterNode());
-  return { cadastre: connectTo(cluster), cluster, nodes };
-}
-
-function connectTo({ endpoints }: DevCluster): library.Cadastre {
-  const cadastre = library.connect(endpoints, { timeoutMs: WAIT_MS });
-  onTestFinished(() => cadastre.close());
-  return cadastre;
-}
-
-/** The counters have their values, replay their operations, and go on. */
-async function expectCounting(counters: Counters, send: Send): Promise<void> {
-  expect(await counters.faults(send)).toEqual([]);
-  expect(await repeated(send, counters.acknowledged)).toEqual(counters.acknowledged);
-  await counters.incrementEach(send);
-  expect(await counters.faults(send)).toEqual([]);
-}
-
-function expectedIn<Contents>(data: string): Contents {
-  return JSON.parse(readFileSync(path.join(data, "expected.json"), "utf8")) as Contents;
-}
-
-/** Starts today's server in a copy of the data, because opening changes the files. */
-async function open(data: string, dataDir: string, flags: readonly string[]) {
-  const folder = freshFolder();
-  cpSync(data, folder, { recursive: true });
-  const cluster = await DevCluster.start(TODAY, path.join(folder, dataDir), BASE_PORT, [
-    ...ONE_SERVER,
-    ...flags,
-  ]);
-  const client = connect(cluster.endpoints, { defaultDeadlineMs: WAIT_MS });
-  onTestFinished(() => client.close());
-  const contents = JSON.parse(toJson(await clusterContents(client))) as Expected["directory"];
-  return { client, cluster, contents, data, folder };
-}
-
-/** Each node in turn owns all ranges, and must answer with every value and with the receipt. */
-async function expectEveryCopyWhole({ client, cluster, folder }: Opened): Promise<void> {
-  const expected = expectedIn<Expected>(DATA);
-  const nodes = new ReplicatedNodes(client, cluster.endpoints, folder);
-  await cluster.must("balancer pause --for 1h");
-  await Promise.all(NODE_IDS.map((id) => nodes.start(id, TODAY)));
-  const stubs = new NodeStubs();
-  onTestFinished(() => stubs.close());
-  const routes = await client.routes({ keyspace: KEYSPACE });
-  const { clientId, epoch, key: writtenOnce } = expected.receipt;
-  for (const id of NODE_IDS) {
-    await nodes.handOver([id]);
-    const store = new DemoClient({ routes, nodes: stubs, clientId });
-    const again = await store.put(Buffer.from(writtenOnce), Buffer.from("written twice"));
-    expect(again.value, `the receipt on ${id}`).toEqual({ epoch, replayed: true });
-    for (const [key, value] of Object.entries(expected.values)) {
-      expect(String((await store.get(Buffer.from(key))).value), `${key} on ${id}`).toBe(value);
-    }
-  }
-  expect(await cluster.must("range check --data")).toContain("no differences");
-}
-
-/** Each node in turn owns all ranges, replays every stored operation, and goes on counting. */
-async function expectEveryIdReplayed({ client, cluster, data, folder }: Opened): Promise<void> {
-  const { increments, sole } = expectedIn<Recorded>(data);
-  const counters = new Counters(increments);
-  const nodes = new ReplicatedNodes(client, cluster.endpoints, folder, counterNode());
-  await cluster.must("balancer pause --for 1h");
-  const [url] = await Promise.all([
-    startGateway(cluster),
-    ...NODE_IDS.map((id) => nodes.start(id, TODAY)),
-  ]);
-  if (sole !== undefined) {
-    await expectCounting(new Counters(sole), throughRoutes(await connectTo(cluster).routes(SOLE)));
-  }
-  const send = throughGateway(url);
-  for (const id of NODE_IDS) {
-    await nodes.handOver([id]);
-    expect(await repeated(send, increments), `the receipts on ${id}`).toEqual(increments);
-    await counters.incrementEach(send);
-    expect(await counters.faults(send), `the counters on ${id}`).toEqual([]);
-  }
-  expect(await cluster.must("range check --data")).toContain("no differences");
-}

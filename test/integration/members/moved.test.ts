@@ -1,7 +1,7 @@
 // Servers without `cluster.id` move to other addresses, and are not confused with their doubles.
 import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { BINARY, LAST_RELEASE, releasedBuild } from "../../kit/processes/builds.ts";
+import { BINARY, releasedBuild } from "../../kit/processes/builds.ts";
 import { realClient } from "../../kit/processes/clients.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { placeFor, Site, statusAt, threePlaces, verbsAt } from "./site.ts";
@@ -36,8 +36,8 @@ test("a server that the quorum needs moves, and status names the lists that are 
   );
 }, 180_000);
 
-test("the stores of the last release move all at once, but not under another name", async () => {
-  const { site, old, next } = await founded((await releasedBuild(LAST_RELEASE)).binary);
+test("the stores of 0.4.0 move all at once, but not under another name", async () => {
+  const { site, old, next } = await founded((await releasedBuild("0.4.0")).binary);
   const { clusterId } = await statusAt(...old);
   await site.stop(1, 2, 3);
   const wrong = site.start(1, next, { name: "other" });

@@ -107,7 +107,8 @@ export async function testLevelUpgrade(release: Release): Promise<void> {
   test("the nodes keep their receipts while the first server is upgraded", async () => {
     await expectReplayedAfter(() => upgradeServers(1));
     const { stdout } = await cli.run("status");
-    expect(stdout).toContain(`cluster version ${oldVersion} (the next waits for`);
+    const remark = oldVersion < SUPPORTED_VERSION ? " (the next waits for" : "\n";
+    expect(stdout).toContain(`cluster version ${oldVersion}${remark}`);
     if (release !== "0.3.0") return;
     const { stderr } = await cli.run(`keyspace update ${KEYSPACE} --replicas 4`);
     expect(stderr).toContain("needs cluster version 5");

@@ -17,15 +17,16 @@ import type * as fence from "../../../src/library/fence/index.ts";
 import { outputOf, start, startProgram } from "./child.ts";
 import { modulePath } from "./module-path.ts";
 
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
 export type Release = (typeof RELEASES)[number];
 /** The release that mixed clusters and benchmarks run beside this build. */
-export const LAST_RELEASE: Release = "0.4.0";
+export const LAST_RELEASE: Release = "0.5.0";
 export const COMMITS: Readonly<Record<Release, string>> = {
   "0.1.0": "87d69fa",
   "0.2.0": "951a730f",
   "0.3.0": "05d33e7a",
   "0.4.0": "e63f5afb",
+  "0.5.0": "38d03867",
 };
 /** The highest cluster version that each release supports. */
 export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
@@ -33,9 +34,13 @@ export const CLUSTER_VERSIONS: Readonly<Record<Release, number>> = {
   "0.2.0": 3,
   "0.3.0": 4,
   "0.4.0": 5,
+  "0.5.0": 6,
 };
 /** The script that bundles a release. Earlier releases ran the compiler's output. */
-const BUNDLERS: Readonly<Partial<Record<Release, string>>> = { "0.4.0": "src/cli/bundle.mjs" };
+const BUNDLERS: Readonly<Partial<Record<Release, string>>> = {
+  "0.4.0": "src/cli/bundle.mjs",
+  "0.5.0": ".ci/bundle.mjs",
+};
 
 export interface Build {
   /** Holds package.json, dist, proto and src. */
@@ -92,7 +97,7 @@ async function addBundle(release: Release, root: string): Promise<void> {
 
 async function extractRelease(commit: string, folder: string): Promise<void> {
   const archive = path.join(folder, "release.tar");
-  const files = ["package.json", "tsconfig.json", "proto", "src"];
+  const files = ["package.json", "tsconfig.json", ".ci", "proto", "src"];
   const words = ["archive", "--output", archive, commit, ...files];
   await outputOf(startProgram("git", words, { cwd: ROOT })).catch((cause: unknown) => {
     const remedy = "these tests need git and a full clone (git fetch --unshallow)";

@@ -1,5 +1,5 @@
-// A fence that the real release 0.4.0 has installed and filled, and goes on using. Its results
-// expire by the wall clock, so the release writes them anew for each test.
+// A fence that the real release 0.4.0 or 0.5.0 has installed and filled, and goes on using. Its
+// results expire by the wall clock, so the release writes them anew for each test.
 import { beforeEach, describe, expect, test } from "vitest";
 import * as today from "../../src/library/postgres/index.ts";
 import {
@@ -20,18 +20,22 @@ import {
 import { moduleOf, releasedBuild } from "../kit/processes/builds.ts";
 import { processWarnings } from "../warnings.ts";
 
-const released = moduleOf<typeof today>(await releasedBuild("0.4.0"), "postgres/index.js");
+const v4 = moduleOf<typeof today>(await releasedBuild("0.4.0"), "postgres/index.js");
+const v5 = moduleOf<typeof today>(await releasedBuild("0.5.0"), "postgres/index.js");
 const OWNER = range("-", 5, { clusterId: "a" });
 const PAY = operation({ ...OWNER, route: "POST /pay?try=1", caller: "outside:ann" });
 const REFUND = { ...PAY, route: "POST /refund" };
 const SCOPE = { scope: "charge" };
 
-describe("with the rows of 0.4.0", () => {
+describe.each([
+  { release: "0.4.0", released: v4, schema: 2 },
+  { release: "0.5.0", released: v5, schema: 3 },
+])("with the rows of $release", ({ released, schema }) => {
   async function filled() {
     const old = released.postgresFence(newPool());
     for (const context of [PAY, REFUND]) await old.transaction(context, increment);
     await old.transaction(PAY, increment, SCOPE);
-    expect(await countOf("cadastre.installation WHERE version = 2")).toBe(1);
+    expect(await countOf(`cadastre.installation WHERE version = ${schema}`)).toBe(1);
     return old;
   }
 
@@ -71,7 +75,7 @@ describe("for a role that may not change the schema of 0.4.0", () => {
   // Each fence warns that it could not migrate.
   beforeEach(() => void processWarnings());
   beforeEach(() =>
-    admin.query(`${released.FENCE_SQL} GRANT USAGE ON SCHEMA cadastre TO app;
+    admin.query(`${v4.FENCE_SQL} GRANT USAGE ON SCHEMA cadastre TO app;
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA cadastre TO app`),
   );
 
