@@ -1,6 +1,10 @@
 /**
  * A range as the application is given it, from `acquired` until `lost`, and its abort signal. The
  * signal of a range that was split or merged still aborts when any of its keys is lost.
+ *
+ * Work that the application has tied to that signal then stops for the keys that stay, too. Their
+ * ranges are called orphans here, and the node acquires them again. A signal is made at its first
+ * read, so that read must make up for all that has happened since the range was replaced.
  */
 
 import { setMaxListeners } from "node:events";
@@ -12,8 +16,22 @@ import { overwrite } from "../request.ts";
 
 type RangeFacts = Omit<OwnedRange, "signal" | "fenceToken">;
 
+interface Replacement {
+  readonly heirs: readonly LeasedRange[];
+  /** Has the application acquire an orphan again. */
+  readonly reload: (orphan: LeasedRange) => void;
+}
+
+/**
+ * What a split or merge has made of each range whose signal is unread. Only the application's own
+ * reference to the old range keeps an entry alive, so a long series of changes leaves no garbage.
+ */
+const REPLACEMENTS = new WeakMap<LeasedRange, Replacement>();
+
 class LeaseSignal {
   isLost = false;
+  /** The application has stopped its work on the range, so the range must be acquired again. */
+  isOrphan = false;
   /** A listener has read the signal, and may have tied work to it that only `acquired` restarts. */
   isWatched = false;
   /** The signals of the ranges that this one was split or merged from. */
@@ -21,6 +39,8 @@ class LeaseSignal {
   /** The present ranges that were split or merged from this one. */
   #heirs: Set<LeasedRange> | undefined;
   #controller: AbortController | undefined;
+  /** Its orphans have been taken, so no later range needs to follow it. */
+  #hasEnded = false;
 
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
@@ -42,28 +62,56 @@ class LeaseSignal {
 
   /** Whether a listener may have seen the signal abort. */
   get wasSeenLost(): boolean {
-    return this.isLost && this.#withEarlier().some(({ isWatched }) => isWatched);
+    const isSeen = ({ isOrphan, isWatched }: LeaseSignal): boolean => isOrphan || isWatched;
+    return this.isLost && this.#withEarlier().some(isSeen);
   }
 
   /** Makes `heir` abort a part's signal too, and those of the part's own parts that are in use. */
   passOn(part: LeasedRange, heir: LeasedRange, isBusy: boolean): void {
-    const next = LeasedRange.leaseOf(heir);
+    if (this.isOrphan) LeasedRange.leaseOf(heir).isOrphan = true;
     for (const lease of this.#withEarlier()) {
       lease.#heirs?.delete(part);
       const isInUse = lease === this || lease.isWatched || isBusy;
-      if (!isInUse || lease.isLost) continue;
-      (lease.#heirs ??= new Set()).add(heir);
-      (next.#earlier ??= new Set()).add(lease);
+      if (isInUse && !lease.#hasEnded) lease.#follow(heir);
     }
   }
 
   /** The ranges whose only signal, as far as the listeners know, has aborted with this one. */
   takeOrphans(): LeasedRange[] {
-    return this.#withEarlier().flatMap((lease) => {
-      const heirs = lease.isWatched ? [...(lease.#heirs ?? [])] : [];
-      lease.#heirs = undefined;
-      return heirs.filter((heir) => !LeasedRange.leaseOf(heir).isWatched);
+    return this.#withEarlier().flatMap((lease) => lease.#takeOwnOrphans());
+  }
+
+  /** Gives the signal of a replaced range the state that it would have after an early read. */
+  catchUp({ heirs, reload }: Replacement): void {
+    const descendants = new Set(heirs);
+    for (const range of descendants) {
+      const lease = LeasedRange.leaseOf(range);
+      const next = REPLACEMENTS.get(range)?.heirs ?? lease.#heirs;
+      this.isLost ||= lease.isLost;
+      if (next === undefined) this.#follow(range);
+      for (const heir of next ?? []) descendants.add(heir);
+    }
+    if (!this.isLost) return;
+    this.#abort();
+    // A `reshaped` listener may read the new ranges' signals next, and then they are no orphans.
+    queueMicrotask(() => this.#takeOwnOrphans().forEach(reload));
+  }
+
+  #follow(heir: LeasedRange): void {
+    (this.#heirs ??= new Set()).add(heir);
+    (LeasedRange.leaseOf(heir).#earlier ??= new Set()).add(this);
+  }
+
+  #takeOwnOrphans(): LeasedRange[] {
+    const heirs = this.isWatched ? [...(this.#heirs ?? [])] : [];
+    this.#heirs = undefined;
+    this.#hasEnded = true;
+    const orphans = heirs.filter((heir) => {
+      const { isOrphan, isWatched } = LeasedRange.leaseOf(heir);
+      return !isOrphan && !isWatched;
     });
+    for (const orphan of orphans) LeasedRange.leaseOf(orphan).isOrphan = true;
+    return orphans;
   }
 
   #withEarlier(): LeaseSignal[] {
@@ -109,17 +157,31 @@ export class LeasedRange implements OwnedRange {
     return true;
   }
 
+  static isOrphan(range: LeasedRange): boolean {
+    return range.#lease?.isOrphan === true;
+  }
+
+  /** Records the ranges that continue this one, in case its signal is first read later. */
+  static noteReplacement(range: LeasedRange, replacement: Replacement): void {
+    if (range.#lease?.isWatched !== true) REPLACEMENTS.set(range, replacement);
+  }
+
   /** Some of the range's keys, for a `lost` event. */
   static part(range: LeasedRange, span: Span): LeasedRange {
     const { epoch, epochFloor, keyspace, rangeId } = range;
     const part = new LeasedRange({ keyspace, rangeId, span, epoch, epochFloor }, range.#clusterId);
-    part.#lease = LeasedRange.leaseOf(range);
+    LeasedRange.leaseOf(part).lose();
     return part;
   }
 
   get signal(): AbortSignal {
     const lease = LeasedRange.leaseOf(this);
+    const replacement = lease.isWatched ? undefined : REPLACEMENTS.get(this);
     lease.isWatched = true;
+    if (replacement !== undefined) {
+      REPLACEMENTS.delete(this);
+      lease.catchUp(replacement);
+    }
     return lease.signal;
   }
 

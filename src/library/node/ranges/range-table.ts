@@ -106,7 +106,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   }
 
   onClosed(hold: Hold): void {
-    entryOf(hold).loseLease();
+    this.#abortSignals(entryOf(hold));
   }
 
   /** The seat has stopped. Every signal aborts now, and the listeners follow in slices. */
@@ -232,8 +232,10 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     return "failed";
   }
 
+  /** An orphan's listeners may have given up their load, so it is not served until its reload. */
   #prepared(entry: RangeEntry, range: LeasedRange): "prepared" {
-    if (this.#isCurrent(entry, range)) this.#input(entry, { kind: "prepared" });
+    const isUsable = this.#isCurrent(entry, range) && !LeasedRange.isOrphan(range);
+    if (isUsable) this.#input(entry, { kind: "prepared" });
     return "prepared";
   }
 
@@ -265,14 +267,20 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   #lose(entry: RangeEntry, range: LeasedRange): void {
     const { preparation } = entry.status;
     this.unsettled.delete(range.rangeId);
-    entry.loseLease();
-    for (const orphan of LeasedRange.leaseOf(range).takeOrphans()) void this.#reload(orphan);
+    this.#abortSignals(entry);
     const call = async (): Promise<void> => {
       if ((await preparation) === "skipped") return;
       await this.#parts.participants.call({ name: "lost", subject: range, entry });
     };
     this.#losing.add(range, call());
   }
+
+  #abortSignals(entry: RangeEntry): void {
+    entry.loseLease();
+    LeasedRange.leaseOf(entry.range).takeOrphans().forEach(this.#reloadLater);
+  }
+
+  readonly #reloadLater = (range: LeasedRange): void => void this.#reload(range);
 
   /** Releases a range and acquires it again, at a moment when that interrupts no request. */
   async #reload(range: LeasedRange): Promise<void> {
@@ -311,11 +319,14 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       const states = ownParts.map(({ state }) => state);
       if (!states.every(isInUse)) return [];
       entry.adopt(ownParts);
+      if (LeasedRange.isOrphan(entry.range)) this.#reloadLater(entry.range);
       return { entry, ...inherit(states, hold.accepted, flushes.length > 0) };
     });
     const continued = steps.map(({ entry }) => entry);
     for (const part of parts) {
-      const spans = overlapping(continued, part).map(({ range }) => range.span);
+      const heirs = overlapping(continued, part).map(rangeOf);
+      LeasedRange.noteReplacement(part.range, { heirs, reload: this.#reloadLater });
+      const spans = heirs.map(({ span }) => span);
       for (const span of gapsIn(part.range.span, joinSpans(spans))) {
         this.#awaitFlush(part);
         this.#lose(part, LeasedRange.part(part.range, span));
