@@ -116,6 +116,16 @@ test.each(CASES)(
   },
 );
 
+test("a drain is described although servers of 0.5.0 cannot count old copies", async () => {
+  const { cluster, ownership } = await mixed("today's server", "0.5.0");
+  const node = { nodeId: "a", dataUuid: "1".repeat(32), addresses: [], zone: "", capacity: 0 };
+  const request = { ...node, labels: {}, severalShards: true, requestId: requestId("node") };
+  await cluster.answer(ownership.register(request, WAIT));
+  const question = { nodeId: "a", countOldCopies: true };
+  const described = await cluster.answer(ownership.describeNode(question, WAIT));
+  expect(described).toMatchObject({ rangesMovable: 0, oldCopies: 0 });
+});
+
 test("no recovery begins while servers of 0.2.0, which have no fence, are a quorum", async () => {
   const { admin, cluster } = await mixed("today's server", "0.2.0");
   for (const id of [2, 3]) cluster.crash(id as ServerId);

@@ -11,6 +11,7 @@ import { spanContains } from "../../../src/common/base/span.ts";
 import type { OwnedRange, StorageNode } from "../../../src/index.ts";
 import { localError } from "../../../src/library/client/errors.ts";
 import { expectedOf } from "../../../src/library/client/expected-range.ts";
+import { byCode } from "../../kit/virtual/nodes.ts";
 import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";
 
@@ -95,7 +96,7 @@ class Scene extends World {
     this.#isCalling = false;
     return {
       owned: KEYS.filter((key) => this.a.owns("kv", key)),
-      loaded: [...this.#loaded].toSorted(),
+      loaded: [...this.#loaded].toSorted(byCode),
       working: this.#working(),
       servedUnloaded: [...this.servedUnloaded],
     };
@@ -125,7 +126,7 @@ class Scene extends World {
   /** A key is listed once for each job that works on it. */
   #working(): string[] {
     const running = this.#jobs.filter(({ range }) => !this.#isAborted(range));
-    return running.flatMap(({ keys }) => [...keys]).toSorted();
+    return running.flatMap(({ keys }) => [...keys]).toSorted(byCode);
   }
 
   async #keepCalling(key: string): Promise<void> {

@@ -69,6 +69,7 @@ describe("node drain", () => {
       rangesWithoutTarget: "0",
       rangesLocal: "0",
       rangesManual: "0",
+      oldCopies: "0",
     });
     expect(await operator.json("node undrain a")).toEqual({ nodeId: "a", draining: false });
     await operator.wait(20_000);

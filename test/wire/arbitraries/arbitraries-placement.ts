@@ -52,6 +52,8 @@ export function nodeSamples({ header, name, requestId }: Words): {
         rangesWithoutTarget: count,
         rangesLocal: count,
         rangesManual: count,
+        oldCopies: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+        oldCopiesKept: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
       }),
     },
     explainRange: {

@@ -44,6 +44,11 @@ const COPY_FINDINGS: Readonly<Record<string, readonly [cell: string, advice: str
   ],
 };
 
+const LEFTOVER_ADVICE =
+  "The cluster never deletes data without a right, because the map may be what is wrong. If a " +
+  "node was removed before it had deleted its old copies, docs/reference/nodes.md says how to " +
+  "get rid of them.";
+
 const COLUMNS = ["NODE", "KEYSPACE", "RANGE", "SPAN", "FINDING"].map((title) => ({ title }));
 
 const UNCHECKED: Readonly<Record<string, string>> = {
@@ -158,6 +163,7 @@ function reportLines(context: CliContext, nodes: readonly NodeCheck[], kindOf: K
       state === "reported" ? [] : [`${nodeId} ${UNCHECKED[state] ?? state}.`],
     ),
     ...[...kinds].flatMap((kind) => COPY_FINDINGS[kind]?.[1] ?? []),
+    ...(kinds.has("dataWithoutRight") ? [LEFTOVER_ADVICE] : []),
     `Checked ${checked}: ${found}.${shown}`,
   ];
 }

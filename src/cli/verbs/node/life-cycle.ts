@@ -13,8 +13,9 @@ import { afterChange, poll } from "../../messages/follow-up.ts";
 import { addExamples } from "../../messages/help.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { type DrainProgress, oldCopiesText, stayingText, untilDrained } from "./drain-wait.ts";
 
-const POLL_MS = 200;
+const WITH_OLD_COPIES = { allowPartial: true, countOldCopies: true } as const;
 
 interface RemoveOptions {
   readonly acceptDataLoss?: boolean;
@@ -29,7 +30,10 @@ export function registerLifeCycle(node: Command, context: CliContext, world: Ver
     "Move a node's automatically placed ranges to other nodes, and assign it none until " +
       "`undrain`.",
   )
-    .option("--wait", "wait until it owns no range; exit 4 if some cannot be moved")
+    .option(
+      "--wait",
+      "wait until it owns no range and has deleted its old copies; exit 4 if it cannot",
+    )
     .action((id: string, options: { readonly wait?: boolean }) =>
       drainNode(world, context, id, options.wait === true),
     );
@@ -63,9 +67,16 @@ async function drainNode(
     await client.ownership.drainNode({ nodeId }, call);
     const done = `${nodeId} is draining`;
     const describe = (): Promise<DescribeNodeAnswer> =>
-      client.ownership.describeNode({ nodeId, allowPartial: true }, call);
+      client.ownership.describeNode({ nodeId, ...WITH_OLD_COPIES }, call);
+    const isRunning = async (): Promise<boolean> =>
+      nodeNamed((await listAllNodes(client, call)).nodes, nodeId).sessionOpen;
+    const progress: DrainProgress = {
+      nodeId,
+      describe: () => poll(context, done, describe),
+      isRunning: () => poll(context, done, isRunning),
+    };
     const node = waits
-      ? await untilDrained(world, nodeId, () => poll(context, done, describe))
+      ? await untilDrained(world, context, progress)
       : await afterChange(done, describe());
     const staying = stayingText(node);
     if (waits && staying !== undefined) {
@@ -74,7 +85,7 @@ async function drainNode(
         exit: EXIT.conflict,
       });
     }
-    const { unavailableGroups } = node;
+    const { oldCopies = 0, unavailableGroups } = node;
     const countJson = (count: number): string | null => (unavailableGroups ? null : String(count));
     context.print({
       json: () => ({
@@ -84,58 +95,33 @@ async function drainNode(
         rangesWithoutTarget: countJson(node.rangesWithoutTarget),
         rangesLocal: countJson(node.rangesLocal),
         rangesManual: countJson(node.rangesManual),
+        oldCopies: countJson(oldCopies),
         unavailableGroups,
       }),
-      text: () => {
-        if (unavailableGroups) return `${nodeId} is draining in the shards that answer.`;
-        if (node.rangesMovable === 0 && staying === undefined) return `${nodeId} is drained.`;
-        const left = countText(node.rangesMovable, "range");
-        const moving = `${nodeId} is draining: ${left} to hand over.`;
-        return staying === undefined ? moving : `${moving} It keeps ${staying}.`;
-      },
+      text: () =>
+        waits && oldCopies > 0 ? stoppedText(nodeId, oldCopies) : drainText(nodeId, node),
     });
     notePartial(context, node);
   });
 }
 
-/** Two looks in a row: a plan that was made before the drain may still grant the node a range. */
-async function untilDrained(
-  world: VerbWorld,
-  nodeId: string,
-  describe: () => Promise<DescribeNodeAnswer>,
-): Promise<DescribeNodeAnswer> {
-  for (let emptyLooks = 0; ;) {
-    const node = await describe();
-    if (!node.draining) {
-      throw new CliError({
-        message: `${nodeId} was undrained in the meantime`,
-        remedy: "drain it again",
-        exit: EXIT.conflict,
-      });
-    }
-    emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
-    if (emptyLooks === 2) return node;
-    await world.sleep(POLL_MS);
+function drainText(nodeId: string, node: DescribeNodeAnswer): string {
+  if (node.unavailableGroups) return `${nodeId} is draining in the shards that answer.`;
+  const staying = stayingText(node);
+  if (node.rangesMovable === 0 && staying === undefined) {
+    const { oldCopies = 0 } = node;
+    if (oldCopies === 0) return `${nodeId} is drained.`;
+    return `${nodeId} is draining: ${oldCopiesText(oldCopies)} to delete.`;
   }
+  const moving = `${nodeId} is draining: ${countText(node.rangesMovable, "range")} to hand over.`;
+  return staying === undefined ? moving : `${moving} It keeps ${staying}.`;
 }
 
-/** What a drain does not move, each with its remedy; undefined: nothing. */
-function stayingText(node: DescribeNodeAnswer): string | undefined {
-  const parts = [
-    [node.rangesWithoutTarget, "that no other node may take (start one)"],
-    [
-      node.rangesLocal,
-      "with local data that it has no mover for (they wait for it while it is stopped)",
-    ],
-    [
-      node.rangesManual,
-      "of manual keyspaces (move them with `cadastre move start` or `cadastre grant --hand-over`)",
-    ],
-  ] as const;
-  const texts = parts
-    .filter(([count]) => count > 0)
-    .map(([count, why]) => `${countText(count, "range")} ${why}`);
-  return texts.length === 0 ? undefined : texts.join(", and ");
+function stoppedText(nodeId: string, oldCopies: number): string {
+  return (
+    `${nodeId} has no ranges left, but it is stopped and still has ${oldCopiesText(oldCopies)}. ` +
+    "Start it to have them deleted, or remove it and erase its disk."
+  );
 }
 
 async function undrainNode(world: VerbWorld, context: CliContext, nodeId: string): Promise<void> {
@@ -170,6 +156,7 @@ async function removeNode(
   await withConnection(world, context, async ({ client }, call) => {
     const { nodes } = await listAllNodes(client, call);
     const incarnation = nodes.find((node) => node.nodeId === nodeId)?.incarnation;
+    let oldCopies = 0;
     if (incarnation === undefined) {
       // A forgotten node is not listed, but the cluster may still know its id.
       await client.ownership.removeNode({ nodeId }, call).catch((error: unknown) => {
@@ -178,10 +165,20 @@ async function removeNode(
           ? unknownNodeError(nodes, nodeId)
           : error;
       });
-    } else await client.ownership.removeNode({ nodeId, incarnation, acceptDataLoss }, call);
+    } else {
+      // The count is only for the note below, so the removal does not depend on it.
+      const described = client.ownership.describeNode({ nodeId, ...WITH_OLD_COPIES }, call);
+      oldCopies = (await described.catch(() => undefined))?.oldCopies ?? 0;
+      await client.ownership.removeNode({ nodeId, incarnation, acceptDataLoss }, call);
+    }
     context.print({
       json: () => ({ nodeId, removed: true }),
       text: () => `Removed ${nodeId}. Its id is free.`,
     });
+    if (oldCopies === 0) return;
+    context.note(
+      `Its disk still has ${oldCopiesText(oldCopies)}, which the cluster has now forgotten. ` +
+        "Erase its store and its data directory before you use them again.",
+    );
   });
 }

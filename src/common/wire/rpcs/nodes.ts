@@ -325,17 +325,23 @@ export const removeNode: Rpc<"ownership", RemoveNodeRequest, HeaderAnswer> = una
 
 export interface DescribeNodeRequest extends PartialRequest {
   readonly nodeId: string;
+  /** Asks for `oldCopies` and `oldCopiesKept` too. */
+  readonly countOldCopies?: boolean | undefined;
 }
 
 export interface DescribeNodeAnswer extends PartialAnswer {
   readonly header: Header;
   readonly incarnation: Incarnation;
   readonly draining: boolean;
-  /** A drain is over when this is 0. */
+  /** A drain has handed everything over when this is 0. */
   readonly rangesMovable: number;
   readonly rangesWithoutTarget: number;
   readonly rangesLocal: number;
   readonly rangesManual: number;
+  /** Copies of local data that have moved away, and that the node has not deleted yet. */
+  readonly oldCopies?: number | undefined;
+  /** The part of `oldCopies` that the node has not been told to delete yet. */
+  readonly oldCopiesKept?: number | undefined;
 }
 
 export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAnswer> = unary(
@@ -348,7 +354,7 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
     group: "any",
     needs: () => [PLACEMENT_VERSION, "draining or removing a node"],
     onSplit: "byHandler",
-    request: message({ nodeId: name, allowPartial: flag }),
+    request: message({ nodeId: name, allowPartial: flag, countOldCopies: flag }),
     answer: message({
       header,
       incarnation: uint64({ min: 1 }),
@@ -357,6 +363,8 @@ export const describeNode: Rpc<"ownership", DescribeNodeRequest, DescribeNodeAns
       rangesWithoutTarget: uint64(),
       rangesLocal: uint64(),
       rangesManual: uint64(),
+      oldCopies: optional(uint64()),
+      oldCopiesKept: optional(uint64()),
       unavailableGroups,
     }),
   },

@@ -20,6 +20,7 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
+import { countOldCopies } from "./old-copies.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
@@ -105,15 +106,19 @@ const DRAIN_COUNTS = shardQuery(
   },
 );
 
-export const describeNode: Handler<"describeNode"> = async (
-  groups,
-  { allowPartial, nodeId },
-  context,
-) => {
+export const describeNode: Handler<"describeNode"> = async (groups, request, context) => {
+  const { allowPartial, nodeId } = request;
   const asked = { query: DRAIN_COUNTS, question: nodeId, allowPartial };
   const survey = await surveyShards(groups, asked, context);
   if (!survey.ok) return survey;
   const { parts, unavailableGroups } = survey.value;
+  // A copy that leaves the first count enters this one, so this one must come second. A partial
+  // answer has used its time already.
+  const countsOld = request.countOldCopies === true && unavailableGroups === undefined;
+  const old = countsOld
+    ? await countOldCopies(groups, request, context)
+    : ok({ unavailableGroups });
+  if (!old.ok) return old;
   const node = groups.rootState.nodes.get(nodeId);
   if (node === undefined) return failed(noSuchNode(groups, nodeId));
   const counts = { ...NO_RANGES };
@@ -123,7 +128,7 @@ export const describeNode: Handler<"describeNode"> = async (
   const { isDrained, isLeaving } = nodeProfile(groups.rootState, nodeId);
   const header = headerOf(groups, groups.root.group);
   const draining = isDrained || isLeaving;
-  return ok({ header, incarnation: node.incarnation, draining, ...counts, unavailableGroups });
+  return ok({ header, incarnation: node.incarnation, draining, ...counts, ...old.value });
 };
 
 /** Adds the node's copies, and the moves that it takes part in until they have been accepted. */
