@@ -22,7 +22,7 @@ const CALLER = 7 as ServerId;
 const PAGE = { pageSize: 0, pageToken: "" };
 const AT = { keyspace: "a", key: utf8ToBytes("x") };
 const CALLERS = ["today's server", "a released server"];
-const CASES = (["0.3.0", "0.4.0"] as const).flatMap((release) =>
+const CASES = (["0.3.0", "0.4.0", "0.5.0"] as const).flatMap((release) =>
   CALLERS.map((caller) => [release, caller] as const),
 );
 
@@ -115,6 +115,16 @@ test.each(CASES)(
     expect(rangeCounts).toEqual([802]);
   },
 );
+
+test("a drain is described although servers of 0.5.0 cannot count old copies", async () => {
+  const { cluster, ownership } = await mixed("today's server", "0.5.0");
+  const node = { nodeId: "a", dataUuid: "1".repeat(32), addresses: [], zone: "", capacity: 0 };
+  const request = { ...node, labels: {}, severalShards: true, requestId: requestId("node") };
+  await cluster.answer(ownership.register(request, WAIT));
+  const question = { nodeId: "a", countOldCopies: true };
+  const described = await cluster.answer(ownership.describeNode(question, WAIT));
+  expect(described).toMatchObject({ rangesMovable: 0, oldCopies: 0 });
+});
 
 test("no recovery begins while servers of 0.2.0, which have no fence, are a quorum", async () => {
   const { admin, cluster } = await mixed("today's server", "0.2.0");
