@@ -1,5 +1,6 @@
 // A cluster with storage nodes under a supervisor, in virtual time. The servers' disks, the nodes'
 // directories and their stores can each be saved and put back, as an operator might by mistake.
+import { randomUUID } from "node:crypto";
 import { concatBytes, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import { emptyImage } from "../../src/directory/backup/rebuild.ts";
 import { beginGeneration, type NewGeneration } from "../../src/directory/backup/generation.ts";
@@ -70,7 +71,7 @@ export class Site {
   constructor(options: SiteOptions = {}) {
     this.#options = options;
     this.#seed = options.seed ?? 0;
-    this.cluster = new VirtualCluster({ count: 1, ...options });
+    this.cluster = new VirtualCluster({ count: 1, storeOf: () => randomUUID(), ...options });
     this.#transfers = new MemoryTransfers(this.cluster.clock);
   }
 

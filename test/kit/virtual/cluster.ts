@@ -79,6 +79,8 @@ export interface VirtualClusterOptions {
   readonly onError?: (id: ServerId, event: string) => void;
   /** The cluster version that a server supports when it starts; undefined: the newest. */
   readonly versionOf?: (id: ServerId) => number | undefined;
+  /** The id of a founder's store, by which clients tell clusters apart. By default there is none. */
+  readonly storeOf?: (id: ServerId) => string;
   /** A server may run the code of a release. */
   readonly coreOf?: (id: ServerId) => typeof createServerCore;
   /** A server's own clock, over the cluster's. */
@@ -424,6 +426,7 @@ export class VirtualCluster {
       },
       productVersion: "0.0.0",
       supportedVersion: versionOf?.(id),
+      rememberedStoreOf: this.#options.storeOf,
       isReachable: (peer) =>
         this.#options.tracksLinks !== true || this.network.isConnected(id, peer),
       drain: drain.signal,

@@ -52,6 +52,7 @@ export class NodeLineage {
   #written: Promise<void> = Promise.resolve();
   #storeLineage: string | undefined;
   #storeStep: number;
+  #isStoreOwn = true;
   /** undefined: the cluster has none yet. */
   #clusterLineage: string | undefined;
   /** Whether the cluster has accounted for the data that the node had before this process. */
@@ -140,6 +141,15 @@ export class NodeLineage {
     }
     if (lineage !== this.#record.lineage) await this.#write({ lineage, unproven: [] });
     return undefined;
+  }
+
+  /**
+   * The node runs on a store that no operator has accepted. Whether that happens or the node's own
+   * store comes back, neither may look old at the next start.
+   */
+  async onOtherStore(): Promise<void> {
+    this.#isStoreOwn = false;
+    if (this.#storeStep > 0) await this.#with.store?.recordStep(this.#storeStep);
   }
 
   onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
@@ -264,7 +274,7 @@ export class NodeLineage {
       () => step,
       () => 0,
     );
-    if (stopped.aborted || storeStep <= (this.#record.storeStep ?? 0)) return;
+    if (stopped.aborted || !this.#isStoreOwn || storeStep <= (this.#record.storeStep ?? 0)) return;
     await this.#write({ storeStep }).catch(() => {});
   }
 

@@ -70,6 +70,7 @@ export async function attachMover(
   const isStoreOlder = lineage?.isStoreOlder;
   const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal, isStoreOlder };
   const opened = await openStore(store, user, clock, host.moverLimits);
+  if (opened.identity.kind !== "own") await lineage?.onOtherStore();
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];

@@ -58,7 +58,7 @@ export interface StoreUser {
   readonly epochs: EpochMemory;
   /** Whether the cluster has such a keyspace with local data. */
   readonly isLocal: (keyspace: string) => boolean;
-  /** The directory has seen a later state of the store, so its marks vouch for nothing there. */
+  /** The directory has seen a later state of the store, so this is an older image of it. */
   readonly isStoreOlder?: boolean | undefined;
 }
 
@@ -105,17 +105,23 @@ export async function identifyStore(
     read(store, LABEL_KEY, LABEL),
   ]);
   const match = await matchOf({ store, holdings, stamp, label }, user);
-  const isSame = match !== "differ";
-  const storeId = label?.storeId ?? (isSame ? known?.last : undefined) ?? randomUUID();
+  // An older image of the node's own store gets a new id, and so counts as a replacement.
+  const isOlder =
+    user.isStoreOlder === true &&
+    label !== undefined &&
+    label.storeId === known?.accepted &&
+    !isDamaged(store, holdings, epochs);
+  const isSame = match !== "differ" && !isOlder;
+  const labelId = isOlder ? undefined : label?.storeId;
+  const storeId = labelId ?? (isSame ? known?.last : undefined) ?? randomUUID();
   // A directory without an id of its missing store gets one that no store has.
   const accepted = known?.accepted ?? (isSame ? storeId : randomUUID());
   const serial = Math.max(expected, stamp?.serial ?? 0) + (isSame && stamp ? 0 : 1);
-  const isOlder = user.isStoreOlder === true && !isDamaged(store, holdings, epochs);
-  const emptiedEpoch = isSame && !isOlder ? (stamp?.emptiedEpoch ?? 0) : highestEpoch(epochs);
+  const emptiedEpoch = isSame ? (stamp?.emptiedEpoch ?? 0) : highestEpoch(epochs);
   const refilled = known?.refilled ?? [];
   if (!isSame) {
     // The node has acknowledged writes to its other store, perhaps under these copies' own epochs.
-    const wasLeft = storeId !== accepted && label?.owner?.dataUuid === dataUuid;
+    const wasLeft = !isOlder && storeId !== accepted && label?.owner?.dataUuid === dataUuid;
     await distrustCopies(holdings, (keyspace) => wasLeft || refilled.includes(keyspace));
   }
   const record = async (ids: StoreIds, owner: Label["owner"]): Promise<void> => {
@@ -132,7 +138,7 @@ export async function identifyStore(
     // A store that may be another node's is claimed only when the node starts on it again.
     const owner = match === "unknown" ? label?.owner : self;
     const isRecorded = known && serial === expected && isDeepStrictEqual(label?.owner, owner);
-    if (!isRecorded || isOlder) await record({ accepted, last: accepted }, owner);
+    if (!isRecorded) await record({ accepted, last: accepted }, owner);
     return { emptiedEpoch, identity: { kind: "own" } };
   }
   // Data of another origin keeps its owner or has none, so that its real owner can have it back.
