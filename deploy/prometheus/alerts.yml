@@ -281,6 +281,20 @@ groups:
         annotations:
           summary: "Moves in {{ $labels.subject }} are stuck."
           runbook: docs/operate/runbook.md#cadastremovestuck
+      - alert: CadastreStateLost
+        expr: max by (job) (cadastre_problems{kind="stateLost"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Storage nodes prove that the servers have gone back in time, so grants have stopped."
+          runbook: docs/operate/runbook.md#cadastrestatelost
+      - alert: CadastreForeignData
+        expr: max by (job, subject) (cadastre_problems{kind="foreignData"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.subject }} has the data of another cluster, and does not join."
+          runbook: docs/operate/runbook.md#cadastreforeigndata
       - alert: CadastreRestoreWaits
         expr: max by (job, subject) (cadastre_problems{kind="restoreWaits"})
         for: 15m

@@ -22,6 +22,14 @@ const ROUND_MS = 8_000;
 type Images = Readonly<Record<State, Image | undefined>>;
 const IMAGES = new Map<number, Promise<Images>>();
 
+/** The combinations that do harm, as docs/reference/lineage.md lists them. */
+export function expectedHarms({ directory, replicas, servers, store }: Mistake): Harm[] {
+  if (directory !== store) return [];
+  if (servers === "right" && store === "older" && replicas === 1) return ["lost"];
+  if (servers === "empty" && store === "empty") return ["missing", "lost"];
+  return servers === "other" && store === "other" ? ["lost"] : [];
+}
+
 export function mistakes(replicas: Mistake["replicas"]): Mistake[] {
   return STATES.flatMap((servers) =>
     STATES.flatMap((directory) => STATES.map((store) => ({ replicas, servers, directory, store }))),

@@ -38,6 +38,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       integration/members/idle-clients integration/demo/routing`,
   },
   {
+    sources: `src/directory/machine src/directory/server/features/lineage src/library/fence
+      src/library/replication test/lineage`,
+    tests: "lineage/three-copies",
+  },
+  {
     sources: "src/directory/storage src/common/disk test/disk",
     tests: "integration/storage/disk-use integration/storage/real-disks integration/soak/long-log",
   },
