@@ -253,6 +253,13 @@ groups:
         annotations:
           summary: "Clients cannot reach storage node {{ $labels.subject }}."
           runbook: docs/operate/runbook.md#cadastrenodeunreachable
+      - alert: CadastreDiskLow
+        expr: max by (job, subject) (cadastre_problems{kind="diskLow"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.subject }} is nearly full."
+          runbook: docs/operate/runbook.md#cadastredisklow
       - alert: CadastreStoreFails
         expr: max by (job, subject) (cadastre_problems{kind="storeFails"})
         for: 1m

@@ -207,13 +207,13 @@ test("can-stop does not approve if the quorum is lost while it checks a sick nod
   await placed.join("b", { isHealthy: () => false });
   await placed.pass(30_000);
   const { cluster } = placed;
-  const { follower } = await followerAndLeader(cluster);
-  const verdict = await verdictAt(cluster, follower);
+  const { leader } = await followerAndLeader(cluster);
+  const verdict = await verdictAt(cluster, leader);
   expect(verdict.problems).toMatchObject([{ kind: "nodeUnready" }]);
-  const { moves } = cluster.at(follower);
+  const { moves } = cluster.at(leader);
   // The first read knows nothing of sickness, and finds no obstacle.
   vi.spyOn(STOP_OBSTACLES, "serve").mockImplementationOnce(async () => {
-    for (const id of cluster.runningIds) if (id !== follower) cluster.crash(id);
+    for (const id of cluster.runningIds) if (id !== leader) cluster.crash(id);
     return { ok: true, value: [] };
   });
   const answer = await placed.run(moves.canStop({ nodeIds: ["a"] }, WAIT));

@@ -69,6 +69,8 @@ export interface MetricsSnapshot {
     readonly pausedPercent: number;
     readonly links: readonly { readonly serverId: number; readonly roundTripMs: number }[];
   };
+  /** Of the data directory. */
+  readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number } | undefined;
   /** Snapshots that this server sends to others. */
   readonly snapshotSends: {
     readonly active: number;

@@ -56,6 +56,18 @@ export const VITALS_SERIES: readonly Series[] = [
     samples: ({ vitals }) => (vitals ? [{ labels: {}, value: vitals.pendingSyncMs / 1_000 }] : []),
   },
   {
+    name: "cadastre_disk_free_bytes",
+    type: "gauge",
+    help: "Free space of the file system that holds the data directory.",
+    samples: ({ disk }) => (disk ? [{ labels: {}, value: disk.freeBytes }] : []),
+  },
+  {
+    name: "cadastre_disk_reserve_bytes",
+    type: "gauge",
+    help: "The free space below which this server has the problem diskLow.",
+    samples: ({ disk }) => (disk ? [{ labels: {}, value: disk.reserveBytes }] : []),
+  },
+  {
     name: "cadastre_paused_ratio",
     type: "gauge",
     help: "Share of the last 30 s that the event loop spent in repeated pauses of 200 ms or more.",

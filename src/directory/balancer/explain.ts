@@ -5,6 +5,7 @@
 
 import { commandLine, optionText } from "../../common/base/text/command-line.ts";
 import { crashesText, parkedText, releaseText, suspicionText } from "./blame/explain.ts";
+import { hasRoomForAny } from "./copies/room.ts";
 import { explainReadiness, putOffText, turnText, unfitText } from "./readiness/explain.ts";
 import { fittest, Intake, isBarred, takesShare } from "./readiness/rules.ts";
 import {
@@ -251,6 +252,8 @@ function explainBalance(
     const why = to.hasSteppedDown === true ? "has just stepped down" : "is cut off from it";
     return waits(`because ${to.nodeId} ${why}`);
   }
+  if (keyspace.hasLocalData && keyspace.isReplicated !== true && !hasRoomForAny(to))
+    return waits(`because ${to.nodeId} is short of disk space`);
   if (to.upMs < TUNING.settleMs) return waits(`because ${to.nodeId} has only just joined`);
   const hindrance = putOffText(range) ?? unfitText(keyspace, to) ?? turnText(keyspace, range, to);
   if (hindrance !== undefined) return waits(`because ${hindrance}`);

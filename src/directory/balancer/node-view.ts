@@ -85,7 +85,8 @@ export function nodeView(source: NodeSource, record: NodeRecord): NodeView {
   return Object.assign(down, process, moverView(source, session));
 }
 
-function moverView({ logTimeMs, shard }: NodeSource, session: Session): Partial<NodeView> {
+function moverView(source: NodeSource, session: Session): Partial<NodeView> {
+  const { logTimeMs, nowMs, observations, shard } = source;
   const mover = shard.moves.movers.get(session.nodeId);
   if (mover?.incarnation !== session.incarnation) return { hasMover: false };
   const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
@@ -93,6 +94,7 @@ function moverView({ logTimeMs, shard }: NodeSource, session: Session): Partial<
     hasMover: true,
     enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
     storeError: mover.storeError,
+    room: observations.rooms.of(session, nowMs),
     hasNewStore: shard.moves.newStores.has(session.nodeId),
     unreachableIds: mover.unreachable,
     hasSteppedDown: steppedDownMs < TUNING.stepDownMs,

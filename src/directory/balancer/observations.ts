@@ -9,6 +9,7 @@ import type { Revision } from "../../common/base/brands.ts";
 import type { ShardEvent } from "../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
 import { Attempts } from "./copies/attempts.ts";
+import { Rooms } from "./copies/room.ts";
 import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
 import { Outages } from "./outages.ts";
@@ -30,6 +31,7 @@ export class Observations {
   readonly homes: Homes = new Homes();
   readonly misplaced: MisplacedGrants = new MisplacedGrants();
   readonly outages: Outages = new Outages();
+  readonly rooms: Rooms = new Rooms();
   #samples: Sample[] = [];
   readonly #awaySinceMs = new Map<string, number>();
   #awayStamp: number | undefined;

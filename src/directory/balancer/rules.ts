@@ -63,7 +63,7 @@ export function forNewRanges(keyspace: KeyspaceView): KeyspaceView {
 }
 
 /** Whether the node would acknowledge writes with fewer copies than the keyspace demands. */
-export function isTooOld(node: NodeView, { minInSync = 1 }: Rules): boolean {
+export function isTooOld(node: NodeView, { minInSync = 1 }: Pick<Rules, "minInSync">): boolean {
   return minInSync > 1 && node.enforcesMinInSync !== true;
 }
 

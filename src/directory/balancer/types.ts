@@ -4,6 +4,7 @@
  */
 
 import type { Epoch, Incarnation, Revision } from "../../common/base/brands.ts";
+import type { NodeRoom } from "../../common/base/room.ts";
 import type { Label, PlacementPolicy } from "../machine/root/types.ts";
 import type { NodeBlame, Suspects } from "./blame/types.ts";
 import type { Fitness, RangeReadiness } from "./readiness/types.ts";
@@ -38,6 +39,8 @@ export interface NodeView {
   readonly enforcesMinInSync?: boolean;
   /** The error with which its store fails. */
   readonly storeError?: string | undefined;
+  /** Its disk space; undefined: it states none, or this server has not heard of it. */
+  readonly room?: NodeRoom | undefined;
   /** Its store has replaced its own, and no operator has accepted that. */
   readonly hasNewStore?: boolean;
   /** The nodes that its mover does not reach. */

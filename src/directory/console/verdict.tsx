@@ -86,7 +86,8 @@ function sentence(text: string): string {
 }
 
 function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): string {
-  if (kind.startsWith("node") || kind.startsWith("store"))
+  const isNodeDisk = kind === "diskLow" && !subject.startsWith("server ");
+  if (kind.startsWith("node") || kind.startsWith("store") || isNodeDisk)
     return linkTo({ page: "node", id: subject });
   if (kind === "moveStuck" || kind === "copiesMissing") return linkTo({ page: "moves" });
   return linkTo(keyspace === undefined ? { page: "servers" } : { page: "map", keyspace });

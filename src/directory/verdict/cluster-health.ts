@@ -3,11 +3,12 @@
 // too.
 import type { ServerId, Term } from "../../common/base/brands.ts";
 import { FIRST_VERSION, type VersionHold } from "../../common/base/cluster-version.ts";
+import { diskSpaceText, isDiskLow } from "../../common/base/room.ts";
 import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
 import { abstentionOf, inactive, unanswered, withoutMembers } from "./no-members.ts";
-import { type Finding, problemsOf } from "./problems.ts";
+import { type Finding, problemsOf, SERVER_SUBJECT } from "./problems.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
 import { withTlsRemedy } from "./tls-steps.ts";
@@ -115,6 +116,7 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
   const problems = problemsOf([
     ...listFindings(parts),
+    ...parts.flatMap(lowDiskFindings),
     ...findings.map((finding) => withTlsRemedy(finding, parts)),
     ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups)),
     ...counted.flatMap((server) => serverFindings(server, counted)),
@@ -130,6 +132,12 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     groups,
     servers,
   };
+}
+
+function lowDiskFindings({ disk, header }: ClusterStatus): Finding[] {
+  if (disk === undefined || !isDiskLow(disk)) return [];
+  const cause = `its data directory has ${diskSpaceText(disk)}`;
+  return [{ kind: "diskLow", subject: `${SERVER_SUBJECT}${header.serverId}`, cause }];
 }
 
 /** A server's own figures, or else the newest that another server has from it. */

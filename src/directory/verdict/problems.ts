@@ -52,11 +52,15 @@ export type ProblemKind =
   | "shardUnchecked"
   | "diskHung"
   | "diskSlow"
+  | "diskLow"
   | "serverStalls"
   | "linkCut"
   | "linkSlow"
   | "clusterSlow"
   | "serverNotDialled";
+
+/** Where servers and nodes share a kind, a server's subject begins so. No node id has a space. */
+export const SERVER_SUBJECT = "server ";
 
 type Words = (
   finding: Finding,
@@ -134,6 +138,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `node ${subject} keeps crashing`,
     "read its log, and check its memory limit and its network",
+  ],
+  diskLow: ({ subject }) => [
+    "warning",
+    `the disk of ${subject.startsWith(SERVER_SUBJECT) ? "" : "node "}${subject} is nearly full`,
+    "free or add disk space before writes fail",
   ],
   storeFails: ({ subject }) => [
     "warning",

@@ -9,6 +9,7 @@
 import { readdir, stat, statfs } from "node:fs/promises";
 import path from "node:path";
 import { hasCode } from "../../common/disk/errors.ts";
+import { freeBytesIn } from "../../common/disk/free-space.ts";
 import { loadLevel } from "../../common/disk/level/load-level.ts";
 import { LockedLevel } from "../../common/disk/level/locked-level.ts";
 import { toError } from "../errors.ts";
@@ -170,6 +171,10 @@ export class Database {
   async sizeBytes({ gte, lt }: Bounds): Promise<number> {
     const flushed = await this.read(async (db) => (await db.approximateSize?.(gte, lt)) ?? 0);
     return flushed + (await this.#buffer.sizeBytes({ gte, lt }));
+  }
+
+  freeBytes(): Promise<number> {
+    return freeBytesIn(this.#dir);
   }
 
   /** Unlike `get` and `each`, this can see a batch that is not in the log yet. */

@@ -168,6 +168,11 @@ export class LevelMover implements RangeMover {
   sizeBytes(range: DataRange): Promise<number> {
     return this.#database.sizeBytes(boundsOf(range));
   }
+
+  /** The free space of the file system that holds the store's directory. */
+  freeBytes(): Promise<number> {
+    return this.#database.freeBytes();
+  }
 }
 
 interface Page {

@@ -1,7 +1,7 @@
 /**
  * A node's regular call to one metadata shard. It announces the node's transfer address, the health
- * of its store and the nodes that it cannot reach. It brings back data to delete, nodes to probe,
- * and requests to list what the node holds.
+ * and room of its store, and the nodes that it cannot reach. It brings back data to delete, nodes
+ * to probe, and requests to list what the node holds.
  */
 
 import type { Epoch, GroupId } from "../../common/base/brands.ts";
@@ -23,6 +23,7 @@ import type { ReplicationParticipant } from "./owner/participant.ts";
 import { WHY_CHARS_MAX } from "./owner/reports.ts";
 import type { ReplicatedRange } from "./owner/replicated-range.ts";
 import { ignoreRefusal, type Peer } from "./ports.ts";
+import type { Room } from "./replica/room.ts";
 import type { StoreAcceptance } from "./store/acceptance.ts";
 import { damageIn } from "./store/damage.ts";
 import { keptCopies } from "./store/kept-copies.ts";
@@ -38,6 +39,8 @@ export interface CheckInParts extends DeletionParts, OwnerContext {
   /** Data that the node's store has lost for good. The shard treats it as an error of the store. */
   readonly loss: () => string | undefined;
   readonly acceptance: StoreAcceptance;
+  /** undefined: the store does not state its free space. */
+  readonly room: Room | undefined;
   readonly refreshKeyspaces: () => void;
 }
 
@@ -124,6 +127,7 @@ export class CheckIns {
       unacceptedStoreId: acceptance.unacceptedStoreId,
       unreachable: links.unreachable(),
       reached,
+      room: this.#with.room?.report(),
     };
     const empty = emptyRangeIds(
       this.#with,

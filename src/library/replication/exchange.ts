@@ -2,6 +2,7 @@
  * One request to another node's mover, and its reply.
  */
 
+import { NO_ROOM } from "../../common/base/room.ts";
 import { limited } from "../client/wait.ts";
 import {
   fromFrame,
@@ -23,6 +24,11 @@ export class OldPeer extends Error {
   override readonly name = "OldPeer";
 }
 
+/** The other node has rejected a new copy for lack of disk space, so trying again is useless. */
+export class NoRoom extends Error {
+  override readonly name = "NoRoom";
+}
+
 /** Throws if the node refuses the request, or does not answer in time. */
 export async function exchange(
   {
@@ -41,6 +47,7 @@ export async function exchange(
   if (ended.kind !== "answered") throw new Error(`${peer.address} did not answer in ${limitMs} ms`);
   const reply = fromFrame(REPLY, ended.value);
   if (reply.kind !== "refused") return reply;
+  if (reply.why.startsWith(NO_ROOM)) throw new NoRoom(reply.why);
   const Failure = reply.why.startsWith(UNKNOWN_REQUEST) ? OldPeer : Error;
   throw new Failure(`${peer.address} refused: ${reply.why}`);
 }

@@ -38,6 +38,8 @@ export const UNKNOWN_REQUEST = "a frame cannot be read: tag";
  * for any text.
  */
 export const HORIZON_SUFFIX = "/horizon";
+/** A node that wants a {@link SizeNotice} puts this before that suffix. Others are sent none. */
+export const ROOM_MARK = "/room";
 /** An owner that knows the reply "timed" ends its link ids so. Earlier nodes take any text. */
 export const TIMED_SUFFIX = "/timed";
 /** Cursors from this one on lead into a copy's receipt table. Lower ones are log positions. */
@@ -73,6 +75,12 @@ interface InSession {
 /** Drops the receiver's data for the range, before a fresh copy. */
 export interface Reset extends InSession {
   readonly kind: "reset";
+}
+
+/** Tells the receiver of a new copy how large it will be. The receiver may reject it for that. */
+export interface SizeNotice extends InSession {
+  readonly kind: "size";
+  readonly bytes: number;
 }
 
 /** Applied atomically. A member stages those that are not complete, until one is. */
@@ -182,6 +190,7 @@ export type Request =
   | ShareQuestion
   | Open
   | Reset
+  | SizeNotice
   | Batch
   | Confirm
   | Bundle
@@ -296,6 +305,7 @@ const REQUESTS: { readonly [One in Request as One["kind"]]: Variant<One> } = {
     ],
   },
   reset: { tag: 2, fields: struct(inSession) },
+  size: { tag: 30, fields: struct({ ...inSession, bytes: uint }) },
   batch: {
     tag: 3,
     fields: struct<Bundle["batches"][number]>(batch),

@@ -36,6 +36,7 @@ import type { MoverContext } from "./ports.ts";
 import type { KeyRange } from "./range-mover.ts";
 import { currentAtMs, Owners } from "./replica/owners.ts";
 import { Receiver } from "./replica/receiver.ts";
+import { roomOf } from "./replica/room.ts";
 import { serveFrame, type Serving } from "./serving.ts";
 import { RangeSizes } from "./sizes.ts";
 import { Delays } from "./slow/delays.ts";
@@ -125,6 +126,7 @@ export class Mover implements RangeCopies {
       storeError: () => this.#storeError,
       loss: () => this.#damage.loss,
       acceptance,
+      room: roomOf(context),
       owned,
       refreshKeyspaces: () => keyspaces.refresh(),
       isGrantedAfter: (range, revision) =>
@@ -167,6 +169,7 @@ export class Mover implements RangeCopies {
         (why) => this.#stepDown(({ members }) => members.stepDownSlow(why)),
       )
       .catch(warn);
+    this.#context.room?.run(this.#receiver).catch(warn);
     probeRegularly(this.#context, {
       probes,
       isInUse: (namespace) => this.owned.hasRangeIn(namespace),

@@ -133,6 +133,18 @@ export interface RangeMover {
   readonly damage?: StoreDamage | undefined;
   /** An estimate of the range's size, for the progress of a move and for splits by size. */
   sizeBytes?(range: DataRange): Promise<number>;
+  /**
+   * How many more bytes the store's disk can take. The node then accepts a new copy only if a
+   * reserve stays free, and reports a low disk. It asks every two seconds and before each page of a
+   * copy. While this rejects or takes over a second, the node accepts every copy.
+   *
+   * @example
+   * async freeBytes() {
+   *   const { bavail, bsize } = await statfs(this.dir);
+   *   return bavail * bsize;
+   * }
+   */
+  freeBytes?(): Promise<number>;
 }
 
 /** A span of one keyspace. */

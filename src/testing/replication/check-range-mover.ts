@@ -19,6 +19,7 @@ import {
   type ReceiptTable,
   voidReceipt,
 } from "../../library/replication/range-mover.ts";
+import { wholeBytes } from "../../library/replication/store/space.ts";
 
 export interface MoverUnderTest {
   readonly mover: RangeMover;
@@ -94,6 +95,12 @@ const CHECKS: Readonly<Record<string, Check>> = {
     await overrunLog(store);
     const { changes, isTruncated } = await store.mover.changes(ALL, 0, BIG);
     assert.equal(isTruncated, changes.length < 32, `${changes.length} of 32 changes are left`);
+  },
+
+  "freeBytes, if the store has it, is a number of bytes": async ({ mover }) => {
+    if (typeof mover.freeBytes !== "function") return;
+    const bytes: unknown = await mover.freeBytes();
+    assert(wholeBytes(bytes) !== undefined, `it gave the ${typeof bytes} ${String(bytes)}`);
   },
 
   "apply writes in order, deletes, and keeps empty values": async (store) => {

@@ -32,6 +32,7 @@ export function serverMetrics(): string {
     serverCount: 3,
     clusterVersion: 2,
     vitals: { pendingSyncMs: 0, pausedPercent: 0, links: [{ serverId: 2, roundTripMs: 1 }] },
+    disk: { freeBytes: 1, reserveBytes: 1 },
     verdict: {
       verdict: "healthy",
       problems: [{ kind: "nodeDown", severity: "notice", subject: "a", count: 0 }],

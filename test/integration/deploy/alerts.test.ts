@@ -78,6 +78,8 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["NodeUnreachable", problem("nodeUnreachable")],
   ["KeyRulesDiffer", problem("keyRulesDiffer")],
   ["RangesMisplaced", problem("rangesMisplaced")],
+  ["DiskLow", problem("diskLow")],
+  ["DiskLow", problem("diskLow", "server 1")],
   ["StoreFails", problem("storeFails")],
   ["CopiesMissing", problem("copiesMissing")],
   ["WritesRefused", problem("writesRefused")],

@@ -150,6 +150,13 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
   const where = { span, namespace: orNone(line), isPurge: flag, keeper: orNone(mover) };
   const deletions = some(fc.record({ ...order, keyspace: name, ...where, retiredEpoch: epoch }));
   const holdings = some(fc.record({ keyspace: name, span, epoch }));
+  const room = fc.record({
+    freeBytes: count,
+    reserveBytes: count,
+    roomBytes: count,
+    urgentRoomBytes: count,
+    refused: some(fc.record({ rangeId: name, neededBytes: count })),
+  });
   return {
     checkIn: {
       request: fc.record({
@@ -160,6 +167,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         ...status,
         emptyRangeIds: nodeIds,
         unacceptedStoreId: orNone(name),
+        room: orNone(room),
       }),
       answer: fc.record({ header, deletions, checkId: id, protocol, ...news }),
     },
@@ -173,6 +181,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
         maxBytesPerSecond: count,
         moveCause: orNone(name),
         isOfEmptyRange: flag,
+        isBelowMinInSync: flag,
       }),
     },
     reportCopies: {

@@ -5,6 +5,7 @@
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
 import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
+import type { NodeRoom } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
 import {
   ADDRESS_CHARS_MAX,
@@ -27,7 +28,15 @@ import {
   owner,
   span,
 } from "./common.ts";
-import { type RangeRecord, rangeRecord } from "./records.ts";
+import {
+  type CopyProgress,
+  copyProgress,
+  type DataPosition,
+  dataPosition,
+  nodeRoom,
+  type RangeRecord,
+  rangeRecord,
+} from "./records.ts";
 
 /** What the calls of the Moves service have in common. */
 export const IN_GROUP: {
@@ -42,27 +51,6 @@ export function inDefaultShard<
   const ofRange = Number.parseInt(input.rangeId ?? "", 10);
   return { ...input, group: input.group ?? ((ofRange > 0 ? ofRange : 1) as GroupId) };
 }
-
-export interface DataPosition {
-  readonly epoch: Epoch;
-  readonly offset: number;
-}
-
-export const dataPosition: Codec<DataPosition> = message({ epoch: uint64(), offset: uint64() });
-
-export interface CopyProgress {
-  readonly totalBytes: number;
-  readonly copiedBytes: number;
-  readonly changedBytes: number;
-  readonly appliedBytes: number;
-}
-
-export const copyProgress: Codec<CopyProgress> = message({
-  totalBytes: uint64(),
-  copiedBytes: uint64(),
-  changedBytes: uint64(),
-  appliedBytes: uint64(),
-});
 
 export interface DeletionRef {
   readonly rangeId: string;
@@ -108,6 +96,8 @@ export interface CheckInRequest {
   readonly emptyRangeIds?: readonly string[] | undefined;
   /** Set while the node runs on another store than its own. */
   readonly unacceptedStoreId?: string | undefined;
+  /** Absent if its store does not state its free space. */
+  readonly room?: NodeRoom | undefined;
 }
 
 export interface CheckInAnswer {
@@ -138,6 +128,8 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
   isRoutine: true,
   retry: "idempotent",
   onSplit: "byCaller",
+  // Only the leader's planner has a use for the room, which is not in the log.
+  leaderSince: ({ room }) => room && COPIES_VERSION,
   request: message({
     owner,
     group: uint32(),
@@ -154,6 +146,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     reached: optional(list(name, { max: PROBES_MAX })),
     emptyRangeIds: optional(list(name, { max: ITEMS_MAX })),
     unacceptedStoreId: optional(name),
+    room: optional(nodeRoom),
   }),
   answer: message({
     header,
@@ -202,6 +195,8 @@ export interface GetCopyAnswer {
   readonly moveCause?: string | undefined;
   /** That move began because the range was reported as empty. */
   readonly isOfEmptyRange?: boolean | undefined;
+  /** The copy is being built for a range with fewer working copies than `minInSync`. */
+  readonly isBelowMinInSync?: boolean | undefined;
 }
 
 /** A linearizable read of one copy. It fails with NOT_FOUND once the copy has been removed. */
@@ -227,6 +222,7 @@ export const getCopy: Rpc<
     handOverCause: optional(text({ max: WHY_CHARS_MAX })),
     moveCause: optional(text({ max: WHY_CHARS_MAX })),
     isOfEmptyRange: flag,
+    isBelowMinInSync: flag,
   }),
   complete: inDefaultShard,
 });

@@ -12,14 +12,8 @@ import { list, message } from "../protobuf/messages.ts";
 import { bool, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Loose, onRange, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, name, reason, type RequestId, requestId, span } from "./common.ts";
-import {
-  type CopyProgress,
-  copyProgress,
-  type DataPosition,
-  dataPosition,
-  IN_GROUP,
-  inDefaultShard,
-} from "./copies.ts";
+import { IN_GROUP, inDefaultShard } from "./copies.ts";
+import { type CopyProgress, copyProgress, type DataPosition, dataPosition } from "./records.ts";
 
 const line = text({ max: LINE_CHARS_MAX });
 

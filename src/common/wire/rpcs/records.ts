@@ -1,10 +1,12 @@
 /**
  * What the directory says about a range (proto/cadastre/v1/common.proto): its descriptor, its route
- * and its full record. An error is here too, because it can carry descriptors.
+ * and its full record. An error is here too, because it can carry descriptors. The last
+ * records are what storage nodes say about copies of ranges (proto/cadastre/v1/moves.proto).
  */
 
 import type { Epoch, GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { type NodeRoom, REFUSED_COPIES_MAX } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
 import type { Reason } from "../errors.ts";
 import { REFUSAL_CHARS_MAX } from "../limits.ts";
@@ -120,4 +122,33 @@ export const rangeRecord: Codec<RangeRecord> = message({
   untrustedNodeId: optional(name),
   wish: optional(boundsWish),
   epochFloor: optional(uint64()),
+});
+
+export interface DataPosition {
+  readonly epoch: Epoch;
+  readonly offset: number;
+}
+
+export const dataPosition: Codec<DataPosition> = message({ epoch: uint64(), offset: uint64() });
+
+export interface CopyProgress {
+  readonly totalBytes: number;
+  readonly copiedBytes: number;
+  readonly changedBytes: number;
+  readonly appliedBytes: number;
+}
+
+export const copyProgress: Codec<CopyProgress> = message({
+  totalBytes: uint64(),
+  copiedBytes: uint64(),
+  changedBytes: uint64(),
+  appliedBytes: uint64(),
+});
+
+export const nodeRoom: Codec<NodeRoom> = message({
+  freeBytes: uint64(),
+  reserveBytes: uint64(),
+  roomBytes: uint64(),
+  urgentRoomBytes: uint64(),
+  refused: list(message({ rangeId: name, neededBytes: uint64() }), { max: REFUSED_COPIES_MAX }),
 });

@@ -11,6 +11,9 @@ import { eligibleNodes, serves } from "../rules.ts";
 import type { ClusterView, KeyspaceView } from "../types.ts";
 import { clusterView, type ViewSource } from "../view.ts";
 import { isUsable } from "./repair.ts";
+import { hasRoomForAny, ROOM_REMEDY } from "./room.ts";
+import { lackOfRoomText } from "./rules.ts";
+import { copiesView } from "./view.ts";
 
 type Reason = "onlyCopy" | "belowMinInSync" | "moving" | "manual" | "noEligibleNode";
 
@@ -28,6 +31,7 @@ export function stopObstacles(source: ViewSource, nodeIds: readonly string[]): S
   const keyspaces = source.shard.keyspaces.toValues().filter(({ isClosed }) => !isClosed);
   const all = clusterView(source, keyspaces);
   const nodes = new Map([...all.nodes].filter(([nodeId]) => !nodeIds.includes(nodeId)));
+  const isShort = ![...all.nodes.values()].every(hasRoomForAny);
   return nodeIds.flatMap((nodeId) =>
     keyspaces.flatMap((keyspace, at) => {
       const view = all.keyspaces[at] as KeyspaceView;
@@ -36,10 +40,26 @@ export function stopObstacles(source: ViewSource, nodeIds: readonly string[]): S
         const [firstRangeId] = rangeIds;
         if (firstRangeId === undefined) return [];
         const obstacle = { nodeId, keyspace: view.name, reason, rangeCount: rangeIds.length };
-        return [{ ...obstacle, firstRangeId, message: messageOf(obstacle, firstRangeId) }];
+        const needsCopy = reason === "onlyCopy" || reason === "belowMinInSync";
+        const lack =
+          needsCopy && isShort ? lackOfRoom(source, keyspace, nodeId, firstRangeId) : undefined;
+        return [{ ...obstacle, firstRangeId, message: messageOf(obstacle, firstRangeId, lack) }];
       });
     }),
   );
+}
+
+/** Why neither a repair nor a drain can make another copy of the range, if that is so. */
+function lackOfRoom(
+  source: ViewSource,
+  keyspace: Keyspace,
+  nodeId: string,
+  rangeId: string,
+): string | undefined {
+  const copies = copiesView(source, [keyspace]);
+  const view = copies.keyspaces[0]?.view;
+  const slot = source.shard.rangesById.get(rangeId);
+  return view && slot && lackOfRoomText(copies, view, copies.rangeOf(keyspace, slot), nodeId);
 }
 
 interface Subject {
@@ -95,8 +115,13 @@ function rangesText(keyspace: string, rangeCount: number, firstRangeId: string):
 function messageOf(
   { keyspace, nodeId, rangeCount, reason }: Omit<StopObstacle, "message" | "firstRangeId">,
   firstRangeId: string,
+  lack: string | undefined,
 ): string {
   const ranges = rangesText(keyspace, rangeCount, firstRangeId);
+  if (lack !== undefined) {
+    const harm = reason === "onlyCopy" ? "no in-sync copy" : "fewer copies than --min-in-sync";
+    return `without ${nodeId}, ${ranges} would have ${harm}, and ${lack}; ${ROOM_REMEDY}`;
+  }
   switch (reason) {
     case "onlyCopy":
       return (

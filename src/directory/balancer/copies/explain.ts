@@ -7,7 +7,16 @@ import { waitingFor } from "../../machine/shard/moves/records.ts";
 import { explainReadiness } from "../readiness/explain.ts";
 import { isMerelySlow, isTooOld, obstacleOf, ruleAgainst } from "../rules.ts";
 import { type Repair, repairsOf, workingIds } from "./repair.ts";
-import { awaitedIds, hasSender, heirsOf, mayReceive, receivers, refugesOf } from "./rules.ts";
+import { hasRoomForAny, ROOM_REMEDY } from "./room.ts";
+import {
+  awaitedIds,
+  hasSender,
+  heirsOf,
+  lackOfRoomText,
+  mayReceive,
+  receivers,
+  refugesOf,
+} from "./rules.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 import type { NodeView } from "../types.ts";
 
@@ -133,7 +142,8 @@ export function drainCounts(
   const stuck = isLeaving ? "staying" : "withoutTarget";
   const kindOf = (range: CopiedRange): keyof typeof counts =>
     targets.some((to) => mayReceive(copies, range, to, nodeId)) ? "movable" : stuck;
-  if (view.policy.placement === "auto" && copyCount === 1) {
+  const areAlike = copyCount === 1 && (targets.length === 0 || targets.some(hasRoomForAny));
+  if (view.policy.placement === "auto" && areAlike) {
     counts[targets.length > 0 ? "movable" : stuck] += view.counts.get(nodeId) ?? 0;
   } else if (view.policy.placement === "auto") {
     for (const range of keyspace.ownedBy(nodeId)) {
@@ -150,6 +160,8 @@ function blockedText(
   range: CopiedRange,
   fromNodeId?: string,
 ): string {
+  const lack = lackOfRoomText(copies, keyspace.view, range, fromNodeId);
+  if (lack !== undefined) return `blocked: ${lack}; ${ROOM_REMEDY}`;
   const others = range.copyIds.filter((nodeId) => nodeId !== fromNodeId);
   const zones = [...new Set(others.map((id) => copies.zones.get(id) ?? ""))].filter(Boolean);
   const where = zones.length === 0 ? "" : ` in a zone other than ${zones.join(", ")}`;

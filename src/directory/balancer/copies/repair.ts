@@ -16,13 +16,20 @@ export interface Repair {
   readonly awaitedIds: readonly string[];
 }
 
+type Minimum = Pick<KeyspaceView, "minInSync">;
+
 /** Whether a copy on this node can take writes. */
-export function isUsable(node: NodeView | undefined, keyspace: KeyspaceView): boolean {
+export function isUsable(node: NodeView | undefined, keyspace: Minimum): boolean {
   return node !== undefined && isSound(node) && !isTooOld(node, keyspace);
 }
 
-function isSlowButUsable(node: NodeView | undefined, keyspace: KeyspaceView): boolean {
+function isSlowButUsable(node: NodeView | undefined, keyspace: Minimum): boolean {
   return node !== undefined && isMerelySlow(node) && !isTooOld(node, keyspace);
+}
+
+/** Whether a copy on this node can take writes, if only slowly. */
+export function takesWrites(node: NodeView | undefined, keyspace: Minimum): boolean {
+  return isUsable(node, keyspace) || isSlowButUsable(node, keyspace);
 }
 
 /** The members of the in-sync set that can take writes, if only slowly. */
@@ -33,7 +40,7 @@ export function workingIds(
 ): string[] {
   return copyIds.filter((nodeId) => {
     const node = stalledIds.includes(nodeId) ? undefined : cluster.nodes.get(nodeId);
-    return isUsable(node, keyspace) || isSlowButUsable(node, keyspace);
+    return takesWrites(node, keyspace);
   });
 }
 

@@ -5,6 +5,7 @@
 import { takesShare } from "../readiness/rules.ts";
 import { obstacleOf, reaches, ruleAgainst } from "../rules.ts";
 import type { KeyspaceView, NodeView } from "../types.ts";
+import { hasRoomFor, noRoomText } from "./room.ts";
 import { type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
 
 /** Eligible nodes that can send and receive copies. */
@@ -14,11 +15,38 @@ export function receivers({ cluster }: CopiesView, keyspace: KeyspaceView): Node
   );
 }
 
-/** Whether the node may take the place of `fromNodeId`, or be one more copy (law 26). */
+/** Whether the node may take the place of `fromNodeId`, or be one more copy (laws 26 and 52). */
 export function mayReceive(
-  { zones }: CopiesView,
+  copies: CopiesView,
   range: CopiedRange,
   { nodeId }: Pick<NodeView, "nodeId">,
+  fromNodeId: string | undefined,
+): boolean {
+  if (!isLegalPlace(copies, range, nodeId, fromNodeId)) return false;
+  const node = copies.cluster.nodes.get(nodeId);
+  return node === undefined || hasRoomFor(node, range);
+}
+
+/** Why no node can take the copy, if more disk space would change that. */
+export function lackOfRoomText(
+  copies: CopiesView,
+  keyspace: KeyspaceView,
+  range: CopiedRange,
+  fromNodeId: string | undefined,
+): string | undefined {
+  const legal = receivers(copies, keyspace).filter(({ nodeId }) =>
+    isLegalPlace(copies, range, nodeId, fromNodeId),
+  );
+  const [first] = legal;
+  if (first === undefined || legal.some((node) => hasRoomFor(node, range))) return undefined;
+  const others = legal.length === 1 ? "" : ", nor has any other node that could take it";
+  return noRoomText(first, range) + others;
+}
+
+function isLegalPlace(
+  { zones }: CopiesView,
+  range: CopiedRange,
+  nodeId: string,
   fromNodeId: string | undefined,
 ): boolean {
   if (range.copyIds.includes(nodeId)) return false;

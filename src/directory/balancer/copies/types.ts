@@ -22,6 +22,8 @@ export interface CopiedRange extends RangeView {
   lostMsAt(nodeId: string): number;
   /** Whether the node is deleting some of the range's keys, and so cannot receive them. */
   isDeletedAt(nodeId: string): boolean;
+  /** Whether its next copy may use half of a node's reserve of disk space. */
+  isBelowMinInSync?(): boolean;
 }
 
 /** Passes over a range before the cost of reading all of it is paid. */

@@ -15,6 +15,7 @@ import { type ClusterView, type KeyspaceView, type RangeView, TUNING } from "../
 import { clusterView, rangeView, type ViewSource } from "../view.ts";
 import { isUsable } from "./repair.ts";
 import { type CopiedKeyspace, type CopiedRange, type CopiesView, COPY_TUNING } from "./types.ts";
+import { isBelowMinInSync } from "./urgency.ts";
 
 export interface LiveCopiesView extends CopiesView {
   rangeOf(keyspace: Keyspace, slot: RangeSlot): CopiedRange;
@@ -127,6 +128,7 @@ class Ranges {
         last?.step === "aborted" ? { move: last, agoMs: logTimeMs - last.untilMs } : undefined,
       lostMsAt: (nodeId) => logTimeMs - observations.attempts.lostAtMs(shard, rangeId, nodeId),
       isDeletedAt: (nodeId) => isDeleting(shard, record, nodeId),
+      isBelowMinInSync: () => isBelowMinInSync(this.#source, record),
     };
   }
 

@@ -22,6 +22,8 @@ import { readBarrier } from "./read-barrier.ts";
 
 export interface ShardQuery<Question, Part> extends PeerMethod<Question, Part> {
   run(source: ViewSource, question: Question, shard: ShardGroup, host: CallHost): Part;
+  /** The leader is asked first. If it does not answer in half of the time, any holder does. */
+  readonly prefersLeader?: boolean;
 }
 
 /** Declares a peer method, so call it at the top level of a module. */
@@ -48,6 +50,13 @@ export function shardQuery<Question, Part>(
   return { ...method, run };
 }
 
+/** For a query that gives a better answer with the nodes' reports, which only the leader has. */
+export function preferLeader<Question, Part>(
+  query: ShardQuery<Question, Part>,
+): ShardQuery<Question, Part> {
+  return { ...query, prefersLeader: true };
+}
+
 /** A linearizable read of the root, and of a shard that is open here. */
 export async function readHeldShard(
   groups: ClusterGroups,
@@ -71,6 +80,12 @@ export async function queryShard<Question, Part>(
   context: CallContext,
 ): Answered<Part> {
   const { group, query, question } = asked;
+  if (query.prefersLeader === true && groups.holders.candidates(group, "leader").length > 0) {
+    const method = { ...query, target: "leader", retry: "never" } as const;
+    const half = { caller: context.caller, timeoutMs: context.timeoutMs / 2 };
+    const told = await callPeer(groups, { group, method, request: question }, half);
+    if (told.ok) return told;
+  }
   const own = await query.serve(groups as never, question, context, group);
   if (own.ok || !isElsewhere(groups, group)) return own;
   return await callPeer(groups, { group, method: query, request: question }, context);

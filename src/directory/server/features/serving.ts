@@ -44,6 +44,8 @@ export interface ClusterFacts {
   readonly abstention: () => api.Abstention | undefined;
   readonly storeUuid: string;
   readonly tls?: (() => api.ClusterStatus["tls"]) | undefined;
+  /** The space under this server's data directory, as it was last measured. */
+  readonly disk?: (() => api.ClusterStatus["disk"]) | undefined;
 }
 
 /** The last stage of an RPC's pipeline. Its request and answer follow from the declaration. */

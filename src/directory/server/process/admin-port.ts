@@ -71,6 +71,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       vitals: core.vitals.own(),
+      disk: core.clusterFacts.disk?.(),
       snapshotSends: options.snapshotSends(),
       clusterVersion: core.groups.rootState.version,
       serverCount: groups.rootState.servers.toValues().filter((one) => !one.isRemoved).length,

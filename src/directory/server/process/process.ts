@@ -19,6 +19,7 @@ import { startTicker } from "../../replica/ticker.ts";
 import { writeDisowned } from "../../storage/data-dir.ts";
 import { isDistrust, StorageError } from "../../../common/disk/errors.ts";
 import { NodeFileStore } from "../../../common/disk/node-files.ts";
+import { DiskGauge, measureDataDir } from "../../storage/disk-gauge.ts";
 import { publicServices } from "../../../common/wire/methods.ts";
 import { NOT_LEADER } from "../peers/dispatcher.ts";
 import { type AdminFacts, readVerdict } from "./admin-port.ts";
@@ -243,9 +244,12 @@ class ServerProcess implements RunningServer {
   #serveGroups(opened: OpenedDataStore, peers: PeerNetwork, participation: Participation): Serving {
     const { transport, forwarder, snapshotSource } = peers;
     const { store, syncHistogram } = meteredStore(opened.store, systemClock);
+    const gauge = new DiskGauge(() => measureDataDir(this.#config.server.dataDir), systemTimers);
+    this.#closers.push(() => gauge.stop());
     const core = createServerCore({
       ...this.#common(participation, opened.identity.storeUuid),
       rememberedStoreOf: (server) => this.#rememberedStoreOf(opened, server),
+      disk: () => gauge.space,
       loaded: opened.replicas,
       store,
       snapshotStore: opened.snapshots,

@@ -58,6 +58,7 @@ export interface ServerCoreOptions extends Omit<
   readonly storeUuid?: string;
   readonly productVersion: string;
   readonly tls?: ClusterFacts["tls"];
+  readonly disk?: ClusterFacts["disk"];
   /** What one frame of a watch may weigh; simulations draw small ones. */
   readonly watchFrameBytesMax?: number;
   readonly heartbeatPartBytes?: Serving["heartbeatPartBytes"];
@@ -245,7 +246,14 @@ function sumCounts(batchers: readonly RenewalBatcher[]): Readonly<Record<string,
 export function clusterFactsOf(
   options: Pick<
     ServerCoreOptions,
-    "config" | "clock" | "isReachable" | "productVersion" | "abstention" | "storeUuid" | "tls"
+    | "config"
+    | "clock"
+    | "isReachable"
+    | "productVersion"
+    | "abstention"
+    | "storeUuid"
+    | "tls"
+    | "disk"
   > & { readonly servers: ClusterServers },
 ): ClusterFacts {
   const { config, clock, isReachable, storeUuid = "" } = options;
@@ -263,6 +271,7 @@ export function clusterFactsOf(
     clusterName: cluster.name,
     productVersion: options.productVersion,
     tls: options.tls,
+    disk: options.disk,
     uptimeMs: () => Math.round(clock.nowMs() - startedAtMs),
     servers,
     listDifferences: () => options.servers.differences,

@@ -14,6 +14,8 @@ import {
   type ReplyOf,
   type Request,
   type Reset,
+  ROOM_MARK,
+  type SizeNotice,
 } from "../messages.ts";
 
 type Unnumbered<T> = T extends unknown ? Omit<T, "session" | "sequence"> : never;
@@ -42,12 +44,17 @@ export class Session {
     return !this.isOld && this.id.endsWith(HORIZON_SUFFIX);
   }
 
+  /** The other node knows its free space, and wants the size of a new copy before its data. */
+  get wantsSize(): boolean {
+    return this.id.endsWith(ROOM_MARK + HORIZON_SUFFIX);
+  }
+
   nextSequence(): number {
     return ++this.#sequence;
   }
 
   /** False: a store that replicates by itself has not reached the position yet. */
-  async send(request: Unnumbered<Reset | Batch | Confirm>): Promise<boolean> {
+  async send(request: Unnumbered<Reset | SizeNotice | Batch | Confirm>): Promise<boolean> {
     const reply = await this.#call({ ...request, session: this.id, sequence: this.nextSequence() });
     return reply.kind === "done";
   }

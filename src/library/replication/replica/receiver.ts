@@ -24,6 +24,8 @@ import {
   type Question,
   type Reply,
   type Reset,
+  ROOM_MARK,
+  type SizeNotice,
 } from "../messages.ts";
 import { messageOf, type MoverContext } from "../ports.ts";
 import { isRangeMover, type KeyRange, namespaceOf, type RangeMover } from "../range-mover.ts";
@@ -38,16 +40,16 @@ import { type Fork, isSameState } from "../holdings/version.ts";
 import { answer, type QuestionedCopy } from "./answers.ts";
 import { checkInside, withAgedVoid } from "./batches.ts";
 import type { Freshness } from "./owners.ts";
+import type { IncomingCopy, Room } from "./room.ts";
 import { dropPatch, finishPatch } from "./staging.ts";
 
 const READERS_MS = 10_000;
 
 /** A session with the owner of a range. */
-export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
+export interface Inbound extends IncomingCopy, Freshness, QuestionedCopy {
   readonly id: string;
   readonly epochFloor: Epoch | undefined;
   readonly descriptor: Descriptor;
-  readonly open: Open;
   sequence: number;
   repliedAtMs: number;
   /** The copy has been level with the owner in this session. */
@@ -59,7 +61,10 @@ export interface Inbound extends HeldRange, Freshness, QuestionedCopy {
   stagedSequence?: number;
 }
 
-type ReceiverParts = MoverContext & { readonly acceptance: StoreAcceptance };
+interface ReceiverParts extends MoverContext {
+  readonly acceptance: StoreAcceptance;
+  readonly room: Room | undefined;
+}
 
 export class Receiver {
   readonly #with: ReceiverParts;
@@ -83,11 +88,12 @@ export class Receiver {
 
   /** Throws to refuse the request. */
   async serve(
-    request: Reset | Batch | Confirm | Question,
+    request: Reset | SizeNotice | Batch | Confirm | Question,
     callerId: string | undefined,
   ): Promise<Reply> {
     const session = this.session(request.session, callerId);
     if (session === undefined) throw new Error("the session has ended");
+    if (!session.needsNoRoom) this.#with.room?.noteRequest(session);
     const startsOver = request.kind === "receipts" ? request.after === 0 : request.kind === "reset";
     // The owner would compare its data with the copy, and overlook what is staged.
     if (startsOver && session.patch !== undefined) {
@@ -103,9 +109,11 @@ export class Receiver {
         throw new Error("the session has ended, or the request is out of order");
       }
       session.sequence++;
+      if (request.kind === "confirm") {
+        if (!(await this.#confirm(session, request))) return { kind: "notYet" };
+      } else if (!session.needsNoRoom) await this.#with.room?.require(this, session, request);
       if (request.kind === "reset") await this.#reset(session);
       else if (request.kind === "batch") await this.#apply(session, request);
-      else if (!(await this.#confirm(session, request))) return { kind: "notYet" };
       session.repliedAtMs = this.#with.clock.nowMs();
       return { kind: "done", hasReaders: this.hasReaders };
     });
@@ -169,12 +177,12 @@ export class Receiver {
   async #open(open: Open): Promise<Reply> {
     const { client, clock, copyTimeoutMs, epochs, holdings, isBusy, owner, stopped } = this.#with;
     const group = open.group as GroupId | undefined;
-    const { range: record } = await client.moves.getCopy(
+    const { isBelowMinInSync: isUrgent = false, range: record } = await client.moves.getCopy(
       { group, rangeId: open.rangeId, nodeId: owner.nodeId, copyId: open.copyId as Revision },
       { deadlineMs: copyTimeoutMs, signal: stopped },
     );
     const { descriptor, epochFloor } = record;
-    const { acceptance } = this.#with;
+    const { acceptance, room } = this.#with;
     if (!acceptance.isOwn) await acceptance.checkCopy(record, this.#isMember(descriptor));
     const { epoch, keyspace } = descriptor;
     const namespace = namespaceOf({ keyspace, epochFloor });
@@ -206,10 +214,20 @@ export class Receiver {
       }
       this.end(range);
       const { incarnation } = owner;
-      const id = `${incarnation}.${++this.#sessionCount}${HORIZON_SUFFIX}`;
+      const id = `${incarnation}.${++this.#sessionCount}${room ? ROOM_MARK : ""}${HORIZON_SUFFIX}`;
       const times = { repliedAtMs: clock.nowMs(), currentAtMs: -Infinity };
       const state = { sequence: 0, wasLevel: false, forks: undefined, ...times };
-      const session = { id, ...range, epochFloor, descriptor, open, ...state };
+      const needsNoRoom = room === undefined || this.#isCountedOn(descriptor, open, known);
+      const session = {
+        id,
+        ...range,
+        epochFloor,
+        descriptor,
+        open,
+        isUrgent,
+        needsNoRoom,
+        ...state,
+      };
       if (isFinal) {
         this.#sessions.set(id, session);
         this.#byKey.add(keyspace, session);
@@ -243,6 +261,13 @@ export class Receiver {
 
   #isMember({ replicas }: Descriptor): boolean {
     return replicas.some(({ inSync, nodeId }) => inSync && nodeId === this.#with.owner.nodeId);
+  }
+
+  /** A copy that was complete under its present id may have become a member meanwhile. */
+  #isCountedOn(descriptor: Descriptor, { copyId }: Open, known: readonly Holding[]): boolean {
+    return (
+      this.#isMember(descriptor) || known.some((one) => one.copyId === copyId && isComplete(one))
+    );
   }
 
   get #store(): RangeMover {
@@ -321,17 +346,12 @@ export class Receiver {
     if (batch.isCurrent && batch.isComplete) session.currentAtMs = session.repliedAtMs;
   }
 
-  /**
-   * undefined: the copy may become partial, which needs no room and can be resumed. A copy that was
-   * complete under its present id may have become a member since the session began.
-   */
+  /** undefined: the copy may become partial, which needs no room and can be resumed. */
   #newPatch(session: Inbound): StagedPatch | undefined {
     const { holdings, limits } = this.#with;
     const { descriptor, id, open, sequence, span } = session;
     const known = holdings.within(session);
-    const isCountedOn =
-      this.#isMember(descriptor) || known.some(({ copyId }) => copyId === open.copyId);
-    if (!isCountedOn || !isWhole(span, known)) return undefined;
+    if (!this.#isCountedOn(descriptor, open, known) || !isWhole(span, known)) return undefined;
     const parts = { store: this.#store, holdings, pageBytes: limits.pageBytes };
     return new StagedPatch(parts, `${id}.${sequence}`);
   }

@@ -23,7 +23,7 @@ import {
 import { type Rpc, type ServerRpc, unary } from "../../rpc.ts";
 import { type Header, header, type HeaderAnswer, headerAnswer, name } from "../common.ts";
 import { type Owner, owner, spanOrWhole } from "../common.ts";
-import { type DataPosition, dataPosition } from "../copies.ts";
+import { type DataPosition, dataPosition } from "../records.ts";
 
 export interface ReadBackupRequest {
   /** Empty begins a new backup. */

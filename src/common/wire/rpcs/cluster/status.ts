@@ -4,6 +4,7 @@
 
 import type { GroupId, Revision, ServerId, Term } from "../../../base/brands.ts";
 import type { VersionHold } from "../../../base/cluster-version.ts";
+import type { DiskSpace } from "../../../base/room.ts";
 import type { Span } from "../../../base/span.ts";
 import {
   ADDRESS_CHARS_MAX,
@@ -47,6 +48,8 @@ export interface ClusterStatus {
   readonly listDifferences?: readonly ListDifference[] | undefined;
   /** Absent if the answering server has no certificate. */
   readonly tls?: TlsStatus | undefined;
+  /** Of the answering server's data directory. Absent if it could not be measured. */
+  readonly disk?: DiskSpace | undefined;
 }
 
 /** How far a server has got in turning TLS on. */
@@ -223,6 +226,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       vitals: optional(list(serverVitals)),
       listDifferences: optional(list(listDifference)),
       tls: optional(tlsStatus),
+      disk: optional(message<DiskSpace>({ freeBytes: uint64(), reserveBytes: uint64() })),
     }),
   },
 );

@@ -107,6 +107,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     abstention: facts.abstention(),
     storeUuid: facts.storeUuid,
     tls: facts.tls?.(),
+    disk: facts.disk?.(),
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),

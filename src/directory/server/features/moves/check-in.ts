@@ -28,6 +28,10 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   const { incarnation, nodeId } = owner;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
+  const { nowMs, observations } = read.value;
+  if (read.value.shard.sessions.get(nodeId)?.incarnation === incarnation) {
+    observations.rooms.note(owner, request.room, nowMs);
+  }
   const store = storeNewsOf(read.value, request);
   // The store comes first, so that the planner never sees the mover without it.
   const notes = [

@@ -26,7 +26,7 @@ import type { Handler, Serving } from "../serving.ts";
 import { dataFindings, FINDINGS_PER_NODE } from "./data-findings.ts";
 import { readShard } from "./reading.ts";
 import { FIRST_SHARD } from "../../../../common/base/brands.ts";
-import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
+import { preferLeader, shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import { list, struct, text, uint } from "../../../../common/base/codec.ts";
 
 const FINDINGS_PER_ANSWER = 200;
@@ -54,7 +54,7 @@ export const canStop: Handler<"canStop"> = async (groups, request, context) => {
   const nodeIds = [...new Set(request.nodeIds)];
   const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));
   if (subject !== undefined) return failed(noSuchNode(groups, subject));
-  const parts = await queryShards(groups, STOP_OBSTACLES, nodeIds, context);
+  const parts = await queryShards(groups, preferLeader(STOP_OBSTACLES), nodeIds, context);
   if (!parts.ok) return parts;
   const known = parts.value.flat();
   const all = known.length > 0 ? ok(known) : await obstaclesBySickness(groups, nodeIds, context);

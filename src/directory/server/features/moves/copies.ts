@@ -4,6 +4,7 @@
 
 import type { Incarnation, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import { isBelowMinInSync } from "../../../balancer/copies/urgency.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
 import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";
@@ -50,6 +51,7 @@ export const getCopy: Handler<"getCopy"> = async (
     : undefined;
   const move = shard.moves.active.get(rangeId);
   const isHandedOver = move?.moveId === copyId && movesOwner(move) && hasCopiesVersion(read.value);
+  const isUrgent = move?.moveId === copyId && isBelowMinInSync(read.value, record);
   return ok({
     header: headerOf(groups, group),
     range: toRangeRecord(shard, record),
@@ -58,6 +60,7 @@ export const getCopy: Handler<"getCopy"> = async (
     maxBytesPerSecond: move?.moveId === copyId ? move.options.maxBytesPerSecond : 0,
     ...(move?.moveId === copyId && { moveCause: move.cause }),
     ...(shard.moves.emptyMoves.get(rangeId) === copyId && { isOfEmptyRange: true }),
+    ...(isUrgent && { isBelowMinInSync: true }),
     ...(isHandedOver && { handOverCause: move.cause }),
   });
 };

@@ -23,7 +23,7 @@ import type { Handler, Serving } from "../serving.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
-import { shardQuery } from "../../calls/shard-queries.ts";
+import { preferLeader, shardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../../common/base/codec.ts";
 
 export const drainNode: Handler<"drainNode"> = async (
@@ -110,7 +110,7 @@ export const describeNode: Handler<"describeNode"> = async (
   { allowPartial, nodeId },
   context,
 ) => {
-  const asked = { query: DRAIN_COUNTS, question: nodeId, allowPartial };
+  const asked = { query: preferLeader(DRAIN_COUNTS), question: nodeId, allowPartial };
   const survey = await surveyShards(groups, asked, context);
   if (!survey.ok) return survey;
   const { parts, unavailableGroups } = survey.value;

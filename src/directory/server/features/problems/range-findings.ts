@@ -4,6 +4,7 @@
  */
 
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import { NO_ROOM } from "../../../../common/base/room.ts";
 import { secondsText } from "../../../balancer/copies/explain.ts";
 import { workingIds } from "../../../balancer/copies/repair.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.ts";
@@ -19,6 +20,7 @@ import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
 import { causeOf, type Finding } from "../../../verdict/problems.ts";
 import { explanationOf } from "../ranges/placement.ts";
+import { drainsWithoutRoom } from "./disk-findings.ts";
 
 /** The most ranges with a missing copy that are examined in one keyspace. */
 export const EXAMINED_MAX = 10_000;
@@ -62,6 +64,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
       : { cause: "copies are being built, or wait for an owner" };
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
+  yield* drainsWithoutRoom(copies);
   yield* stuckMoves(source);
 }
 
@@ -121,7 +124,9 @@ export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: Rang
 function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
   const stuck = new Map<string, readonly [MoveRecord, cause: string]>();
   const failedIds = new Set<string>();
-  for (const move of shard.moves.finished.values()) {
+  // A move that was refused for lack of room is not repeated, and other findings name that cause.
+  const finished = shard.moves.finished.toValues().filter((one) => !one.reason.includes(NO_ROOM));
+  for (const move of finished) {
     const { cause, rangeId, reason, step, toNodeId, untilMs } = move;
     // Nothing repeats an operator's move, and a busy owner may withdraw a move for balance.
     const isNeeded = cause === "drain" || cause === "rules" || cause === "repair";
@@ -135,7 +140,7 @@ function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
       ]);
     } else failedIds.add(rangeId);
   }
-  for (const move of repeatedCopyFailures(shard.moves.finished.values())) {
+  for (const move of repeatedCopyFailures(finished)) {
     if (logTimeMs - move.untilMs >= FAILURES_COUNT_MS) continue;
     stuck.set(move.rangeId, [move, `copies to ${move.toNodeId} keep failing: ${move.reason}`]);
   }

@@ -19,13 +19,15 @@ import { worstDelayMs } from "../../../verdict/slowness.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import { queryShard } from "../../calls/shard-queries.ts";
+import { queryShard, type ShardQuery } from "../../calls/shard-queries.ts";
 import { countdown } from "../../peers/countdown.ts";
 import { callPeer } from "../../peers/failover.ts";
+import type { Answered } from "../../peers/methods.ts";
 import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import type { Handler, Serving } from "../serving.ts";
+import { LOW_DISKS } from "./disk-findings.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
 import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
@@ -124,10 +126,15 @@ async function askShard(
       { kind: "shardSilent", subject, cause },
     ]);
   }
-  const part = await (server === groups.self
-    ? queryShard(groups, { group, query: FINDINGS, question: {} }, countdown(groups, step))
-    : callPeer(groups, { group, server, method: FINDINGS, request: {} }, step));
-  if (part.ok) return part;
+  const ask = <Part>(query: ShardQuery<object, Part>): Answered<Part> =>
+    server === groups.self
+      ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
+      : callPeer(groups, { group, server, method: query, request: {} }, step);
+  const [part, disks] = await Promise.all([ask(FINDINGS), ask(LOW_DISKS)]);
+  if (part.ok) {
+    const low = disks.ok ? disks.value.map((one): Finding => ({ kind: "diskLow", ...one })) : [];
+    return ok({ ...part.value, findings: [...part.value.findings, ...low] });
+  }
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);
 }
@@ -159,7 +166,8 @@ function withTotals(root: RootState, parts: readonly ShardFindings[]): Finding[]
 
 /** A problem of a whole node concerns the keyspaces that the node serves. */
 function concerned(root: RootState, { keyspaces, kind, subject }: api.Problem): readonly string[] {
-  if (!NODE_STATES.has(kind) || keyspaces.length > 0) return keyspaces;
+  const isOfNode = NODE_STATES.has(kind) || kind === "diskLow";
+  if (!isOfNode || keyspaces.length > 0) return keyspaces;
   return nodeProfile(root, subject).keyspaces;
 }
 

@@ -22,6 +22,7 @@ import {
   voidReceipt,
 } from "../../range-mover.ts";
 import { entryOf, findReceipt, remainingKey } from "../../store/reading.ts";
+import { wholeBytes } from "../../store/space.ts";
 import type { Tail } from "../../store/tail.ts";
 import { isSameLog } from "../../holdings/version.ts";
 import type { Claim } from "../claim.ts";
@@ -106,7 +107,10 @@ export class Feed {
 
   /** Finds the cheapest way to bring the copy level. */
   async start(): Promise<void> {
-    const { claim, nodeId, range, session, tail } = this.#with;
+    const { claim, isAwaited, nodeId, progress, range, session, tail } = this.#with;
+    if (session.wantsSize && !isAwaited()) {
+      await session.send({ kind: "size", bytes: wholeBytes(progress.totalBytes) ?? 0 });
+    }
     const [copy] = session.holdings;
     const version = copy && spansEqual(copy.span, range.span) ? copy.version : undefined;
     const isOurs = isSameLog(version, { nodeId, epoch: claim.holding.epoch });

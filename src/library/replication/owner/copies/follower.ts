@@ -12,7 +12,7 @@ import { CoordinationError } from "../../../client/errors.ts";
 import { DELAYS, Retry } from "../../../client/retry.ts";
 import { sleep, Waker } from "../../../client/wait.ts";
 import type { CopyRef, GetCopyAnswer } from "../../../../common/wire/api.ts";
-import { expectReply } from "../../exchange.ts";
+import { expectReply, NoRoom } from "../../exchange.ts";
 import type { Reply, Request } from "../../messages.ts";
 import { messageOf } from "../../ports.ts";
 import { isRangeMover, type LoggedChange, type SelfReplicatingStore } from "../../range-mover.ts";
@@ -222,8 +222,8 @@ export class Follower implements LinkedCopy {
         this.#outbox = undefined;
         this.link.scans.leave(this);
         delayMs = Math.min(retry.nextMs(), this.hasWaiters ? DELAYS.urgent.maxMs : Infinity);
-        if (error instanceof Diverged && !this.#throttle.stopYielding())
-          await this.#of.report(this, this.failure());
+        const hasDiverged = error instanceof Diverged && !this.#throttle.stopYielding();
+        if (hasDiverged || error instanceof NoRoom) await this.#of.report(this, this.failure());
       }
       await this.#waker.pause(timers, delayMs, this.#ending.signal);
     }

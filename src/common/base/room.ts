@@ -1,0 +1,46 @@
+/**
+ * Disk space, as storage nodes and servers state it (law 52).
+ */
+
+export interface DiskSpace {
+  readonly freeBytes: number;
+  /** The disk is low while less than this is free. */
+  readonly reserveBytes: number;
+}
+
+/** A copy that a node has had no room for. */
+export interface RefusedCopy {
+  readonly rangeId: string;
+  /** The room that the node must have before it accepts the copy. */
+  readonly neededBytes: number;
+}
+
+export interface NodeRoom extends DiskSpace {
+  /** The largest new copy that the node would accept, besides those under way. */
+  readonly roomBytes: number;
+  /** The same for a range below `minInSync`, which may use half of the reserve. */
+  readonly urgentRoomBytes: number;
+  readonly refused: readonly RefusedCopy[];
+}
+
+/** A node lists at most this many refused copies, and keeps the largest. */
+export const REFUSED_COPIES_MAX = 128;
+
+/** A node's rejection of a copy begins so, and the reason of the aborted move contains it. */
+export const NO_ROOM = "no room for the copy";
+
+export const MIB: number = 1024 * 1024;
+
+export function isDiskLow({ freeBytes, reserveBytes }: DiskSpace): boolean {
+  return freeBytes < reserveBytes;
+}
+
+export function diskSpaceText({ freeBytes, reserveBytes }: DiskSpace): string {
+  return `${bytesText(freeBytes)} free and a reserve of ${bytesText(reserveBytes)}`;
+}
+
+export function bytesText(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = units.findLastIndex((_, at) => at === 0 || bytes >= 1024 ** at);
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${units[power]}`;
+}
