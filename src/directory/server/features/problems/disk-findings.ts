@@ -49,13 +49,13 @@ export function* drainsWithoutRoom(copies: CopiesView): Generator<Finding> {
   const budget = { rangeCount: Math.ceil(PAIRS_MAX / nodes.length) };
   for (const keyspace of copies.keyspaces) {
     const { name } = keyspace.view;
-    for (const node of nodes) {
-      const isRunning = node.hasMover === true && node.isLeaving !== true;
-      if (!isRunning || (keyspace.copyCounts.get(node.nodeId) ?? 0) === 0) continue;
+    for (const nodeId of keyspace.copyCounts.keys()) {
+      const node = copies.cluster.nodes.get(nodeId);
+      if (node?.hasMover !== true || node.isLeaving === true) continue;
       if (ruleAgainst(node, keyspace.view) === undefined) continue;
       const causes = [...blockedCopies(copies, keyspace, node, budget)];
       if (causes.length === 0) continue;
-      const cause = `${node.nodeId} cannot be drained, because ${causes[0]}`;
+      const cause = `${nodeId} cannot be drained, because ${causes[0]}`;
       const about = { subject: name, keyspace: name, count: causes.length };
       yield { kind: "moveStuck", ...about, cause, remedy: ROOM_REMEDY };
     }
