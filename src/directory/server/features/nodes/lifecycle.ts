@@ -24,7 +24,7 @@ import { countOldCopies } from "./old-copies.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
-import { shardQuery } from "../../calls/shard-queries.ts";
+import { preferLeader, shardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../../common/base/codec.ts";
 
 export const drainNode: Handler<"drainNode"> = async (
@@ -108,7 +108,7 @@ const DRAIN_COUNTS = shardQuery(
 
 export const describeNode: Handler<"describeNode"> = async (groups, request, context) => {
   const { allowPartial, nodeId } = request;
-  const asked = { query: DRAIN_COUNTS, question: nodeId, allowPartial };
+  const asked = { query: preferLeader(DRAIN_COUNTS), question: nodeId, allowPartial };
   const survey = await surveyShards(groups, asked, context);
   if (!survey.ok) return survey;
   const { parts, unavailableGroups } = survey.value;
