@@ -157,11 +157,12 @@ class Scheduled {
   readonly dir = freshDir();
   wallShiftMs = Date.UTC(2030, 0, 1);
   isDown = false;
+  bytes = backup;
   schedule = this.start();
 
   start(): BackupSchedule {
-    const pieces = async function* () {
-      yield backup;
+    const pieces = async function* (bytes: Bytes) {
+      yield bytes;
     };
     return new BackupSchedule({
       dir: this.dir,
@@ -172,7 +173,7 @@ class Scheduled {
       open: async () =>
         this.isDown
           ? failed(refusal("TRANSIENT", "no leader"))
-          : ok({ pieces: pieces(), close() {} }),
+          : ok({ pieces: pieces(this.bytes), close() {} }),
       clock: this.clock,
       wallNowMs: () => this.wallShiftMs + this.clock.nowMs(),
       logger: { debug() {}, info() {}, warn() {}, error() {} },
@@ -206,6 +207,21 @@ test("scheduled backups keep their rhythm over restarts, and delete only their o
   expect(await scheduled.after(HOUR_MS)).toEqual(["0100", "0200", ...others]);
   scheduled.wallShiftMs -= 24 * HOUR_MS;
   expect(await scheduled.after(HOUR_MS)).toEqual(["0300", "0200", ...others]);
+});
+
+test("a cluster deletes no backup of another lineage, and none that it cannot read", async () => {
+  const scheduled = new Scheduled();
+  writeFileSync(join(scheduled.dir, "c-s1-20200101T235900.000Z.backup"), "damaged");
+  await scheduled.after(0);
+  await scheduled.after(HOUR_MS);
+  const empty = new VirtualNodes({ count: 1 });
+  await empty.create();
+  scheduled.bytes = await backupOf(empty.cluster);
+  scheduled.schedule = scheduled.start();
+  for (let hours = 0; hours < 2; hours++) await scheduled.after(HOUR_MS);
+  expect(await scheduled.after(HOUR_MS)).toEqual(["2359", "0000", "0100", "0300", "0400"]);
+  scheduled.bytes = backup;
+  expect(await scheduled.after(HOUR_MS)).toEqual(["2359", "0100", "0300", "0400", "0500"]);
 });
 
 test("a scheduled backup that fails is counted, deletes nothing, and is tried again soon", async () => {

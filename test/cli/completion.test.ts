@@ -5,7 +5,7 @@ import { run } from "./run-cli.ts";
 
 test.each<[string, string[]]>([
   ["ro", ["route", "router"]],
-  ["cluster re", ["remove", "replace", "recover"]],
+  ["cluster re", ["remove", "replace", "recover", "rebuild"]],
   ["help sta", ["status"]],
   ["completion ", ["bash", "zsh", "fish", "help"]],
   ["--endpoints node cluster mem", ["members"]],

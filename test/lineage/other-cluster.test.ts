@@ -1,6 +1,7 @@
 // Nodes whose local data belongs to another cluster than the one that answers (law 49).
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import type { CoordinationError, JoinOptions } from "../../src/index.ts";
 import { MemoryNodeData } from "../../src/testing/memory/memory-node-data.ts";
 import { cadastreOf } from "../kit/virtual/clients.ts";
 import { there } from "../there.ts";
@@ -118,12 +119,15 @@ test("the wait ends with the connection, and with a signal", async () => {
   const site = await Site.filled("a");
   await site.kill();
   site.putServers(undefined);
-  const join = (more: object) => {
+  const join = (more: Partial<JoinOptions>) => {
     const cadastre = cadastreOf(site.client(), site.cluster.clock, {
       openNodeData: (dir) => site.directories.open(dir),
     });
     const options = { id: "a", address: "a:1", dataDir: "a", keyspaces: ["kv"], ...more };
-    return { cadastre, outcome: cadastre.join(options).catch((error) => error.reason) };
+    return {
+      cadastre,
+      outcome: cadastre.join(options).catch((error: CoordinationError) => error.reason),
+    };
   };
   const closed = join({});
   await site.pass(60_000);
@@ -148,10 +152,10 @@ test("a connection with routes of the wrong cluster does not follow to the right
   });
   await site.run(cadastre.ensureKeyspace("kv", { data: "local" }));
   await site.run(cadastre.routes("kv"));
-  const outcome = cadastre.join({ id: "a", address: "a:1", dataDir: "a" }).catch((error) => error);
+  const outcome = cadastre.join({ id: "a", address: "a:1", dataDir: "a" }).catch(String);
   await site.pass(5_000);
   site.putServers(right);
-  expect((await site.run(outcome)).message).toMatch(/for another cluster.*restart/);
+  expect(await site.run(outcome)).toMatch(/for another cluster.*restart/);
 });
 
 test("nodes of 0.5.0 take the lineage as holders, as replicas and when they are drained", async () => {

@@ -88,7 +88,10 @@ export class Site {
   client(said?: (problem: string) => void): Client {
     const clients = new VirtualClients(this.cluster);
     const endpoints = this.cluster.ids.map((id) => `server-${id}:1`);
-    const warningLog = { write: (_l, _m, fields) => said?.(fields.problem) };
+    const warningLog = {
+      write: (_level: string, _message: string, fields: object) =>
+        said?.((fields as { problem: string }).problem),
+    };
     return clientOf(this.cluster.clock, endpoints, (at) => clients.channel(at), {
       seed: this.#seed * 100_000 + ++this.#clientCount,
       warningLog,

@@ -55,6 +55,8 @@ const VALID: Readonly<Record<string, Plain>> = {
   getLoad: { keyspace: "orders" },
   closeSession: { owner, group: 1 },
   reportEpochs: { owner, group: 1 },
+  checkLineage: { nodeId: "n", dataUuid: "0".repeat(32) },
+  adoptNode: { nodeId: "n" },
   watch: {},
   register: {
     requestId,

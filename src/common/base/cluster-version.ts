@@ -4,8 +4,7 @@
  *   1  the first release
  *   2  automatic placement, draining and removing storage nodes, deleting keyspaces
  *   3  moves and range replicas, updating storage nodes, roles, backup and restore
- *   4  a minimum of in-sync copies, owners that step down, data checks, purges,
- *      restore by position, packed entries
+ *   4  in-sync minimums, owners that step down, data checks, purges, restore by position, packing
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach

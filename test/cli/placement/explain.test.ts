@@ -15,7 +15,7 @@ describe("a keyspace without an eligible node", () => {
     expect(cause).toMatch(/^keyspace kv: no owner for 2 of 2 ranges: no node is eligible.*start a/);
     expect(await operator.json("status")).toMatchObject({
       verdict: "degraded",
-      clusterVersion: 6,
+      clusterVersion: 7,
       unserved: [{ keyspace: "kv", unownedCount: "2", reason: "noEligibleNode" }],
     });
     await operator.startNode("a");

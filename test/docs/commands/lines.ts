@@ -22,7 +22,7 @@ export interface Line {
 const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 /** These open ports, write files, or restart a server. */
 const NEEDS_PROCESS =
-  /^(dev|serve|router|demo|node run|backup (save|verify|restore)|data|certs|cluster recover)\b/;
+  /^(dev|serve|router|demo|node run|backup (save|verify|restore)|data|certs|cluster (recover|rebuild))\b/;
 /** Any verb needs a real server for TLS, to listen, or to go through a router. */
 const NEEDS_SOCKET = /--tls|--listen|:77\d\d\b/;
 

@@ -22,7 +22,9 @@ const KEYSPACES: readonly (readonly [RegExp, string])[] = [
 
 /** Every row that matches is played, in this order. */
 const SCENES: readonly (readonly [RegExp, Scene])[] = [
-  [/^backup (status|resume)/, restoreBackup],
+  [/^backup (status|resume(?! --overrule))/, restoreBackup],
+  [/--overrule/, showHigherEpoch],
+  [/^node adopt/, callWithOtherData],
   [/^cluster (add|promote|replace)/, startFourthServer],
   [/^cluster promote/, (stage) => stage.must("cluster add server-4:1")],
   [/^cluster remove/, (stage) => stage.values.set("ID", "2")],
@@ -84,6 +86,19 @@ async function createKeyspace(stage: Stage, text: string): Promise<void> {
 
 async function restoreBackup({ placed: { cluster } }: Stage): Promise<void> {
   await restore(cluster, await backupOf(cluster));
+}
+
+async function showHigherEpoch({ placed }: Stage): Promise<void> {
+  const { cluster, lineage } = placed.cluster.root;
+  const epochs = [{ keyspace: "demo", key: new Uint8Array(), epoch: 1e6, group: 1 }];
+  const seen = { clusterId: cluster?.clusterId, lineage, epochs };
+  const request = { owner: { nodeId: "n1", incarnation: 1 }, group: 1, seen };
+  await placed.error(placed.client.ownership.openSession(request));
+}
+
+async function callWithOtherData({ placed }: Stage): Promise<void> {
+  const other = { nodeId: "n1", dataUuid: "1".repeat(32), lineage: "2".repeat(32) };
+  await placed.run(placed.client.ownership.checkLineage({ ...other, epochs: [], generation: 0 }));
 }
 
 function startFourthServer({ placed, values }: Stage, text: string): void {

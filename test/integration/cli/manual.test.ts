@@ -120,7 +120,9 @@ class Folder {
     // As in the manual, the variables are for the clients of a cluster that is already running.
     const env = words[0] === "dev" ? {} : this.#env;
     // Without a cluster in this folder, the CLI would fall back on one in the checkout.
-    const isAlone = /^(dev($| --)|serve|certs|demo store|backup restore)/.test(text);
+    const isAlone = /^(dev($| --)|serve|certs|demo store|backup restore|cluster rebuild)/.test(
+      text,
+    );
     if (!isAlone && this.daemons.length === 0) throw new Error(`"${text}" needs a row in BEFORE`);
     const running = start(BINARY, words, { cwd: this.#cwd, env: { ...SHORT_LIVED_ENV, ...env } });
     const ready = DAEMONS.find(([verb]) => verb.test(text))?.[1];

@@ -84,6 +84,8 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["CopiesMissing", problem("copiesMissing")],
   ["WritesRefused", problem("writesRefused")],
   ["MoveStuck", problem("moveStuck")],
+  ["StateLost", problem("stateLost")],
+  ["ForeignData", problem("foreignData")],
   ["RestoreWaits", problem("restoreWaits")],
   ["", { ...problem("serverDown"), ...problem("noQuorum", "0") }],
   ["LeasesExpiring", { 'cadastre_lease_expiries_total{S,group="1"}': "0+1x30" }],

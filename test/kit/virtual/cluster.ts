@@ -79,7 +79,7 @@ export interface VirtualClusterOptions {
   readonly onError?: (id: ServerId, event: string) => void;
   /** The cluster version that a server supports when it starts; undefined: the newest. */
   readonly versionOf?: (id: ServerId) => number | undefined;
-  /** The id of a founder's store, by which clients tell clusters apart. By default there is none. */
+  /** The id of a founder's store, by which clients tell clusters apart. Default: none. */
   readonly storeOf?: (id: ServerId) => string;
   /** A server may run the code of a release. */
   readonly coreOf?: (id: ServerId) => typeof createServerCore;

@@ -486,7 +486,7 @@ test("the words of the stored forms keep their places", () => {
       "moveNotFound moveUnderWay moveCutOver rangeUnowned alreadyThere noCopy noMover " +
       "copyDeleting sameZone tooManyMoves notInSync copiesDiffer " +
       "shardSplitting splitOutdated keyInsideRange spanTooLarge spanHasMove keyspaceSplit " +
-      "oldNode packConflict sessionHoldsLease",
+      "oldNode packConflict sessionHoldsLease stateLost",
   );
 });
 

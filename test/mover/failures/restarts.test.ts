@@ -203,6 +203,7 @@ test("a deleted copy that an old image brings back is reported, and never served
   await world.startFrom("a", image);
   await world.pass(200);
   expect(await world.findings()).toEqual(["a dataWithoutRight"]);
+  await world.cadastre.client.moves.acceptStore({ nodeId: "a" });
   await world.move("a");
   expect(await world.read("apple")).toEqual({ nodeId: "a", value: "12" });
 });

@@ -1,5 +1,5 @@
 // A storage node whose data directory has the higher epochs of an earlier cluster (law 17).
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { REVISION_INDEX_LIMIT } from "../../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { createServerCore } from "../../../src/directory/server/process/server-core.ts";
@@ -70,7 +70,6 @@ test("so it does if the keyspace is created later, had data before, and the node
 
 test.each([
   ["shared", "2"],
-  ["local", "2"],
   ["none", "1"],
 ] as const)("with data %s it serves nothing in an empty cluster %s", async (data, digit) => {
   const { join, nodes } = await clusterWithId(digit, await usedDirectory(data));
@@ -79,6 +78,16 @@ test.each([
   await nodes.pass(3_000);
   expect(nodes.counts()).toEqual({});
   expect(warnings[0]).toContain(`epoch ${HIGH} was used here before`);
+});
+
+test("with local data it does not join a new cluster", async () => {
+  const { join, nodes } = await clusterWithId("2", await usedDirectory("local"));
+  await nodes.create({ data: "local" });
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  await expect(join()).rejects.toThrow("not so after");
+  expect(warned.mock.calls[0]?.[0]).toMatch(/belongs to another cluster.* delete a$/);
+  expect(warned).toHaveBeenCalledTimes(2);
 });
 
 test("a restored cluster replaces no marks, even under a new id", async () => {

@@ -105,6 +105,7 @@ const BY_SHARD: Record<RefusalReason, readonly [Reason, string | undefined, item
   noCopy: ["BOUNDS_STAY", undefined],
   noMover: ["BOUNDS_STAY", undefined],
   packConflict: ["TRANSIENT", undefined],
+  stateLost: ["UNTRUSTED", undefined],
   sessionHoldsLease: ["LEASE_HELD", undefined],
   oldNode: ["BOUNDS_STAY", undefined],
   copyDeleting: ["BOUNDS_STAY", undefined],

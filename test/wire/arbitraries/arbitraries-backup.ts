@@ -9,6 +9,9 @@ import type { Words } from "./words.ts";
 const whole = <T extends number>(min = 0, max = 2 ** 31) =>
   fc.integer({ min, max }) as unknown as fc.Arbitrary<T>;
 const few = <T>(one: fc.Arbitrary<T>) => fc.array(one, { maxLength: 3 });
+const some = <T>(one: fc.Arbitrary<T>) => fc.array(one, { minLength: 1, maxLength: 3 });
+const maybe = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined });
+const hex = fc.stringMatching(/^[0-9a-f]{32}$/);
 const serverId = whole<ServerId>(1);
 const waits = { ownersStopped: fc.boolean(), acceptDataLoss: fc.boolean() };
 
@@ -18,6 +21,7 @@ export function backupSamples({ header, name }: Words) {
     waitMs: whole(),
     awaitedNodeIds: few(name),
     conflict: fc.string(),
+    witnessNodeIds: maybe(some(name)),
   });
   const source = fc.record({ group: whole<GroupId>(), serverId, lastIndex: fc.maxSafeNat() });
   const atNode = { group: whole<GroupId>(), nodeId: name };
@@ -55,7 +59,14 @@ export function backupSamples({ header, name }: Words) {
       }),
     },
     getRestoreStatus: { request: fc.constant({}), answer: status },
-    resumeGrants: { request: fc.record(waits), answer: status },
+    resumeGrants: {
+      request: fc.record({ ...waits, overruledNodeIds: maybe(some(name)) }),
+      answer: status,
+    },
+    adoptNode: {
+      request: fc.record({ nodeId: name, dryRun: maybe(fc.constant(true)) }),
+      answer: fc.record({ header }),
+    },
   };
 }
 
@@ -81,5 +92,27 @@ export function reportSamples(
   return {
     request: fc.record({ owner, group: whole<GroupId>(), marks, isLast: fc.boolean() }),
     answer: fc.record({ header }),
+  };
+}
+
+export function lineageSamples({ header, name }: Words) {
+  const lineage = maybe(hex);
+  const key = fc.uint8Array();
+  const epochs = few(
+    fc.record({ keyspace: name, key, epoch: whole<Epoch>(), group: whole<GroupId>() }),
+  );
+  const checkLineage = {
+    request: fc.record({ nodeId: name, dataUuid: hex, lineage, epochs, generation: whole(0, 511) }),
+    answer: fc.record({
+      header,
+      lineage,
+      isAdmitted: fc.boolean(),
+      isAdopted: maybe(fc.constant(true)),
+    }),
+  };
+  return {
+    checkLineage,
+    lineage,
+    seen: maybe(fc.record({ clusterId: name, lineage: hex, epochs })),
   };
 }

@@ -12,7 +12,7 @@ import {
 } from "../../../src/common/base/brands.ts";
 import { compareBytes, EMPTY_BYTES } from "../../../src/common/base/bytes.ts";
 import { isValidSpan, type Span } from "../../../src/common/base/span.ts";
-import { backupSamples, reportSamples } from "./arbitraries-backup.ts";
+import { backupSamples, lineageSamples, reportSamples } from "./arbitraries-backup.ts";
 import { anyWish, boundsPairs } from "./arbitraries-bounds.ts";
 import { groupStatus, ownStatus, watchStatus } from "./arbitraries-cluster.ts";
 import { grantSamples } from "./arbitraries-grants.ts";
@@ -327,6 +327,7 @@ export const SAMPLES: Samples = {
   ownership: {
     ...loadSamples(words),
     ...nodeSamples(words),
+    checkLineage: lineageSamples(words).checkLineage,
     reportEpochs: reportSamples(words, owner, span),
     register: {
       request: fc.record({
@@ -360,8 +361,21 @@ export const SAMPLES: Samples = {
       }),
     },
     openSession: {
-      request: fc.record({ owner, group, canReportEpochs: flag, hasReportedEpochs: flag }),
-      answer: fc.record({ header, alreadyOpen: fc.boolean(), durations, reportEpochsFirst: flag }),
+      request: fc.record({
+        owner,
+        group,
+        canReportEpochs: flag,
+        hasReportedEpochs: flag,
+        lineage: lineageSamples(words).lineage,
+        seen: lineageSamples(words).seen,
+      }),
+      answer: fc.record({
+        header,
+        alreadyOpen: fc.boolean(),
+        durations,
+        reportEpochsFirst: flag,
+        lineage: lineageSamples(words).lineage,
+      }),
     },
     closeSession: { request: fc.record({ owner, group }), answer: fc.record({ header }) },
     setAddresses: {

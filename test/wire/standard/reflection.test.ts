@@ -85,8 +85,8 @@ test("an answer repeats the host and the request, and holds one thing", () => {
 
 test("files are found by name and by symbol, with what they import", () => {
   expect(outcome({ fileByFilename: "cadastre/v1/common.proto" })).toBe(1);
-  expect(outcome({ fileByFilename: "cadastre/v1/ownership.proto" })).toBe(5);
-  expect(outcome({ fileContainingSymbol: "cadastre.v1.Ownership.Renew" })).toBe(5);
+  expect(outcome({ fileByFilename: "cadastre/v1/ownership.proto" })).toBe(6);
+  expect(outcome({ fileContainingSymbol: "cadastre.v1.Ownership.Renew" })).toBe(6);
   expect(outcome({ fileContainingSymbol: "cadastre.v1.Nothing" })).toBe(NOT_FOUND);
   expect(outcome({ fileByFilename: "cadastre/peer/v1/peer.proto" })).toBe(NOT_FOUND);
 });

@@ -142,7 +142,7 @@ export function registerRebuild(cluster: Command, context: CliContext): void {
   });
   addExamples(command, [
     {
-      run: "npx cadastre cluster rebuild --config server-1.yaml --wait-for-node a --wait-for-node b",
+      run: "npx cadastre cluster rebuild --config s1.yaml --wait-for-node a --wait-for-node b",
       does: "then start the server",
     },
   ]);

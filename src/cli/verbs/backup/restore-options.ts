@@ -51,7 +51,7 @@ export function addRebuildOptions(command: Command): Command {
     )
     .option(
       "--wait-for-node <id>",
-      "a storage node with local data; name them all, each with its own flag",
+      "a storage node with local data; name them all; repeatable",
       addNodeId,
     );
 }

@@ -12,8 +12,8 @@ export function registerAdopt(node: Command, context: CliContext, world: VerbWor
   const command = node
     .command("adopt")
     .description(
-      "Let a storage node join whose data this cluster takes for another's. This deletes nothing, " +
-        "but the cluster may later replace those of its copies that the map does not list.",
+      "Let a storage node join whose data this cluster takes for another's. This deletes " +
+        "nothing, but the cluster may later replace its copies that the map does not list.",
     )
     .argument("<id>", "node id", parseName)
     .option("--yes", "confirm that the node will never return to another cluster")
@@ -22,7 +22,7 @@ export function registerAdopt(node: Command, context: CliContext, world: VerbWor
         await client.cluster.adoptNode({ nodeId, dryRun: yes !== true }, call);
         if (yes !== true) {
           throw new CliError({
-            message: `${nodeId} could not return to its own cluster, and its copies would count as stale here`,
+            message: `${nodeId} could never return to another cluster, and may lose copies here`,
             remedy: "check the servers' volumes, or add --yes if its data belongs to this cluster",
             exit: EXIT.conflict,
           });

@@ -7,12 +7,12 @@ import type { Epoch, GroupId } from "../../../common/base/brands.ts";
 import type { SeenEpochs } from "../../../common/wire/api.ts";
 
 export interface LineageRecord {
-  /** The lineage of the node's local data; undefined: it has none, or its cluster had no lineage. */
+  /** Of the node's local data; undefined: it has none, or its cluster had no lineage. */
   readonly lineage: string | undefined;
   /** The keyspaces in which the node may have stored local data before it knew a lineage. */
   readonly unproven: readonly string[];
   readonly seen: SeenEpochs | undefined;
-  /** The last step that the node's store is known to have recorded. One with less is an old image. */
+  /** The last step that the node's store has recorded. A store with less is an older image. */
   readonly storeStep?: number | undefined;
 }
 

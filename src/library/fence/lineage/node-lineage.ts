@@ -102,7 +102,7 @@ export class NodeLineage {
     return otherClusterText(nodeId, memory.place, store !== undefined);
   }
 
-  /** Before the registration. Returns why the node must not join. Throws if a call or disk fails. */
+  /** Returns why the node must not register, if it must not. Throws if a call or disk fails. */
   async check(signal: AbortSignal | undefined): Promise<string | undefined> {
     const { client, epochs, store } = this.#with;
     const own = [...new Set([this.#record.lineage, this.#storeLineage])].filter(Boolean);
@@ -200,7 +200,7 @@ export class NodeLineage {
     return lineage === undefined || isStoreBehind || this.#unjudged.length > 0;
   }
 
-  /** Resolves when the node may store local data of the keyspace. Rejects if its directory fails. */
+  /** Resolves when the node may store local data of the keyspace. Rejects if the disk fails. */
   async beforeLocalData(keyspace: string): Promise<void> {
     const { unproven } = this.#record;
     if (this.#record.lineage === undefined) {

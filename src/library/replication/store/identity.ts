@@ -202,7 +202,7 @@ async function matchOf(
   return isDamaged(store, holdings, epochs) ? "agree" : "differ";
 }
 
-/** Damage can take the library's records too, and the store itself then refuses what it has lost. */
+/** Damage can take these records too, and the store itself then refuses what it has lost. */
 function isDamaged(store: RangeMover, holdings: Holdings, epochs: EpochMemory): boolean {
   const namespaces = [...holdings.namespaces(), ...(epochs.markedKeyspaces?.() ?? [])];
   return namespaces.some((namespace) => store.damage?.in({ namespace, span: WHOLE_SPAN }));

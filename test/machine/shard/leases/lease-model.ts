@@ -273,6 +273,9 @@ export class LeaseModel {
       case "reportEpochs":
       case "reportClaims":
       case "resumeGrants":
+      case "showEpochs":
+      case "noteWitnesses":
+      case "overrule":
       case "startCheck":
       case "sealSpan":
       case "fenceSpan":

@@ -49,7 +49,7 @@ export interface CheckLineageAnswer {
   readonly isAdopted?: boolean | undefined;
 }
 
-/** It names no cluster version, because nodes ask at every version. Older servers answer INVALID. */
+/** Nodes ask at every cluster version, so it names none. Older servers answer INVALID. */
 export const checkLineage: Rpc<"ownership", CheckLineageRequest, CheckLineageAnswer> = unary(
   "ownership",
   "CheckLineage",

@@ -126,8 +126,12 @@ export function grantToSuccessors(
     if (successor === undefined) continue;
     if (slot.record.keyspaceId !== keyspaceId) flush();
     keyspaceId = slot.record.keyspaceId;
-    const session = isHalted(state, keyspaceId) ? undefined : liveSuccessor(state, successor);
-    if (session === undefined || !mayOwn(slot.record, session.nodeId))
+    const session = liveSuccessor(state, successor);
+    if (
+      session === undefined ||
+      isHalted(state, keyspaceId) ||
+      !mayOwn(slot.record, session.nodeId)
+    )
       lifted.push(changeSuccessor(state, slot, undefined));
     else granted.push(grantRange(state, scope, slot, session));
   }

@@ -112,7 +112,9 @@ function addWitnesses(state: ShardState, witnesses: readonly Witness[]): void {
  * the result at the command's own entry counts.
  */
 export function newWitnesses(state: ShardState, { epochs, nodeId }: ShowEpochs): Witness[] {
-  if (isCollectingReports(state)) return [];
+  // A restored shard asks a node that it has not met for all its epochs, and judges those itself.
+  const isUnmet = state.generation > 0 && !state.incarnations.has(nodeId);
+  if (isUnmet || isCollectingReports(state)) return [];
   const keyspaces = new Map(state.keyspaces.toValues().map((one) => [one.terms.name, one]));
   return epochs.flatMap((seen) => {
     const { epoch, keyspace } = seen;

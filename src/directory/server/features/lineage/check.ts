@@ -51,7 +51,7 @@ export const checkLineage: Handler<"checkLineage"> = async (groups, given, conte
   return ok({ ...answer(isAdopted), ...(isAdopted && { isAdopted }) });
 };
 
-/** Refuses the session of a running node whose servers were replaced by those of another lineage. */
+/** Refuses the session of a running node whose servers were replaced by another lineage's. */
 export async function refuseOtherLineage(
   groups: Serving,
   { lineage, owner: { incarnation, nodeId } }: api.OpenSessionRequest,
