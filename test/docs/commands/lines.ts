@@ -21,8 +21,8 @@ export interface Line {
 
 const CADASTRE = /(?:^|\| )(?:npx )?cadastre ([^|>]*)/;
 /** These open ports, write files, or restart a server. */
-const NEEDS_PROCESS =
-  /^(dev|serve|router|demo|node run|backup (save|verify|restore)|data|certs|cluster (recover|rebuild))\b/;
+const NEEDS_PROCESS = /^(dev|serve|router|demo|node run|backup (save|verify|restore)|data|certs)\b/;
+const REPLACES_SERVERS = /^cluster (recover|rebuild)\b/;
 /** Any verb needs a real server for TLS, to listen, or to go through a router. */
 const NEEDS_SOCKET = /--tls|--listen|:77\d\d\b/;
 
@@ -70,7 +70,8 @@ function linesOfBlock(page: string, block: readonly string[]): Line[] {
     const text = CADASTRE.exec(typed)?.[1]?.trim();
     if (text === undefined) return [{ ...line, text: typed, runner: "otherProgram" }];
     const isReal =
-      NEEDS_PROCESS.test(text) || NEEDS_SOCKET.test(text) || Object.keys(env).length > 0;
+      [NEEDS_PROCESS, REPLACES_SERVERS, NEEDS_SOCKET].some((verbs) => verbs.test(text)) ||
+      Object.keys(env).length > 0;
     return [{ ...line, text, runner: isReal ? "process" : "memory" }];
   });
 }

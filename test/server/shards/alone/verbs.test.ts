@@ -29,7 +29,7 @@ const WATCH_MS = 2_900;
 
 /** These verbs call no cluster. */
 const OFFLINE =
-  /^(dev|serve|certs|completion|backup (verify|restore)|cluster rebuild|move estimate|explain error)\b/;
+  /^(dev|serve|certs|completion|backup (verify|restore)|move estimate|explain error|\w+ rebuild)\b/;
 /** These open ports or files around a node, routes or a router. See libraries.test.ts. */
 const PROCESSES =
   /^(data \w+|router|sidecar|gateway|node run|demo (tour|node|http-node|store|put|get|load))$/;
@@ -77,7 +77,7 @@ const ROWS: readonly (readonly [string, Expected?])[] = [
   ["balancer spread --keyspace map --span g..t --to a,b"],
   ["node update a --capacity 2"],
   ["node re-onboard a --yes", PARTIAL],
-  ["node adopt a --yes", NOT_FOUND],
+  ["node adopt a --yes", { ...ALL, ...NOT_FOUND }],
   ["node can-stop gone", ALL],
   ["node drain b", PARTIAL],
   ["node undrain b"],
