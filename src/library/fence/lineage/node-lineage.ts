@@ -57,6 +57,10 @@ export class NodeLineage {
   #clusterLineage: string | undefined;
   /** Whether the cluster has accounted for the data that the node had before this process. */
   #isVouchedFor = false;
+  /** What a cluster has refused. The data cannot change while the node waits. */
+  #refusedEpochs: readonly api.KeyEpoch[] | undefined;
+  /** One in which the node is known to have local data. */
+  #localKeyspace: string | undefined;
   /** By keyspace name: whether it has local data, as of an epoch floor. */
   readonly #kinds = new Map<string, { readonly epochFloor: number; readonly isLocal: boolean }>();
   /** The unproven keyspaces that the cluster could not account for, since it had no such data. */
@@ -104,43 +108,61 @@ export class NodeLineage {
 
   /** Returns why the node must not register, if it must not. Throws if a call or disk fails. */
   async check(signal: AbortSignal | undefined): Promise<string | undefined> {
-    const { client, epochs, store } = this.#with;
     const own = [...new Set([this.#record.lineage, this.#storeLineage])].filter(Boolean);
-    const { unproven } = this.#record;
-    if (own.length === 0) await this.#readKinds(undefined, signal);
-    const isLocal = (name: string): boolean => this.#kinds.get(name)?.isLocal === true;
-    const isUnproven = (name: string): boolean => unproven.includes(name) && isLocal(name);
-    const shown = own.length === 0 ? await highestEpochs(epochs, store, isUnproven) : [];
-    let answer = await this.#ask(own[0], shown, signal);
-    if (answer === undefined) {
-      // An older release runs the servers. Only a restore leads back to it from version 7.
-      const { header } = await client.keyspaces.listKeyspaces(
-        { pageSize: 1, skipCounts: true },
-        { signal },
-      );
-      this.#isVouchedFor = own.length > 0 || shown.length === 0;
-      return own.length > 0 && header.generation === 0 ? this.otherClusterText : undefined;
+    // A node with a lineage shows its epochs only once it is refused, for an operator's adoption.
+    const isPlain = own.length === 1 && this.#refusedEpochs === undefined;
+    const shown = isPlain ? [] : await this.#localEpochs(own.length > 0, signal);
+    // If the directory and the store disagree, the cluster is shown the one that it must refuse.
+    const stated = own.find((one) => one !== this.#clusterLineage) ?? own[0];
+    const answer = await this.#ask(stated, shown, signal);
+    if (answer === undefined) return this.#checkOlderServers(own.length > 0, shown, signal);
+    this.#clusterLineage = answer.lineage;
+    const isDivided = own.length > 1 && answer.isAdopted !== true;
+    if (!answer.isAdmitted || isDivided) {
+      this.#refusedEpochs ??= isPlain ? await this.#localEpochs(true, signal) : shown;
+      return isPlain ? this.check(signal) : this.otherClusterText;
     }
-    if (answer.isAdmitted && own.length > 1 && answer.lineage !== undefined)
-      answer = { ...answer, isAdmitted: false };
-    if (!answer.isAdmitted && own.length > 0) {
-      // These epochs tell whether an operator may adopt the node.
-      await this.#readKinds(undefined, signal);
-      const other = own.find((one) => one !== answer?.lineage);
-      answer = await this.#ask(other, await highestEpochs(epochs, store, isLocal), signal);
-    }
-    this.#clusterLineage = answer?.lineage;
-    if (answer?.isAdmitted !== true) return this.otherClusterText;
     this.#isVouchedFor = true;
-    if (own.length === 0) this.#unjudged = unproven.filter((name) => !isLocal(name));
+    this.#localKeyspace = shown[0]?.keyspace;
+    if (own.length === 0)
+      this.#unjudged = this.#record.unproven.filter((one) => !this.#isLocal(one));
     const lineage = answer.lineage ?? own[0];
     if (lineage === undefined || own.length + shown.length === 0) return undefined;
     if (answer.isAdopted === true) {
-      await store?.record(lineage);
+      await this.#with.store?.record(lineage);
       this.#storeLineage = lineage;
     }
     if (lineage !== this.#record.lineage) await this.#write({ lineage, unproven: [] });
     return undefined;
+  }
+
+  /** Without a lineage, only marks from before the record can be of local data. */
+  async #localEpochs(
+    hasLineage: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly api.KeyEpoch[]> {
+    await this.#readKinds(undefined, signal);
+    const { unproven } = this.#record;
+    const counts = (name: string): boolean =>
+      this.#isLocal(name) && (hasLineage || unproven.includes(name));
+    return this.#refusedEpochs ?? highestEpochs(this.#with.epochs, this.#with.store, counts);
+  }
+
+  /** These servers know no lineages. Only a restore leads back to them from a cluster with one. */
+  async #checkOlderServers(
+    hasLineage: boolean,
+    shown: readonly api.KeyEpoch[],
+    signal: AbortSignal | undefined,
+  ): Promise<string | undefined> {
+    this.#isVouchedFor = hasLineage || shown.length === 0;
+    if (!hasLineage) return undefined;
+    const first = { pageSize: 1, skipCounts: true };
+    const { header } = await this.#with.client.keyspaces.listKeyspaces(first, { signal });
+    return header.generation === 0 ? this.otherClusterText : undefined;
+  }
+
+  #isLocal(keyspace: string): boolean {
+    return this.#kinds.get(keyspace)?.isLocal === true;
   }
 
   /**
@@ -202,6 +224,7 @@ export class NodeLineage {
 
   /** Resolves when the node may store local data of the keyspace. Rejects if the disk fails. */
   async beforeLocalData(keyspace: string): Promise<void> {
+    this.#localKeyspace = keyspace;
     const { unproven } = this.#record;
     if (this.#record.lineage === undefined) {
       const lineage = this.#isVouchedFor ? this.#clusterLineage : undefined;
@@ -280,7 +303,6 @@ export class NodeLineage {
 
   /** A cluster gets its lineage at version 7, or after a restore from this very question. */
   async #awaitLineage(timers: Timers, stopped: AbortSignal): Promise<void> {
-    const { epochs, store } = this.#with;
     for (let pauseMs = ASK_MS.first; !stopped.aborted;) {
       if (this.#clusterLineage !== undefined) {
         await this.#doubts.pause(timers, undefined, stopped);
@@ -291,12 +313,7 @@ export class NodeLineage {
       const answer = await this.#ask(this.#record.lineage, [], stopped).catch(asCoordinationError);
       if (answer instanceof CoordinationError || answer?.isAdmitted !== true) continue;
       this.#clusterLineage = answer.lineage;
-      if (answer.lineage === undefined || this.#record.lineage !== undefined) continue;
-      const { unproven } = this.#record;
-      const isLocal = (name: string): boolean =>
-        unproven.includes(name) && this.#kinds.get(name)?.isLocal === true;
-      const [first] = await highestEpochs(epochs, store, isLocal).catch(() => []);
-      if (first !== undefined) await this.beforeLocalData(first.keyspace);
+      if (this.#localKeyspace !== undefined) await this.beforeLocalData(this.#localKeyspace);
     }
   }
 
