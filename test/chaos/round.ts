@@ -166,6 +166,7 @@ export class Round {
     const { endpoints } = this.#options.cluster;
     const client = realClient(endpoints, `witness-${this.#options.round}`);
     let resumeToken: Uint8Array | undefined;
+    let lastError: string | undefined;
     while (!signal.aborted) {
       try {
         await client.directory.lookup({ keyspace: KEYSPACE, key: new Uint8Array(0) }, { signal });
@@ -179,6 +180,10 @@ export class Round {
       } catch (error) {
         // A server that was started anew may not reach back so far; another one does.
         if (!(error instanceof CoordinationError)) throw error;
+        if (error.message !== lastError && !signal.aborted) {
+          this.#options.say(`the witness waits at ${this.#map.revision}: ${error.message}`);
+        }
+        lastError = error.message;
         await delay(50);
       }
     }

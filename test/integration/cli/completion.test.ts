@@ -14,7 +14,7 @@ const SESSION = `
   echo "\${#COMPREPLY[@]}: \${COMPREPLY[*]}"`;
 
 test.each([
-  [["cluster", "re"], "3: remove replace recover\n"],
+  [["cluster", "re"], "4: remove replace recover rebuild\n"],
   [["status", "-o", ""], "2: table json\n"],
   [["zzz"], "0: \n"],
   [["serve", "--config", ""], "compopt -o default\n0: \n"],

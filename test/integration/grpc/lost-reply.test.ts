@@ -65,13 +65,15 @@ class Shard {
   }
 }
 
+const SAMPLE = sample(SAMPLES.cluster.getStatus.answer.filter(({ groups }) => groups.length > 0));
+
 /** A status that tells a revision to make ids from, and no other servers. */
 const STATUS: api.ClusterStatus = {
-  ...sample(SAMPLES.cluster.getStatus.answer),
+  ...SAMPLE,
   header: { ...HEADER_0, group: ROOT_GROUP },
   servers: [],
-  groups: sample(SAMPLES.cluster.getStatus.answer)
-    .groups.slice(0, 1)
+  groups: SAMPLE.groups
+    .slice(0, 1)
     .map((group) => ({ ...group, group: GROUP, revision: 2 as Revision })),
 };
 
