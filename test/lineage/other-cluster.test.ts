@@ -184,6 +184,30 @@ test("data of 0.5.0 does not take the lineage of a map that lists it at a lower 
   await site.untilRead("first");
 });
 
+test("marks of 0.5.0 do not take the lineage of a cluster whose epochs have passed them since", async () => {
+  const site = new Site();
+  const start = (ensures: boolean) => site.start("a", { mover: undefined }, { ensures });
+  start(true);
+  await site.until(async () => site.served("a") === 8);
+  await site.kill();
+  await withoutLineage(site, "a");
+  const right = site.image();
+  site.putServers(undefined);
+  start(false);
+  await site.until(async () => site.node("a") !== undefined);
+  await site.kill();
+  site.start("b");
+  await site.until(async () => site.served("b") === 8);
+  for (let round = 0; round < 10; round++) await site.restart("b").then(() => site.pass(5_000));
+  start(false);
+  await site.pass(10_000);
+  await site.kill();
+  expect(await lineageOf(site, "a")).toBeUndefined();
+  site.putServers(right);
+  start(false);
+  await site.until(async () => site.served("a") === 8);
+});
+
 test("running nodes take the lineage when a held cluster reaches version 7", async () => {
   let version = 6;
   const site = await Site.filled("ab", { versionOf: () => version });

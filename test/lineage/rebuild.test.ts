@@ -44,6 +44,107 @@ test("those keys start empty once the operator accepts the loss", async () => {
   expect(new Set(await site.readAll())).toEqual(new Set(["first", NOT_FOUND]));
 });
 
+test.each(["was drained", "never had data"])(
+  "a keyspace does not start empty on a node that %s, while another is forgotten",
+  async (past) => {
+    const site = await Site.filled(past === "was drained" ? "ab" : "b");
+    if (past === "was drained") await site.drain("a");
+    await site.pass(120_000);
+    await site.kill();
+    await site.rebuild(["a"]);
+    site.start("a");
+    await site.pass(90_000);
+    expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
+    expect((await site.verdict()).problems[0]?.remedy).toContain("start the node that has them");
+    await site.kill();
+    await site.rebuild(["a", "b"]);
+    for (const id of "ab") site.start(id);
+    await site.untilRead("first");
+  },
+);
+
+test("a new keyspace waits until the operator has said that no node is missing", async () => {
+  const site = await Site.filled("a");
+  await site.rebuild(["a"]);
+  await site.untilRead("first");
+  const create = (name: string) =>
+    site.cli(`keyspace create ${name} --kind hash --partitions 2 --data local --placement auto`);
+  await create("early");
+  await site.pass(20_000);
+  expect((await site.verdict()).kinds).toEqual(["rangesUnowned early"]);
+  await site.cli("backup resume --accept-data-loss");
+  await create("late");
+  await site.until(async () => site.served("a") === 12);
+  await site.untilRead("first");
+});
+
+test("forgotten nodes with newer copies stop the cluster, and a second rebuild serves those", async () => {
+  const site = await Site.filled("abc", { keyspace: { replicas: 3 } });
+  await site.pass(60_000);
+  await site.kill("c");
+  await site.pass(30_000);
+  await site.writeAll("second");
+  await site.kill();
+  await site.rebuild(["c"]);
+  site.start("c");
+  await site.untilRead("first");
+  for (const id of "ab") site.start(id);
+  await site.pass(120_000);
+  expect((await site.verdict()).problems[0]).toMatchObject({
+    kind: "stateLost",
+    remedy: expect.stringContaining("cluster rebuild --generation 2"),
+  });
+  await site.kill();
+  await site.rebuild(["a", "b"], { generation: 2 });
+  for (const id of "ab") site.start(id);
+  await site.untilRead("second");
+});
+
+test("a forgotten node with a stale copy is no witness", async () => {
+  const site = await Site.filled("abc", { keyspace: { replicas: 3 } });
+  await site.pass(60_000);
+  await site.kill("c");
+  await site.pass(30_000);
+  await site.writeAll("second");
+  await site.kill();
+  await site.rebuild(["a", "b"]);
+  for (const id of "ab") site.start(id);
+  await site.untilRead("second");
+  site.start("c");
+  await site.restart("a");
+  await site.pass(120_000);
+  await site.untilHealthy();
+  await site.untilRead("second");
+});
+
+test.each([
+  "--kind range --data local",
+  "--kind hash --hash-function crc16-redis --data local",
+  "--kind hash --data none",
+])("the nodes refuse a keyspace that is created again with %s", async (flags) => {
+  const site = await Site.filled("ab");
+  await site.kill();
+  await site.rebuild(["a", "b"]);
+  await site.cli(`keyspace create kv ${flags} --placement auto`);
+  for (const id of "ab") site.start(id, {}, { ensures: false });
+  await site.pass(60_000);
+  expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
+  expect(site.said.join()).toContain("`--kind hash --hash-function xxh64 --data local`");
+  await site.kill();
+  await site.rebuild(["a", "b"]);
+  for (const id of "ab") site.start(id);
+  await site.untilRead("first");
+});
+
+test("a mistyped node can be removed by its name", async () => {
+  const site = await Site.filled("ab");
+  await site.rebuild(["a", "b", "bb"]);
+  await site.pass(30_000);
+  expect((await site.cli("node remove bb")).stderr).toContain("--accept-data-loss");
+  expect((await site.cli("node remove bb --accept-data-loss --yes")).stdout).toContain("Removed");
+  await site.untilRead("first");
+});
+
 test("a stray that calls first does not give a rebuilt cluster its lineage", async () => {
   const stray = (await Site.filled("x", {}, "stray")).image();
   const site = await Site.filled("a");

@@ -99,7 +99,7 @@ export class Site {
   }
 
   /** Starts a node, and again whenever it exits by itself. */
-  start(id: string, more: Partial<JoinOptions> = {}): void {
+  start(id: string, more: Partial<JoinOptions> = {}, { ensures = true } = {}): void {
     const say = (text: string) => void this.said.push(`${id}: ${text}`);
     const cadastre = cadastreOf(this.client(say), this.cluster.clock, {
       openNodeData: (dir) => this.directories.open(dir),
@@ -116,11 +116,14 @@ export class Site {
       say(`exits: ${error?.message}`);
       cadastre.client.close();
       delete process.node;
-      this.cluster.clock.after(RESTART_MS, () => signal.aborted || this.start(id, more));
+      this.cluster.clock.after(
+        RESTART_MS,
+        () => signal.aborted || this.start(id, more, { ensures }),
+      );
     };
     const terms = { partitions: 8, data: "local", leaseMs: 3_000, ...this.#options.keyspace };
     process.joined = (async () => {
-      await cadastre.ensureKeyspace("kv", { ...terms, signal });
+      if (ensures) await cadastre.ensureKeyspace("kv", { ...terms, signal });
       const given = { id, address: `${id}:1`, dataDir: id, mover: store, signal, ...more };
       process.node = await cadastre.join(given);
       process.node.on("warning", ({ message }) => say(message)).on("stopped", onExit);

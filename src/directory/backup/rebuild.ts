@@ -3,13 +3,15 @@
  * empty cluster without a lineage. Restored like a backup, it learns the rest from its nodes.
  */
 
-import type { GroupId, LogIndex, LogTimeMs, Term } from "../../common/base/brands.ts";
+import type { GroupId, LogIndex, LogTimeMs, Revision, Term } from "../../common/base/brands.ts";
 import { LINEAGE_VERSION } from "../../common/base/cluster-version.ts";
 import type { EntryMeta } from "../machine/group.ts";
 import { RootMachine } from "../machine/root/machine.ts";
 import { raiseTo } from "../machine/root/servers.ts";
 import type { ClusterRecord } from "../machine/root/types.ts";
 import { ShardMachine } from "../machine/shard/machine.ts";
+import { EntryScope } from "../machine/shard/state.ts";
+import { raiseVersion } from "../machine/shard/upgrade.ts";
 import type { ClusterImage } from "./load.ts";
 
 /** It depends on the record alone, so every server computes the same bytes. */
@@ -21,9 +23,11 @@ export function emptyImage(cluster: ClusterRecord): ClusterImage {
   return { root, shards: cluster.shardGroups.map(emptyShard) };
 }
 
+/** It has applied no entry, and by that the restored shard knows that it is being rebuilt. */
 function emptyShard(group: GroupId): ShardMachine {
   const shard = new ShardMachine(group);
-  shard.apply(entry(1), { ...shard.expireRequest(), version: LINEAGE_VERSION });
+  const { state } = shard;
+  raiseVersion(state, new EntryScope(1 as Revision, state.timeMs), LINEAGE_VERSION);
   return shard;
 }
 

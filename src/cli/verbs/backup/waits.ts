@@ -26,11 +26,11 @@ export async function resume(
   }
   await withConnection(world, context, async ({ client }, call) => {
     const request = { acceptDataLoss, ownersStopped, overruledNodeIds };
-    print(context, await client.cluster.resumeGrants(request, call));
+    print(context, await client.cluster.resumeGrants(request, call), overruledNodeIds);
   });
 }
 
-function print(context: CliContext, status: RestoreStatus): void {
+function print(context: CliContext, status: RestoreStatus, overruled?: readonly string[]): void {
   const { awaitedNodeIds, conflict, header, waitMs, witnessNodeIds = [] } = status;
   const { generation } = header;
   const waits = waitLines(status);
@@ -42,7 +42,7 @@ function print(context: CliContext, status: RestoreStatus): void {
   }
   const verdict = waits.length === 0 ? "Nothing holds grants back." : "Grants wait:";
   const summary =
-    generation === 0 && waits.length === 0
+    generation === 0 && waits.length === 0 && overruled === undefined
       ? "This cluster was never restored or recovered."
       : `Generation ${generation}. ${verdict}`;
   context.print({

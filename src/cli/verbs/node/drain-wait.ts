@@ -83,7 +83,7 @@ export function oldCopiesText(count: number): string {
 /** What a drain does not move, each with its remedy; undefined: nothing. */
 export function stayingText(node: DescribeNodeAnswer): string | undefined {
   const parts = [
-    [node.rangesWithoutTarget, "that no other node may take (start one)"],
+    [node.rangesWithoutTarget, "that no other node may take (start one, or see `cadastre status`)"],
     [
       node.rangesLocal,
       "with local data that it has no mover for (they wait for it while it is stopped)",

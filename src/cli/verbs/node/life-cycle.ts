@@ -159,12 +159,14 @@ async function removeNode(
     let oldCopies = 0;
     if (incarnation === undefined) {
       // A forgotten node is not listed, but the cluster may still know its id.
-      await client.ownership.removeNode({ nodeId }, call).catch((error: unknown) => {
-        const { reason } = asCoordinationError(error);
-        throw reason === "NOT_FOUND" || reason === "DENIED"
-          ? unknownNodeError(nodes, nodeId)
-          : error;
-      });
+      await client.ownership
+        .removeNode({ nodeId, acceptDataLoss }, call)
+        .catch((error: unknown) => {
+          const { reason } = asCoordinationError(error);
+          throw reason === "NOT_FOUND" || reason === "DENIED"
+            ? unknownNodeError(nodes, nodeId)
+            : error;
+        });
     } else {
       // The count is only for the note below, so the removal does not depend on it.
       const described = client.ownership.describeNode({ nodeId, ...WITH_OLD_COPIES }, call);

@@ -23,7 +23,7 @@ import type { HandOverContext } from "./hand-over.ts";
 import { type Hold, isServable } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { AcceptedHold } from "../leases/lease-steps.ts";
-import { refusedEvent } from "../seat-events.ts";
+import { type EventRange, refusedEvent } from "../seat-events.ts";
 
 const ACCEPT_DEADLINE_MS = 5_000;
 
@@ -54,7 +54,7 @@ export class TakeOver {
       if (fresh === undefined) return "failed";
       const proven = this.#judge(fresh, (hold) => this.#flawOf(hold));
       const { copies, group, lineage } = this.#with;
-      const needsRecord = proven.length > 0 && lineage?.mayNeedRecord === true;
+      const needsRecord = proven.length > 0 && lineage?.needsPreparing(proven.map(toGrant));
       const own = needsRecord ? await this.#heed(this.#recordLineage(proven), proven) : proven;
       if (own === undefined) return "failed";
       const objections = copies?.objectTo?.(
@@ -103,11 +103,7 @@ export class TakeOver {
   /** Returns the objections by range id. If the node's directory fails, the seat stops. */
   async #recordLineage(holds: readonly Hold[]): Promise<ReadonlyMap<string, string>> {
     const { fail, lineage, stopped } = this.#with;
-    const granted = holds.map(({ epoch, keyspace, template: { epochFloor } }) => ({
-      epoch,
-      epochFloor,
-      keyspace,
-    }));
+    const granted = holds.map(toGrant);
     const byKeyspace = await lineage?.prepare(granted, stopped).catch((error: unknown) => {
       if (error instanceof CoordinationError) throw error;
       fail("INTERNAL", storeFailure(error));
@@ -216,7 +212,7 @@ export class TakeOver {
       fail("INTERNAL", storeFailure(error));
       return false;
     }
-    lineage?.onStored(group, due);
+    lineage?.onStored(group, due.map(toGrant));
     const ranges = due.flatMap(({ descriptorRevision, epoch, number, rangeId }) => {
       const isSame = this.#keeper.hold(rangeId)?.number === number;
       return isSame ? [{ rangeId, epoch, descriptorRevision, number }] : [];
@@ -302,4 +298,9 @@ function storeFailure(error: unknown): string {
 
 function toNamed({ epoch, rangeId }: Hold): RangeEpoch {
   return { rangeId, epoch };
+}
+
+function toGrant(hold: Hold): Pick<EventRange, "epoch" | "epochFloor" | "keyspace" | "span"> {
+  const { epoch, keyspace, span, template } = hold;
+  return { epoch, epochFloor: template.epochFloor, keyspace, span };
 }

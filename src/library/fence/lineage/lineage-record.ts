@@ -6,6 +6,15 @@
 import type { Epoch, GroupId } from "../../../common/base/brands.ts";
 import type { SeenEpochs } from "../../../common/wire/api.ts";
 
+/** How a keyspace with local data placed its keys when the node was last granted a range of it. */
+export interface Layout {
+  readonly keyspace: string;
+  readonly epochFloor: number;
+  readonly generation: number;
+  /** The hash function, or "range". */
+  readonly keys: string;
+}
+
 export interface LineageRecord {
   /** Of the node's local data; undefined: it has none, or its cluster had no lineage. */
   readonly lineage: string | undefined;
@@ -14,6 +23,9 @@ export interface LineageRecord {
   readonly seen: SeenEpochs | undefined;
   /** The last step that the node's store has recorded. A store with less is an older image. */
   readonly storeStep?: number | undefined;
+  readonly layouts?: readonly Layout[] | undefined;
+  /** The unproven keyspaces that a cluster did not have, with local data, when it admitted us. */
+  readonly unjudged?: { readonly lineage?: string; readonly names: readonly string[] } | undefined;
 }
 
 /** Where the record is kept. */
@@ -34,19 +46,19 @@ interface StoredForm extends Omit<LineageRecord, "seen"> {
     | undefined;
 }
 
-export function lineageToJson({ lineage, seen, storeStep, unproven }: LineageRecord): StoredForm {
+export function lineageToJson({ seen, ...rest }: LineageRecord): StoredForm {
   const epochs = (seen?.epochs ?? []).map(
     ({ epoch, group, key, keyspace }) =>
       [keyspace, group, Buffer.from(key).toString("base64"), epoch] as const,
   );
-  return { lineage, unproven, storeStep, seen: seen && { ...seen, epochs } };
+  return { ...rest, seen: seen && { ...seen, epochs } };
 }
 
 /** The caller has verified the checksum of the text that `json` was parsed from. */
 export function jsonToLineage(json: unknown): LineageRecord {
-  const { lineage, seen, storeStep, unproven } = json as StoredForm;
+  const { layouts, lineage, seen, storeStep, unjudged, unproven } = json as StoredForm;
   const epochs = (seen?.epochs ?? []).map(([keyspace, group, base64, epoch]) => {
     return { keyspace, group, key: new Uint8Array(Buffer.from(base64, "base64")), epoch };
   });
-  return { lineage, unproven, storeStep, seen: seen && { ...seen, epochs } };
+  return { lineage, unproven, storeStep, layouts, unjudged, seen: seen && { ...seen, epochs } };
 }

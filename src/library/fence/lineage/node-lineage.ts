@@ -4,6 +4,7 @@
  * prove that the cluster has gone back in time.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { GroupId } from "../../../common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
@@ -11,10 +12,10 @@ import type * as api from "../../../common/wire/api.ts";
 import type { Client } from "../../client/client.ts";
 import { asCoordinationError, CoordinationError } from "../../client/errors.ts";
 import type { Timers } from "../../client/ports.ts";
-import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
 import { sleep, Waker } from "../../client/wait.ts";
-import type { EpochMemory, RememberedEpoch } from "../epochs/epochs.ts";
+import type { EpochMemory } from "../epochs/epochs.ts";
 import type { EventRange } from "../seat-events.ts";
+import { earlierLayout, type Granted, hasLayout, KeyspaceKinds } from "./keyspace-kinds.ts";
 import type { LineageMemory, LineageRecord } from "./lineage-record.ts";
 import {
   generationOfEpoch,
@@ -25,14 +26,12 @@ import {
   otherClusterText,
 } from "./own-data.ts";
 import { withEpochs } from "./seen-epochs.ts";
+import { StoreSteps } from "./store-steps.ts";
 
 /** A cluster without a lineage is asked for one at these intervals, which double. */
 const ASK_MS = { first: 1_000, most: 20_000 };
 /** Many ranges leave a node at once, and one lookup speaks for them all. */
 const LOOKUP_PAUSE_MS = 100;
-
-/** Twice as many as a cluster can have, so the rest are of deleted keyspaces. */
-const KINDS_MAX = 2_000;
 
 export interface LineageParts {
   readonly client: Client;
@@ -43,16 +42,14 @@ export interface LineageParts {
   readonly store?: LineageStore | undefined;
 }
 
-type Granted = Pick<EventRange, "epoch" | "epochFloor" | "keyspace">;
-
 export class NodeLineage {
+  /** undefined: the node has no store with a mover. */
+  readonly storeSteps: StoreSteps | undefined;
   readonly #with: LineageParts;
   #record: LineageRecord;
   /** The write that has made `#record` durable, or will. */
   #written: Promise<void> = Promise.resolve();
   #storeLineage: string | undefined;
-  #storeStep: number;
-  #isStoreOwn = true;
   /** undefined: the cluster has none yet. */
   #clusterLineage: string | undefined;
   /** Whether the cluster has accounted for the data that the node had before this process. */
@@ -61,10 +58,9 @@ export class NodeLineage {
   #refusedEpochs: readonly api.KeyEpoch[] | undefined;
   /** One in which the node is known to have local data. */
   #localKeyspace: string | undefined;
-  /** By keyspace name: whether it has local data, as of an epoch floor. */
-  readonly #kinds = new Map<string, { readonly epochFloor: number; readonly isLocal: boolean }>();
-  /** The unproven keyspaces that the cluster could not account for, since it had no such data. */
-  #unjudged: readonly string[] = [];
+  readonly #kinds: KeyspaceKinds;
+  /** By keyspace name: a stored grant whose layout is not recorded yet. */
+  readonly #granted = new Map<string, Granted>();
   /** By shard and keyspace: the range that left the node last. */
   readonly #left = new Map<string, EventRange>();
   readonly #learnt: api.KeyEpoch[] = [];
@@ -79,19 +75,16 @@ export class NodeLineage {
       unproven: markedKeyspaces(epochs),
       seen: undefined,
     };
+    this.#kinds = new KeyspaceKinds(parts.client);
     this.#storeLineage = store?.lineage;
-    this.#storeStep = Math.max(store?.step ?? 0, this.#record.storeStep ?? 0);
+    const noted = this.#record.storeStep ?? 0;
+    const note = (storeStep: number): Promise<void> => this.#note({ storeStep });
+    this.storeSteps = store && new StoreSteps(store, noted, note);
   }
 
   /** Of the cluster that has answered last; undefined: it has none yet. */
   get clusterLineage(): string | undefined {
     return this.#clusterLineage;
-  }
-
-  /** The store was put back to an image from before the node's last grant or hand-over. */
-  get isStoreOlder(): boolean {
-    const { memory, store } = this.#with;
-    return store !== undefined && store.step < (memory.stored?.storeStep ?? 0);
   }
 
   /** What the node states when it asks for a session. */
@@ -123,12 +116,14 @@ export class NodeLineage {
       return isPlain ? this.check(signal) : this.otherClusterText;
     }
     this.#isVouchedFor = true;
-    this.#localKeyspace = shown[0]?.keyspace;
-    if (own.length === 0)
-      this.#unjudged = this.#record.unproven.filter((one) => !this.#isLocal(one));
+    const isAdopted = answer.isAdopted === true;
+    await this.#noteUnjudged(own.length > 0, isAdopted);
+    // This cluster has made those keyspaces after the node's marks, so its map proves nothing.
+    this.#localKeyspace = shown.find((one) => !this.#unjudged.includes(one.keyspace))?.keyspace;
     const lineage = answer.lineage ?? own[0];
-    if (lineage === undefined || own.length + shown.length === 0) return undefined;
-    if (answer.isAdopted === true) {
+    if (lineage === undefined || (own.length === 0 && !this.#localKeyspace)) return undefined;
+    if (isAdopted) {
+      await this.#write({ layouts: undefined });
       await this.#with.store?.record(lineage);
       this.#storeLineage = lineage;
     }
@@ -136,15 +131,31 @@ export class NodeLineage {
     return undefined;
   }
 
+  /** The list outlasts the process, because the cluster's epochs may pass the marks meanwhile. */
+  async #noteUnjudged(hasLineage: boolean, isAdopted: boolean): Promise<void> {
+    const { unjudged, unproven } = this.#record;
+    const lineage = this.#clusterLineage;
+    const isSame = lineage !== undefined && unjudged?.lineage === lineage && !isAdopted;
+    const kept = isSame ? this.#unjudged : [];
+    const unknown = hasLineage ? [] : unproven.filter((one) => !this.#kinds.isLocal(one));
+    const names = [...new Set([...kept, ...unknown])];
+    const next = names.length === 0 ? undefined : { ...(lineage && { lineage }), names };
+    if (!isDeepStrictEqual(next, unjudged)) await this.#write({ unjudged: next });
+  }
+
+  get #unjudged(): readonly string[] {
+    return this.#record.unjudged?.names ?? [];
+  }
+
   /** Without a lineage, only marks from before the record can be of local data. */
   async #localEpochs(
     hasLineage: boolean,
     signal: AbortSignal | undefined,
   ): Promise<readonly api.KeyEpoch[]> {
-    await this.#readKinds(undefined, signal);
+    await this.#kinds.readAll(signal);
     const { unproven } = this.#record;
     const counts = (name: string): boolean =>
-      this.#isLocal(name) && (hasLineage || unproven.includes(name));
+      this.#kinds.isLocal(name) && (hasLineage || unproven.includes(name));
     return this.#refusedEpochs ?? highestEpochs(this.#with.epochs, this.#with.store, counts);
   }
 
@@ -159,19 +170,6 @@ export class NodeLineage {
     const first = { pageSize: 1, skipCounts: true };
     const { header } = await this.#with.client.keyspaces.listKeyspaces(first, { signal });
     return header.generation === 0 ? this.otherClusterText : undefined;
-  }
-
-  #isLocal(keyspace: string): boolean {
-    return this.#kinds.get(keyspace)?.isLocal === true;
-  }
-
-  /**
-   * The node runs on a store that no operator has accepted. Whether that happens or the node's own
-   * store comes back, neither may look old at the next start.
-   */
-  async onOtherStore(): Promise<void> {
-    this.#isStoreOwn = false;
-    if (this.#storeStep > 0) await this.#with.store?.recordStep(this.#storeStep);
   }
 
   onSessionOpened({ lineage }: api.OpenSessionAnswer): void {
@@ -201,21 +199,26 @@ export class NodeLineage {
     granted: readonly Granted[],
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, string>> {
-    const byName = new Map(granted.map((one) => [one.keyspace, one]));
-    const stale = [...byName.values()].filter(
-      ({ epochFloor = 0, keyspace }) => this.#kinds.get(keyspace)?.epochFloor !== epochFloor,
-    );
-    if (stale.length > 0) await this.#readKinds(stale, signal);
+    const each = [...new Map(granted.map((one) => [one.keyspace, one])).values()];
+    await this.#kinds.read(each, signal);
     const objections = new Map<string, string>();
-    for (const grant of byName.values()) {
-      if (this.#kinds.get(grant.keyspace)?.isLocal === false) continue;
-      if (this.#hasForeignMarks(grant)) objections.set(grant.keyspace, this.otherClusterText);
+    for (const grant of each) {
+      const misfit = this.#kinds.misfit(this.#record.layouts ?? [], grant);
+      if (misfit !== undefined) objections.set(grant.keyspace, misfit);
+      else if (!this.#kinds.isLocal(grant.keyspace)) continue;
+      else if (this.#hasForeignMarks(grant)) objections.set(grant.keyspace, this.otherClusterText);
       else await this.beforeLocalData(grant.keyspace);
     }
     return objections;
   }
 
   /** Whether {@link prepare} may have anything to do. */
+  needsPreparing(granted: readonly Granted[]): boolean {
+    const { layouts = [] } = this.#record;
+    return this.mayNeedRecord || granted.some((one) => earlierLayout(layouts, one));
+  }
+
+  /** Whether {@link beforeLocalData} may have anything to do. */
   get mayNeedRecord(): boolean {
     const { lineage } = this.#record;
     const isStoreBehind = this.#with.store !== undefined && this.#storeLineage !== lineage;
@@ -225,7 +228,11 @@ export class NodeLineage {
   /** Resolves when the node may store local data of the keyspace. Rejects if the disk fails. */
   async beforeLocalData(keyspace: string): Promise<void> {
     this.#localKeyspace = keyspace;
-    const { unproven } = this.#record;
+    const { unjudged, unproven } = this.#record;
+    if (unjudged?.names.includes(keyspace)) {
+      const names = unjudged.names.filter((name) => name !== keyspace);
+      void this.#write({ unjudged: { ...unjudged, names } }).catch(() => {});
+    }
     if (this.#record.lineage === undefined) {
       const lineage = this.#isVouchedFor ? this.#clusterLineage : undefined;
       if (lineage !== undefined) void this.#write({ lineage, unproven: [] });
@@ -241,9 +248,12 @@ export class NodeLineage {
   }
 
   /** The node has stored the epochs of these ranges. */
-  onStored(group: GroupId, ranges: readonly RememberedEpoch[]): void {
-    for (const { epoch, keyspace, span } of ranges)
+  onStored(group: GroupId, ranges: readonly (Granted & Pick<EventRange, "span">)[]): void {
+    for (const range of ranges) {
+      const { epoch, keyspace, span } = range;
       this.#learnt.push({ keyspace, key: span.startKey, epoch, group });
+      if (this.#record.lineage !== undefined) this.#granted.set(keyspace, range);
+    }
     this.#news.wake();
   }
 
@@ -257,7 +267,7 @@ export class NodeLineage {
     this.#news.wake();
   }
 
-  /** Runs until the node stops. Rejects if its directory fails. */
+  /** Runs until the node stops. Rejects if its lineage cannot be recorded. */
   async run(timers: Timers, stopped: AbortSignal): Promise<void> {
     await Promise.all([this.#recordEpochs(timers, stopped), this.#awaitLineage(timers, stopped)]);
   }
@@ -277,28 +287,28 @@ export class NodeLineage {
         const { epoch, group } = found.route.descriptor;
         this.#learnt.push({ keyspace, key, epoch, group });
       }
-      const learnt = this.#learnt.splice(0);
+      const granted = [...this.#granted.values()];
+      this.#granted.clear();
       const { clusterId } = client;
       const lineage = this.#clusterLineage;
+      const learnt = this.#learnt.splice(0);
       if (clusterId === undefined || lineage === undefined || isTrialCluster(clusterId)) continue;
       const seen = withEpochs(this.#record.seen, { clusterId, lineage }, learnt);
-      if (seen === this.#record.seen) continue;
-      await this.#write({ seen });
-      if (!isLast) void this.#stepStore(stopped);
+      if (seen !== this.#record.seen) {
+        await this.#note({ seen });
+        if (this.#record.lineage !== undefined) void this.storeSteps?.advance(stopped);
+      }
+      if (granted.length > 0) void this.#recordLayouts(granted, stopped);
     }
   }
 
-  /** The store goes first, so a crash can only leave it ahead. A failure is noticed elsewhere. */
-  async #stepStore(stopped: AbortSignal): Promise<void> {
-    const { store } = this.#with;
-    if (store === undefined || this.#record.lineage === undefined) return;
-    const step = ++this.#storeStep;
-    const storeStep = await store.recordStep(step).then(
-      () => step,
-      () => 0,
-    );
-    if (stopped.aborted || !this.#isStoreOwn || storeStep <= (this.#record.storeStep ?? 0)) return;
-    await this.#write({ storeStep }).catch(() => {});
+  /** No grant waits for this, because the root may be down. The next grant tries again. */
+  async #recordLayouts(granted: readonly Granted[], stopped: AbortSignal): Promise<void> {
+    const news = granted.filter((one) => !hasLayout(this.#record.layouts ?? [], one));
+    await this.#kinds.read(news, stopped).catch(asCoordinationError);
+    const { layouts: known = [] } = this.#record;
+    const layouts = this.#kinds.withLayouts(known, news);
+    if (layouts !== known && !stopped.aborted) await this.#note({ layouts });
   }
 
   /** A cluster gets its lineage at version 7, or after a restore from this very question. */
@@ -334,29 +344,22 @@ export class NodeLineage {
     }
   }
 
-  /** Reads the keyspaces of these grants, or all. A name has one kind for each epoch floor. */
-  async #readKinds(
-    granted: readonly Granted[] | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    const names = granted?.map(({ keyspace }) => keyspace);
-    const records = await keyspacesByName(this.#with.client, { names, signal });
-    if (granted === undefined || this.#kinds.size > KINDS_MAX) this.#kinds.clear();
-    const floors = new Map(granted?.map(({ epochFloor, keyspace }) => [keyspace, epochFloor]));
-    for (const name of names ?? records.keys()) {
-      const isLocal = records.get(name)?.dataKind === "local";
-      this.#kinds.set(name, { epochFloor: floors.get(name) ?? 0, isLocal });
-    }
-  }
-
   /** Marks from before lineages, in a keyspace that this cluster has only made since the check. */
   #hasForeignMarks({ epoch, epochFloor, keyspace }: Granted): boolean {
     if (!this.#unjudged.includes(keyspace)) return false;
     const mark = this.#with.epochs.highWater(keyspace, WHOLE_SPAN);
-    if (mark > (epochFloor ?? 0) && generationOfEpoch(mark) >= generationOfEpoch(epoch))
-      return true;
-    this.#unjudged = this.#unjudged.filter((name) => name !== keyspace);
-    return false;
+    return mark > (epochFloor ?? 0) && generationOfEpoch(mark) >= generationOfEpoch(epoch);
+  }
+
+  /** A failure here does not stop the node, which must be able to drain on a full disk. */
+  async #note(change: Partial<LineageRecord>): Promise<void> {
+    this.#record = { ...this.#record, ...change };
+    await this.#with.memory.write(this.#record).catch((error: unknown) => {
+      const problem = `${this.#with.memory.place} cannot be written (${String(error)}); repair it`;
+      const { warningLog } = this.#with.client;
+      if (warningLog === undefined) process.emitWarning(problem);
+      else warningLog.write("warn", "data directory fails", { problem });
+    });
   }
 
   #write(change: Partial<LineageRecord>): Promise<void> {

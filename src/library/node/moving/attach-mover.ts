@@ -67,10 +67,10 @@ export async function attachMover(
   const { client, clock, timers } = host;
   const { advertised, bound } = transferAddressesOf(options);
   const isLocal = (name: string): boolean => keyspaces.get(name)?.dataKind === "local";
-  const isStoreOlder = lineage?.isStoreOlder;
+  const isStoreOlder = lineage?.storeSteps?.isStoreOlder;
   const user = { nodeId: id, data, epochs: options.epochs ?? data, isLocal, isStoreOlder };
   const opened = await openStore(store, user, clock, host.moverLimits);
-  if (opened.identity.kind !== "own") await lineage?.onOtherStore();
+  if (opened.identity.kind !== "own") await lineage?.storeSteps?.onOtherStore();
   const ranges = new MovingRanges(host, id);
   let mover: Mover | undefined;
   let groups: readonly GroupId[] = [];

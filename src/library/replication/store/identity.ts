@@ -121,7 +121,7 @@ export async function identifyStore(
   const refilled = known?.refilled ?? [];
   if (!isSame) {
     // The node has acknowledged writes to its other store, perhaps under these copies' own epochs.
-    const wasLeft = !isOlder && storeId !== accepted && label?.owner?.dataUuid === dataUuid;
+    const wasLeft = storeId !== accepted && label?.owner?.dataUuid === dataUuid;
     await distrustCopies(holdings, (keyspace) => wasLeft || refilled.includes(keyspace));
   }
   const record = async (ids: StoreIds, owner: Label["owner"]): Promise<void> => {

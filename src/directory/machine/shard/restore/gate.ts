@@ -10,7 +10,7 @@
  */
 
 import { type Epoch, type Revision, REVISION_INDEX_LIMIT } from "../../../../common/base/brands.ts";
-import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
+import { LINEAGE_VERSION, MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { struct, text, uint } from "../../../../common/base/codec.ts";
 import { type OrderedMap, stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { mapTable, perState, type Table, table } from "../../common/snapshot/table.ts";
@@ -136,6 +136,16 @@ export function missingReports(state: ShardState): string[] {
 export function isCollectingReports(state: ShardState): boolean {
   if (state.generation === 0) return false;
   return restoreBlock(state) !== undefined || missingReports(state).length > 0;
+}
+
+/**
+ * Whether the shard was rebuilt from its nodes, and the operator has yet to say that no node is
+ * missing. Until then it cannot tell a new keyspace from one whose nodes nobody has named (law 49).
+ */
+export function isRebuilding(state: ShardState): boolean {
+  const { point } = gateOf(state);
+  if (state.generation === 0 || point?.fromRevision !== 0 || point.lastKeyspaceId > 0) return false;
+  return state.version >= LINEAGE_VERSION && claimsOf(state).rules?.acceptsLoss === false;
 }
 
 export function highestForeign(state: ShardState): { nodeId: string; epoch: Epoch } | undefined {

@@ -20,6 +20,8 @@ import { changeSlot } from "../ranges/slots.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type RangeRecord, type RangeSlot, UNKNOWN_HOLDER } from "../types.ts";
 import { type Claim, claimsOf, type Segment } from "./claims.ts";
+import { isRebuilding } from "./gate.ts";
+import { addWitnesses } from "./lost-state.ts";
 import { comparePositions, ofKeyspace, type Verdict, verdictOf } from "./verdict.ts";
 
 export interface SpanClaim extends Span {
@@ -80,13 +82,14 @@ export class Holders {
     const tables = claimsOf(this.#state);
     const { name } = keyspace.terms;
     const { isInBackup, newest } = tables.historyOf(name);
+    const waiting = { holder: UNKNOWN_HOLDER, epoch: (keyspace.epochFloor + 1) as Epoch };
+    // The floor of a name that was deleted since is of this generation, and that name starts empty.
+    if (isRebuilding(this.#state)) return this.#isOld(waiting) ? waiting : undefined;
     if (this.#state.version < LINEAGE_VERSION || isInBackup || newest === undefined)
       return undefined;
     if (tables.rules?.acceptsLoss === true) return undefined;
     const hasData = tables.some(name, (segment) => claimsIn(keyspace, segment).length > 0);
-    return hasData
-      ? { holder: UNKNOWN_HOLDER, epoch: (keyspace.epochFloor + 1) as Epoch }
-      : undefined;
+    return hasData ? waiting : undefined;
   }
 
   #file(keyspace: Keyspace | undefined, { claim, name, ...span }: SpanClaim): void {
@@ -103,21 +106,38 @@ export class Holders {
         endKey: (compareEndKeys(span.endKey, record.endKey) < 0 ? span : record).endKey,
       };
       if (this.#isOld(record)) tables.add(name, shared, claim);
-      else this.#retireLate(keyspace, record, claim);
+      else if (!this.#isWitness(keyspace, shared, claim)) this.#retireLate(keyspace, record, claim);
     }
+  }
+
+  /** A node that a rebuild did not wait for may have newer data than the copy that was chosen. */
+  #isWitness({ epochFloor, terms }: Keyspace, span: Span, claim: Claim): boolean {
+    const { epoch, kind, nodeId } = claim;
+    if (!isRebuilding(this.#state) || (kind !== "owner" && kind !== "replica")) return false;
+    if ((claim.epochFloor ?? epochFloor) !== epochFloor) return false;
+    if (this.#isSpare(terms.name, epochFloor, span, claim)) return false;
+    const witness = { nodeId, keyspace: terms.name, epoch, mapEpoch: 0 as Epoch };
+    addWitnesses(this.#state, [{ ...witness, isOverruled: false }]);
+    return true;
+  }
+
+  /** Whether the claims on record contain all that this one has. */
+  #isSpare(name: string, epochFloor: Epoch, span: Span, claim: Claim): boolean {
+    const contains = (one: Claim): boolean =>
+      one.position && claim.position
+        ? comparePositions(one, claim) >= 0
+        : (one.kind === "owner" || one.kind === "replica") && one.epoch >= claim.epoch;
+    const segments = claimsOf(this.#state).within(name, span);
+    const isSpare = segments.every(({ claims }) => ofKeyspace(claims, epochFloor).some(contains));
+    return isSpare && segments.length > 0;
   }
 
   /** A copy reported after the grant stays, if it may have writes that the winner lacked. */
   #retireLate({ epochFloor, terms }: Keyspace, record: RangeRecord, claim: Claim): void {
     const isInUse = record.owner?.nodeId === claim.nodeId || copyOf(record, claim.nodeId);
     if (isInUse || !isStored(claim) || claim.epochFloor !== epochFloor) return;
-    const contains = (one: Claim): boolean =>
-      one.position && claim.position
-        ? comparePositions(one, claim) >= 0
-        : (one.kind === "owner" || one.kind === "replica") && one.epoch >= claim.epoch;
-    const segments = claimsOf(this.#state).within(terms.name, record);
-    const isSpare = segments.every(({ claims }) => ofKeyspace(claims, epochFloor).some(contains));
-    if (isSpare && segments.length > 0) retire(this.#state, record, claim.nodeId);
+    if (this.#isSpare(terms.name, epochFloor, record, claim))
+      retire(this.#state, record, claim.nodeId);
   }
 
   /** Nodes store data under the floor, so a keyspace that is created again needs its old one. */
@@ -133,7 +153,11 @@ export class Holders {
   #settleRange(keyspace: Keyspace, range: RangeRecord, gap: Verdict | undefined): void {
     const [state, scope] = [this.#state, this.#scope];
     const runs: { startKey: Span["startKey"]; verdict: Verdict; claims: Claim[] }[] = [];
-    for (const segment of claimsOf(state).within(keyspace.terms.name, range)) {
+    const { name } = keyspace.terms;
+    const segments = claimsOf(state).within(name, range);
+    // A rebuild holds back a keyspace without any claims too, and releases it again.
+    if (segments.length === 0) segments.push({ ...WHOLE_SPAN, name, claims: [] });
+    for (const segment of segments) {
       const claims = claimsIn(keyspace, segment);
       const claimed = verdictOf(claims, claimsOf(state).rules?.acceptsLoss === true);
       const verdict = claims.length === 0 ? (gap ?? claimed) : claimed;

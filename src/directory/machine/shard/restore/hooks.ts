@@ -8,13 +8,14 @@ import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { WHOLE_SPAN } from "../../../../common/base/span.ts";
 import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type CarriedClaims, type Claim, claimsOf, type Segment } from "./claims.ts";
-import { gateOf } from "./gate.ts";
+import { gateOf, isRebuilding } from "./gate.ts";
 import { claimsIn, Holders } from "./holders.ts";
 import { verdictOf } from "./verdict.ts";
 
 /** A new keyspace continues one of its name that the restore has lost, if nodes reported one. */
 export function adoptClaims(state: ShardState, scope: EntryScope, keyspace: Keyspace): void {
-  if (claimsOf(state).historyOf(keyspace.terms.name).newest === undefined) return;
+  const { newest } = claimsOf(state).historyOf(keyspace.terms.name);
+  if (newest === undefined && !isRebuilding(state)) return;
   new Holders(state, scope, keyspace.ranges.size).settle(keyspace);
 }
 

@@ -101,7 +101,7 @@ export const LOST_STATE: ShardFeature<"lostState"> = {
   tables: [WITNESSES_TABLE],
 };
 
-function addWitnesses(state: ShardState, witnesses: readonly Witness[]): void {
+export function addWitnesses(state: ShardState, witnesses: readonly Witness[]): void {
   for (const witness of witnesses) witnessesOf(state).add(witness);
   // Only with pacing may a range wait for a node that has a session, and be granted to it later.
   if (witnesses.length > 0) state.sliceSize ??= SLICE_SIZE;

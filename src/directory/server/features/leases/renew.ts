@@ -164,7 +164,7 @@ export function toLeaseDuration(
 
 export function closedText(nodeId: string): string {
   return (
-    `storage node ${nodeId} has two processes of one incarnation (a copied machine); its ` +
-    "leases will expire: stop the copy, restart the node"
+    `storage node ${nodeId} has two processes of one incarnation (a copied machine, or ` +
+    "servers put back to a snapshot); its leases will expire: stop any copy, restart the node"
   );
 }

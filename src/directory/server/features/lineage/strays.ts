@@ -12,6 +12,7 @@ import { commandLine } from "../../../../common/base/text/command-line.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
+import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { headerOf, type ShardGroup } from "../../groups/cluster-groups.ts";
 import { callPeer } from "../../peers/failover.ts";
@@ -110,8 +111,10 @@ export const adoptNode: Handler<"adoptNode"> = async (groups, { dryRun, nodeId }
     return failed(refusal("UNTRUSTED", message, { field: "node_id" }));
   }
   if (outcome.value !== "adopted") {
-    const remedy = outcome.value === "running" ? "restart it first" : "see `cadastre status`";
-    const message = `no storage node ${nodeId} waits to join with other data; ${remedy}`;
+    const message =
+      outcome.value === "running"
+        ? `storage node ${nodeId} is still running for its own cluster; restart it first`
+        : `no storage node ${nodeId} waits to join with other data; see \`cadastre status\``;
     return failed(refusal("NOT_FOUND", message, { field: "node_id" }));
   }
   if (dryRun !== true) groups.logger.warn("nodeAdopted", { nodeId });
@@ -129,9 +132,11 @@ export function strayFindings(shard: ShardGroup, nowMs: number): Finding[] {
       lineage === undefined
         ? "the map does not list its local data, so it has not joined"
         : `its local data has the lineage ${lineage}, so it takes no part here`,
-    remedy:
-      "if the servers started without their data, mount their volumes or restore a backup, or " +
-      `if all of those are lost, run \`${rebuild}\`; otherwise correct the node's endpoints`,
+    remedy: gateOf(shard.state).awaited.has(nodeId)
+      ? "this cluster waits for it, but has another lineage; repeat the restore or rebuild with " +
+        "the right backup, and without any node that has joined an empty cluster meanwhile"
+      : "if the servers started without their data, mount their volumes or restore a backup, or " +
+        `if all of those are lost, run \`${rebuild}\`; otherwise correct the node's endpoints`,
   }));
 }
 

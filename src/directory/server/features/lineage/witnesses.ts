@@ -3,6 +3,7 @@
  * passes witnesses on to the other shards, and shows them to the operator.
  */
 
+import { generationOf, type Revision } from "../../../../common/base/brands.ts";
 import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, struct } from "../../../../common/base/codec.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
@@ -128,24 +129,31 @@ export function witnessFindings(shard: ShardState): Finding[] {
   if (first === undefined) return [];
   const { epoch, keyspace, mapEpoch, nodeId } = first;
   const known = mapEpoch === 0 ? "none" : `only ${mapEpoch}`;
-  const others = nodeIds.length > 1 ? `, and ${named(nodeIds.slice(1))} can show the like` : "";
+  const rest = nodeIds.filter((one) => one !== nodeId);
+  const others = rest.length > 0 ? ` (further witnesses: ${named(rest)})` : "";
   const scope =
     nodeIds.length > 1
       ? "every keyspace with data"
       : named([...new Set(standing.map((one) => one.keyspace))]);
   const overruling = commandLine("backup resume", [], { overrule: nodeId });
-  return [
-    {
-      kind: "stateLost",
-      subject: "servers",
-      cause:
-        `node ${nodeId} has stored epoch ${epoch} for a key of ${keyspace}, where the map has ` +
-        `${known}${others}, so grants, moves and deletions have stopped in ${scope}`,
-      remedy:
-        "run `cadastre backup save` and restore that backup, which finds the newest data on the " +
-        `nodes; only if the node's own directory is at fault, run \`${overruling}\``,
-    },
-  ];
+  const stopped = `${others}, so grants, moves and deletions have stopped in ${scope}`;
+  if (generationOf(epoch as number as Revision) < shard.generation) {
+    const cause = `node ${nodeId} has newer data of ${keyspace} than the rebuild has chosen`;
+    const rebuild = commandLine("cluster rebuild", [], { generation: `${shard.generation + 1}` });
+    const remedy =
+      `to serve that data, stop the nodes that the rebuild has used, and run \`${rebuild}\` for ` +
+      `the others; to keep the chosen copies, run \`${overruling}\``;
+    return [{ kind: "stateLost", subject: "servers", cause: cause + stopped, remedy }];
+  }
+  const cause =
+    `node ${nodeId} has stored epoch ${epoch} for a key of ${keyspace}, where the map has ` +
+    `${known}${stopped}`;
+  const ownFault =
+    rest.length > 0 ? "" : `; only if the node's own directory is at fault, run \`${overruling}\``;
+  const remedy =
+    "run `cadastre backup save FILE`, stop the servers, and restore that backup into empty " +
+    `directories, which finds the newest data on the nodes${ownFault}`;
+  return [{ kind: "stateLost", subject: "servers", cause, remedy }];
 }
 
 function named(names: readonly string[]): string {

@@ -20,6 +20,7 @@ import { headerOf } from "../../groups/cluster-groups.ts";
 import { changeRoot } from "../../calls/group-calls.ts";
 import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
+import { RESTORE_WAITS } from "../backups/waits.ts";
 import { countOldCopies } from "./old-copies.ts";
 import { drainCounts } from "../../../balancer/copies/explain.ts";
 import { copiesView } from "../../../balancer/copies/view.ts";
@@ -201,7 +202,17 @@ const removeUnregistered: Handler<"removeNode"> = async (groups, request, contex
     return await changeRoot(groups, { requestId: undefined, command }, context);
   }
   const header = headerOf(groups, groups.root.group);
-  return request.incarnation === undefined ? failed(noSuchNode(groups, nodeId)) : ok({ header });
+  if (request.incarnation !== undefined) return ok({ header });
+  if (groups.rootState.generation === 0) return failed(noSuchNode(groups, nodeId));
+  // A restore may wait for a node that has never registered, such as a mistyped one.
+  const waits = await queryShards(groups, RESTORE_WAITS, {}, context);
+  if (!waits.ok || !waits.value.some(({ awaited }) => awaited.includes(nodeId)))
+    return failed(noSuchNode(groups, nodeId));
+  const acceptsDataLoss = request.acceptDataLoss === true;
+  const node = { nodeId, incarnation: 0 as Incarnation, dataUuid: "" };
+  const command = { kind: "fenceNode", ...node, acceptsDataLoss } as const;
+  const unfenced = await tellEveryShard(groups, command, context);
+  return unfenced === undefined ? ok({ header }) : failed(unfenced.error);
 };
 
 export function noSuchNode(groups: Serving, nodeId: string): api.Refusal {

@@ -85,7 +85,8 @@ export function nodeFindings(
         remedy: remedyOf(storeError),
       });
     } else if (hasNewStore === true) {
-      const cause = "it started on a store that is empty or is not its own, and takes no sole copy";
+      const cause =
+        "it started on a store that is empty, older or not its own, and takes no sole copy";
       findings.push({ kind: "storeReplaced", subject, cause });
     }
     const report = reports.get(subject);

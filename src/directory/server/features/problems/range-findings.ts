@@ -15,7 +15,8 @@ import { nodeProfile } from "../../../machine/root/state.ts";
 import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
 import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
-import type { RangeSlot } from "../../../machine/shard/types.ts";
+import { isRebuilding, missingReports, restoreBlock } from "../../../machine/shard/restore/gate.ts";
+import { knownHolder, type RangeSlot } from "../../../machine/shard/types.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { MOVE_LIMITS, type MoveRecord, waitingFor } from "../../../machine/shard/moves/records.ts";
 import { causeOf, type Finding } from "../../../verdict/problems.ts";
@@ -45,7 +46,10 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
   for (const { name, unowned, unownedCount: count } of cluster.keyspaces) {
     if (count === 0) continue;
     if (isIdle(source, (leavers ??= leaversOf(source)), name)) idle.add(name);
-    else yield { kind: "rangesUnowned", ...about(name), count, ...causeOf(explainFirst(unowned)) };
+    else {
+      const why = isUnreported(source, unowned) ? UNREPORTED : causeOf(explainFirst(unowned));
+      yield { kind: "rangesUnowned", ...about(name), count, ...why };
+    }
     // An older server that asks for the findings has no words for this kind.
     if (idle.has(name) && source.root.version >= GROWTH_VERSION)
       yield { kind: "keyspaceIdle", ...about(name), count, cause: "all its nodes have left" };
@@ -66,6 +70,21 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
   }
   yield* drainsWithoutRoom(copies);
   yield* stuckMoves(source);
+}
+
+const UNREPORTED = {
+  cause: "no node has reported these keys since the rebuild",
+  remedy:
+    "start the node that has them; if no node is missing, let them start empty with " +
+    "`cadastre backup resume --accept-data-loss`",
+};
+
+/** Whether a rebuild holds the first of these ranges back for a node that it does not know. */
+function isUnreported({ shard }: ViewSource, ranges: Iterable<{ rangeId: string }>): boolean {
+  if (!isRebuilding(shard) || restoreBlock(shard) || missingReports(shard).length > 0) return false;
+  const [first] = ranges;
+  const holder = first && shard.rangesById.get(first.rangeId)?.holder;
+  return holder !== undefined && knownHolder(holder) === undefined;
 }
 
 /** By keyspace name: whether all the nodes that name it have left. "" stands for naming none. */
