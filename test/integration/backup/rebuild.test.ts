@@ -60,4 +60,6 @@ test("empty servers get no node and rotate no real backup, and a rebuild finds e
   for (const id of ["a", "b"]) await nodes.start(id);
   for (const key of ["apple", "pear"])
     expect(await verbs.must(`demo get ${key}`)).toContain(`ripe-${key}`);
+  await verbs.must("backup resume --accept-data-loss");
+  expect(await verbs.must("demo get apple")).toContain("ripe-apple");
 }, 300_000);
