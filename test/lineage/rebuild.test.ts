@@ -90,10 +90,9 @@ test("forgotten nodes with newer copies stop the cluster, and a second rebuild s
   await site.untilRead("first");
   for (const id of "ab") site.start(id);
   await site.pass(120_000);
-  expect((await site.verdict()).problems[0]).toMatchObject({
-    kind: "stateLost",
-    remedy: expect.stringContaining("cluster rebuild --generation 2"),
-  });
+  const [problem] = (await site.verdict()).problems;
+  expect(problem?.kind).toBe("stateLost");
+  expect(problem?.remedy).toContain("cluster rebuild --generation 2");
   await site.kill();
   await site.rebuild(["a", "b"], { generation: 2 });
   for (const id of "ab") site.start(id);

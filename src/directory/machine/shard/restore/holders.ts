@@ -21,7 +21,7 @@ import type { EntryScope, Keyspace, ShardState } from "../state.ts";
 import { type RangeRecord, type RangeSlot, UNKNOWN_HOLDER } from "../types.ts";
 import { type Claim, claimsOf, type Segment } from "./claims.ts";
 import { isRebuilding } from "./gate.ts";
-import { addWitnesses } from "./lost-state.ts";
+import { addWitnesses } from "./halting.ts";
 import { comparePositions, ofKeyspace, type Verdict, verdictOf } from "./verdict.ts";
 
 export interface SpanClaim extends Span {

@@ -19,11 +19,11 @@ import {
   struct,
   text,
 } from "../../../../common/base/codec.ts";
-import { SLICE_SIZE } from "../grants/pacing.ts";
 import { DELETED_KEPT } from "../keyspaces/deletion.ts";
 import type { Keyspace, ShardFeature, ShardState } from "../state.ts";
 import { epochCodec } from "../types.ts";
 import { isCollectingReports } from "./gate.ts";
+import { addWitnesses } from "./halting.ts";
 import { type Witness, witnessCodec, WITNESSES_TABLE, witnessesOf } from "./witnesses.ts";
 
 declare module "../commands.ts" {
@@ -100,12 +100,6 @@ export const LOST_STATE: ShardFeature<"lostState"> = {
   },
   tables: [WITNESSES_TABLE],
 };
-
-export function addWitnesses(state: ShardState, witnesses: readonly Witness[]): void {
-  for (const witness of witnesses) witnessesOf(state).add(witness);
-  // Only with pacing may a range wait for a node that has a session, and be granted to it later.
-  if (witnesses.length > 0) state.sliceSize ??= SLICE_SIZE;
-}
 
 /**
  * What the epochs prove, beyond what is on record. A replica that lags may find too much, so only
