@@ -26,6 +26,8 @@ import { ShardMapCache } from "../../src/library/client/shards/map-cache.ts";
 import { UnknownEpochs } from "../../src/library/fence/guard/unknown-epochs.ts";
 import { HoldTable } from "../../src/library/fence/leases/hold-table.ts";
 import { WatchView } from "../../src/library/fence/leases/watch-view.ts";
+import { KeyspaceKinds, withLayouts } from "../../src/library/fence/lineage/keyspace-kinds.ts";
+import { withEpochs } from "../../src/library/fence/lineage/seen-epochs.ts";
 import { SeatEventQueue } from "../../src/library/fence/seat-events.ts";
 import { endpointOf } from "../../src/library/http/client/endpoint.ts";
 import { Holdings } from "../../src/library/replication/holdings/holdings.ts";
@@ -182,6 +184,33 @@ const LIMITS: Record<Holder, Limit> = {
       const records = upTo(count).map((at) => ({ name: `k${at}`, group: FIRST_SHARD }));
       cache.noteKeyspaces({ revision: 1 } as never, records as never);
       return sizeOf(cache, "#keyspaces");
+    },
+  },
+  "KeyspaceKinds.#kinds": {
+    most: 1_000,
+    async fill(count) {
+      const page = { keyspaces: [], nextPageToken: "" };
+      const keyspaces = { listKeyspaces: () => Promise.resolve(page) };
+      const kinds = new KeyspaceKinds({ keyspaces } as never);
+      const granted = upTo(count).map((at) => ({ keyspace: `k${at}`, epoch: 1 as Epoch }));
+      expect((await kinds.read(granted, new AbortController().signal)).size).toBe(count);
+      return await sizeOf(kinds, "#kinds");
+    },
+  },
+  "NodeLineage.#record.layouts": {
+    most: 128,
+    fill(count) {
+      const kind = { epochFloor: 0, generation: 0, keys: "range", isLocal: true };
+      const kinds = upTo(count).map((at) => ({ ...kind, keyspace: `k${at}` }));
+      return withLayouts([], kinds).length;
+    },
+  },
+  "NodeLineage.#record.seen.epochs": {
+    most: 128,
+    fill(count) {
+      const learnt = { key: KEY, epoch: 1 as Epoch, group: FIRST_SHARD };
+      const all = upTo(count).map((at) => ({ ...learnt, keyspace: `k${at}` }));
+      return there(withEpochs(undefined, { clusterId: "c", lineage: "l" }, all)).epochs.length;
     },
   },
   "process.recentTexts": {

@@ -11,14 +11,19 @@ import type { EventRange } from "../seat-events.ts";
 import type { Layout } from "./lineage-record.ts";
 import { generationOfEpoch } from "./own-data.ts";
 
-/** Twice as many as a cluster can have, so the rest are of deleted keyspaces. */
-const KEYSPACES_MAX = 2_000;
+/** As many as a cluster can have. */
+const KEYSPACES_MAX = 1_000;
+/** The directory's record is written whole after each grant, so it has to stay small. */
+const LAYOUTS_MAX = 128;
 
 export type Granted = Pick<EventRange, "epoch" | "epochFloor" | "keyspace">;
 
-interface Kind extends Layout {
+export interface Kind extends Layout {
   readonly isLocal: boolean;
 }
+
+/** By keyspace name. */
+type Kinds = ReadonlyMap<string, Kind>;
 
 export class KeyspaceKinds {
   readonly #client: Client;
@@ -28,59 +33,64 @@ export class KeyspaceKinds {
     this.#client = client;
   }
 
-  isLocal(keyspace: string): boolean {
-    return this.#kinds.get(keyspace)?.isLocal === true;
-  }
-
-  async readAll(signal: AbortSignal | undefined): Promise<void> {
+  /** Returns the names of the cluster's keyspaces with local data. */
+  async readAll(signal: AbortSignal | undefined): Promise<ReadonlySet<string>> {
     const records = await keyspacesByName(this.#client, { signal });
     this.#kinds.clear();
-    for (const [keyspace, record] of records)
-      this.#note({ keyspace, epochFloor: 0, generation: 0 }, record);
+    const local = new Set<string>();
+    for (const [keyspace, record] of records) {
+      const kind = this.#note({ keyspace, epochFloor: 0, generation: 0 }, record);
+      if (kind.isLocal) local.add(keyspace);
+    }
+    return local;
   }
 
   /** Asks only for the unknown ones. A name has one kind for each epoch floor and generation. */
-  async read(granted: readonly Granted[], signal: AbortSignal): Promise<void> {
-    if (this.#kinds.size > KEYSPACES_MAX) this.#kinds.clear();
-    const unknown = granted.filter((one) => !isOf(this.#kinds.get(one.keyspace), one));
-    if (unknown.length === 0) return;
-    const names = unknown.map(({ keyspace }) => keyspace);
-    const records = await keyspacesByName(this.#client, { names, signal });
-    for (const { epoch, epochFloor = 0, keyspace } of unknown) {
-      const generation = generationOfEpoch(epoch);
-      this.#note({ keyspace, epochFloor, generation }, records.get(keyspace));
-    }
-  }
-
-  /** Why the keyspace of a grant, which was read, does not fit the data that the node has. */
-  misfit(layouts: readonly Layout[], grant: Granted): string | undefined {
-    const [was, is] = [earlierLayout(layouts, grant), this.#kinds.get(grant.keyspace)];
-    if (was === undefined || (is?.isLocal === true && is.keys === was.keys)) return undefined;
-    const flags = was.keys === "range" ? "--kind range" : `--kind hash --hash-function ${was.keys}`;
-    return (
-      `this node stored keyspace ${was.keyspace} with \`${flags} --data local\`, but it was ` +
-      "created again with other settings, so its keys would not be found; repeat the rebuild or " +
-      "restore, and create it like that; only to give that data up, delete the keyspace"
-    );
-  }
-
-  /** Adds the layouts of these grants, as far as they were read. Returns the same list if it can. */
-  withLayouts(layouts: readonly Layout[], granted: readonly Granted[]): readonly Layout[] {
-    let all = layouts;
+  async read(granted: readonly Granted[], signal: AbortSignal): Promise<Kinds> {
+    const found = new Map<string, Kind>();
     for (const grant of granted) {
       const kind = this.#kinds.get(grant.keyspace);
-      if (kind === undefined || !isOf(kind, grant) || hasLayout(all, grant)) continue;
-      const { isLocal, ...layout } = kind;
-      if (!isLocal) continue;
-      all = [...all.filter(({ keyspace }) => keyspace !== grant.keyspace), layout];
+      if (kind !== undefined && isOf(kind, grant)) found.set(grant.keyspace, kind);
     }
-    return all.length > KEYSPACES_MAX ? all.slice(-KEYSPACES_MAX) : all;
+    const unknown = granted.filter(({ keyspace }) => !found.has(keyspace));
+    if (unknown.length === 0) return found;
+    const names = unknown.map(({ keyspace }) => keyspace);
+    const records = await keyspacesByName(this.#client, { names, signal });
+    for (const { epoch, epochFloor, keyspace } of unknown) {
+      const of = { keyspace, epochFloor: epochFloor ?? 0, generation: generationOfEpoch(epoch) };
+      found.set(keyspace, this.#note(of, records.get(keyspace)));
+    }
+    return found;
   }
 
-  #note(of: Omit<Layout, "keys">, record: KeyspaceRecord | undefined): void {
+  #note(of: Omit<Layout, "keys">, record: KeyspaceRecord | undefined): Kind {
     const [keys, isLocal] = [record?.hashFunction ?? "range", record?.dataKind === "local"];
-    this.#kinds.set(of.keyspace, { ...of, keys, isLocal });
+    const kind = { ...of, keys, isLocal };
+    this.#kinds.set(of.keyspace, kind);
+    const [oldest] = this.#kinds.size > KEYSPACES_MAX ? this.#kinds.keys() : [];
+    if (oldest !== undefined) this.#kinds.delete(oldest);
+    return kind;
   }
+}
+
+/** Why a keyspace does not fit the data that the node has stored in an earlier generation. */
+export function misfitOf(was: Layout | undefined, is: Kind | undefined): string | undefined {
+  if (was === undefined || (is?.isLocal === true && is.keys === was.keys)) return undefined;
+  const flags = was.keys === "range" ? "--kind range" : `--kind hash --hash-function ${was.keys}`;
+  return (
+    `this node stored keyspace ${was.keyspace} with \`${flags} --data local\`, but it was ` +
+    "created again with other settings, so its keys would not be found; repeat the rebuild or " +
+    "restore, and create it like that; only to give that data up, delete the keyspace"
+  );
+}
+
+/** Adds the keyspaces with local data. Returns the same list if there are none. */
+export function withLayouts(layouts: readonly Layout[], kinds: Iterable<Kind>): readonly Layout[] {
+  let all = layouts;
+  for (const { isLocal, ...layout } of kinds) {
+    if (isLocal) all = [...all.filter(({ keyspace }) => keyspace !== layout.keyspace), layout];
+  }
+  return all.length > LAYOUTS_MAX ? all.slice(-LAYOUTS_MAX) : all;
 }
 
 export function hasLayout(layouts: readonly Layout[], grant: Granted): boolean {

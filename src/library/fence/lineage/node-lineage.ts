@@ -15,7 +15,14 @@ import type { Timers } from "../../client/ports.ts";
 import { sleep, Waker } from "../../client/wait.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
 import type { EventRange } from "../seat-events.ts";
-import { earlierLayout, type Granted, hasLayout, KeyspaceKinds } from "./keyspace-kinds.ts";
+import {
+  earlierLayout,
+  type Granted,
+  hasLayout,
+  KeyspaceKinds,
+  misfitOf,
+  withLayouts,
+} from "./keyspace-kinds.ts";
 import type { LineageMemory, LineageRecord } from "./lineage-record.ts";
 import {
   generationOfEpoch,
@@ -59,6 +66,8 @@ export class NodeLineage {
   /** One in which the node is known to have local data. */
   #localKeyspace: string | undefined;
   readonly #kinds: KeyspaceKinds;
+  /** The keyspaces with local data that the cluster had when the node last showed its epochs. */
+  #localNames: ReadonlySet<string> = new Set();
   /** By keyspace name: a stored grant whose layout is not recorded yet. */
   readonly #granted = new Map<string, Granted>();
   /** By shard and keyspace: the range that left the node last. */
@@ -137,7 +146,7 @@ export class NodeLineage {
     const lineage = this.#clusterLineage;
     const isSame = lineage !== undefined && unjudged?.lineage === lineage && !isAdopted;
     const kept = isSame ? this.#unjudged : [];
-    const unknown = hasLineage ? [] : unproven.filter((one) => !this.#kinds.isLocal(one));
+    const unknown = hasLineage ? [] : unproven.filter((one) => !this.#localNames.has(one));
     const names = [...new Set([...kept, ...unknown])];
     const next = names.length === 0 ? undefined : { ...(lineage && { lineage }), names };
     if (!isDeepStrictEqual(next, unjudged)) await this.#write({ unjudged: next });
@@ -152,10 +161,10 @@ export class NodeLineage {
     hasLineage: boolean,
     signal: AbortSignal | undefined,
   ): Promise<readonly api.KeyEpoch[]> {
-    await this.#kinds.readAll(signal);
+    this.#localNames = await this.#kinds.readAll(signal);
     const { unproven } = this.#record;
     const counts = (name: string): boolean =>
-      this.#kinds.isLocal(name) && (hasLineage || unproven.includes(name));
+      this.#localNames.has(name) && (hasLineage || unproven.includes(name));
     return this.#refusedEpochs ?? highestEpochs(this.#with.epochs, this.#with.store, counts);
   }
 
@@ -200,12 +209,13 @@ export class NodeLineage {
     signal: AbortSignal,
   ): Promise<ReadonlyMap<string, string>> {
     const each = [...new Map(granted.map((one) => [one.keyspace, one])).values()];
-    await this.#kinds.read(each, signal);
+    const kinds = await this.#kinds.read(each, signal);
     const objections = new Map<string, string>();
     for (const grant of each) {
-      const misfit = this.#kinds.misfit(this.#record.layouts ?? [], grant);
+      const kind = kinds.get(grant.keyspace);
+      const misfit = misfitOf(earlierLayout(this.#record.layouts ?? [], grant), kind);
       if (misfit !== undefined) objections.set(grant.keyspace, misfit);
-      else if (!this.#kinds.isLocal(grant.keyspace)) continue;
+      else if (kind?.isLocal === false) continue;
       else if (this.#hasForeignMarks(grant)) objections.set(grant.keyspace, this.otherClusterText);
       else await this.beforeLocalData(grant.keyspace);
     }
@@ -305,9 +315,10 @@ export class NodeLineage {
   /** No grant waits for this, because the root may be down. The next grant tries again. */
   async #recordLayouts(granted: readonly Granted[], stopped: AbortSignal): Promise<void> {
     const news = granted.filter((one) => !hasLayout(this.#record.layouts ?? [], one));
-    await this.#kinds.read(news, stopped).catch(asCoordinationError);
+    const kinds = await this.#kinds.read(news, stopped).catch(asCoordinationError);
+    if (kinds instanceof CoordinationError) return;
     const { layouts: known = [] } = this.#record;
-    const layouts = this.#kinds.withLayouts(known, news);
+    const layouts = withLayouts(known, kinds.values());
     if (layouts !== known && !stopped.aborted) await this.#note({ layouts });
   }
 
