@@ -1,4 +1,4 @@
-// A node's own disks: a store that was put back, a store that reorders writes, and a full directory.
+// A node's own disks: a store that was put back, one that reorders writes, and a full directory.
 import { expect, test } from "vitest";
 import { there } from "../there.ts";
 import { Site, UNSERVED } from "./site.ts";

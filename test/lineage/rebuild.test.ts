@@ -55,7 +55,7 @@ test.each(["was drained", "never had data"])(
     site.start("a");
     await site.pass(90_000);
     expect(new Set(await site.readAll())).toEqual(new Set([UNSERVED]));
-    expect((await site.verdict()).problems[0]?.remedy).toContain("start the node that has them");
+    expect((await site.verdict()).problems[0]?.remedy).toContain("if you have forgotten one");
     await site.kill();
     await site.rebuild(["a", "b"]);
     for (const id of "ab") site.start(id);

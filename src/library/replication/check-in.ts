@@ -174,8 +174,13 @@ export class CheckIns {
         ...(checksData === true ? await this.#checkData(checkId) : []),
         ...kept,
       ].slice(0, FINDINGS_MAX);
-      const holdings = latest(this.#with.holdings.all())
-        .filter((one) => isComplete(one) && damageIn(this.#with, one)?.isLost !== true)
+      // The copies on a store that is not accepted prove nothing, but the operator must see them.
+      const { isOwn } = this.#with.acceptance;
+      const counts = (one: Holding): boolean =>
+        isComplete(one) || (!isOwn && one.role === "partial");
+      const holdings = latest(this.#with.holdings.all(), counts)
+        .filter(counts)
+        .filter((one) => damageIn(this.#with, one)?.isLost !== true)
         .map(toReported);
       const report = { owner, group: this.#group, checkId, holdings, findings };
       await client.moves.reportHoldings(report, { signal }).catch(ignoreRefusal);
@@ -210,9 +215,9 @@ export class CheckIns {
 }
 
 /** Of keyspaces that have had the same name, only the one that was used last is reported. */
-function latest(holdings: readonly Holding[]): Holding[] {
+function latest(holdings: readonly Holding[], counts: (one: Holding) => boolean): Holding[] {
   const newest = new Map<string, Holding>();
-  for (const one of holdings.filter(isComplete)) {
+  for (const one of holdings.filter(counts)) {
     if (one.epoch >= (newest.get(one.keyspace)?.epoch ?? 0)) newest.set(one.keyspace, one);
   }
   return holdings.filter(

@@ -110,7 +110,7 @@ export async function rebuild(
     text: () =>
       `Prepared server ${server.id} in ${dataDir}: cluster ${cluster.id}, generation ` +
       `${generation}.\n${start}\nThen create each keyspace with its former name, kind and hash ` +
-      "function, and restart the storage nodes.\nWhen all your data is back, run `cadastre " +
+      "function, and restart the storage nodes.\nThen check your data, and run `cadastre " +
       `backup resume --accept-data-loss\`, so that new keyspaces can start.\n${grantsText(flags)}`,
   });
 }

@@ -4,7 +4,6 @@
  * prove that the cluster has gone back in time.
  */
 
-import { isDeepStrictEqual } from "node:util";
 import type { GroupId } from "../../../common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import { isTrialCluster } from "../../../common/base/trial-cluster.ts";
@@ -149,7 +148,7 @@ export class NodeLineage {
     const unknown = hasLineage ? [] : unproven.filter((one) => !this.#localNames.has(one));
     const names = [...new Set([...kept, ...unknown])];
     const next = names.length === 0 ? undefined : { ...(lineage && { lineage }), names };
-    if (!isDeepStrictEqual(next, unjudged)) await this.#write({ unjudged: next });
+    if (JSON.stringify(next) !== JSON.stringify(unjudged)) await this.#write({ unjudged: next });
   }
 
   get #unjudged(): readonly string[] {

@@ -165,6 +165,6 @@ export function toLeaseDuration(
 export function closedText(nodeId: string): string {
   return (
     `storage node ${nodeId} has two processes of one incarnation (a copied machine, or ` +
-    "servers put back to a snapshot); its leases will expire: stop any copy, restart the node"
+    "reverted servers); stop any copy, restart the node"
   );
 }

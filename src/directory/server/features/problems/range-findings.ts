@@ -75,7 +75,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
 const UNREPORTED = {
   cause: "no node has reported these keys since the rebuild",
   remedy:
-    "start the node that has them; if no node is missing, let them start empty with " +
+    "if you have forgotten one, start that node; otherwise let them start empty with " +
     "`cadastre backup resume --accept-data-loss`",
 };
 
