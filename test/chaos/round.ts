@@ -24,6 +24,7 @@ import { lyingChannels, type Planted } from "./faults/planted.ts";
 import { RoundHistory } from "./checks/round-history.ts";
 import { openersOf, scheduleOf, type Step } from "./faults/schedule.ts";
 import type { Violation } from "./checks/violation.ts";
+import { processTimers } from "../../src/library/client/grpc/process-time.ts";
 import { WitnessedMap } from "./checks/witnessed-map.ts";
 
 export interface RoundOptions {
@@ -164,7 +165,9 @@ export class Round {
   async #witness(): Promise<void> {
     const { signal } = this.#witnessing;
     const { endpoints } = this.#options.cluster;
-    const client = realClient(endpoints, `witness-${this.#options.round}`);
+    // It outlives all of these servers, so it must follow the members as a user's client does.
+    const name = `witness-${this.#options.round}`;
+    const client = realClient(endpoints, name, grpcChannel, processTimers);
     let resumeToken: Uint8Array | undefined;
     let lastError: string | undefined;
     while (!signal.aborted) {
