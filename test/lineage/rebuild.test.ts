@@ -216,3 +216,15 @@ test("a restored cluster whose nodes have no lineage draws one, and they take it
   const { lineage } = await site.directories.open("a");
   expect(lineage?.stored?.lineage).toBe(site.cluster.root.lineage);
 });
+
+test("a rebuild finds the later of two keyspaces of one name", async () => {
+  const site = await Site.filled("ab");
+  await site.cli("keyspace delete kv --yes --force");
+  await site.pass(30_000);
+  await site.restart("ab");
+  await site.writeAll("second");
+  await site.kill();
+  await site.rebuild(["a", "b"]);
+  for (const id of "ab") site.start(id);
+  await site.untilRead("second");
+});
