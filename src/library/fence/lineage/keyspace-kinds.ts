@@ -64,8 +64,8 @@ export class KeyspaceKinds {
   }
 
   #note(of: Omit<Layout, "keys">, record: KeyspaceRecord | undefined): Kind {
-    const [keys, isLocal] = [record?.hashFunction ?? "range", record?.dataKind === "local"];
-    const kind = { ...of, keys, isLocal };
+    const keys = record?.hashFunction ?? "range";
+    const kind = { ...of, keys, isLocal: record?.dataKind === "local" };
     this.#kinds.set(of.keyspace, kind);
     const [oldest] = this.#kinds.size > KEYSPACES_MAX ? this.#kinds.keys() : [];
     if (oldest !== undefined) this.#kinds.delete(oldest);

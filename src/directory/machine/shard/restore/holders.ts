@@ -156,7 +156,8 @@ export class Holders {
     const { name } = keyspace.terms;
     const segments = claimsOf(state).within(name, range);
     // A rebuild holds back a keyspace without any claims too, and releases it again.
-    if (segments.length === 0) segments.push({ ...WHOLE_SPAN, name, claims: [] });
+    if (segments.length === 0 && state.version >= LINEAGE_VERSION)
+      segments.push({ ...WHOLE_SPAN, name, claims: [] });
     for (const segment of segments) {
       const claims = claimsIn(keyspace, segment);
       const claimed = verdictOf(claims, claimsOf(state).rules?.acceptsLoss === true);
