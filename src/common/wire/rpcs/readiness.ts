@@ -6,7 +6,7 @@
 import type { Epoch, GroupId } from "../../base/brands.ts";
 import { COPIES_VERSION } from "../../base/cluster-version.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
-import { optional } from "../protobuf/codec.ts";
+import { optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
@@ -18,13 +18,34 @@ export interface KeyspaceReadiness {
   readonly ready: number;
   readonly preparing: number;
   readonly unready: number;
+  /** The longest that this process has taken to load one. undefined: it has loaded none. */
+  readonly longestLoadMs?: number | undefined;
+  /** The time since this process last finished loading a range of any keyspace. */
+  readonly loadedAgoMs?: number | undefined;
+  /** The ranges that have waited long for the application, oldest first. */
+  readonly waits?: readonly RangeWait[] | undefined;
+  /** How many such ranges there are in all. */
+  readonly waitCount?: number | undefined;
+  /** No renewal has been answered for most of a lease, so the node cannot serve these ranges. */
+  readonly hearsNoRenewal?: boolean | undefined;
+}
+
+/** A range that is not served while its node waits for the application. */
+export interface RangeWait {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly forMs: number;
+  /** The step that has not ended. */
+  readonly why: string;
+  /** The range is closed for a hand-over. Otherwise it is loading. */
+  readonly isHandOver: boolean;
 }
 
 export interface UnreadyRange {
   readonly rangeId: string;
   readonly epoch: Epoch;
   readonly why: string;
-  /** Nothing has failed, but requests wait for a long preparation. The range is not moved. */
+  /** Nothing has failed, but requests wait for a long preparation. That alone moves no range. */
   readonly isSlow: boolean;
 }
 
@@ -86,6 +107,22 @@ export interface ReportReadinessAnswer {
 }
 
 const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
+const why = text({ max: WHY_CHARS_MAX });
+const keyspaceReadiness = message<KeyspaceReadiness>({
+  keyspace: name,
+  ready: uint32(),
+  preparing: uint32(),
+  unready: uint32(),
+  longestLoadMs: present(uint64()),
+  loadedAgoMs: present(uint64()),
+  waits: optional(
+    list(message({ ...range, forMs: uint64(), why, isHandOver: bool }), {
+      max: UNREADY_RANGES_MAX,
+    }),
+  ),
+  waitCount: optional(uint32()),
+  hearsNoRenewal: flag,
+});
 
 export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportReadinessAnswer> =
   unary("ownership", "ReportReadiness", {
@@ -101,11 +138,8 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       owner,
       group: uint32(),
       sequence: uint64(),
-      keyspaces: list(
-        message({ keyspace: name, ready: uint32(), preparing: uint32(), unready: uint32() }),
-        { max: ITEMS_MAX },
-      ),
-      unready: list(message({ ...range, why: text({ max: WHY_CHARS_MAX }), isSlow: boolOrTrue }), {
+      keyspaces: list(keyspaceReadiness, { max: ITEMS_MAX }),
+      unready: list(message({ ...range, why, isSlow: boolOrTrue }), {
         max: UNREADY_RANGES_MAX,
       }),
       handOvers: list(
@@ -119,7 +153,7 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
         }),
         { max: ITEMS_MAX },
       ),
-      serviceFault: optional(message({ why: text({ max: WHY_CHARS_MAX }), isCrash: bool })),
+      serviceFault: optional(message({ why, isCrash: bool })),
       mayRest: flag,
       restart: optional(message({ needsTurn: bool, isRestarting: bool, ticket: uint32() })),
       isOutOfTime: flag,

@@ -4,10 +4,12 @@
  * taken away, when it has served a new range for a while.
  */
 
+import type { OpenOrders } from "../readiness/acceptances.ts";
 import { Pace } from "../readiness/pace.ts";
 import {
   type Counts,
   type Fitness,
+  type LongWait,
   READINESS_TUNING as TUNING,
   type Unready,
 } from "../readiness/types.ts";
@@ -34,14 +36,22 @@ export class Condition {
   /** Unready ranges that the last report had no room to name. */
   unnamedCount = 0;
   readyCount = 0;
+  heldCount = 0;
   sickness: Sickness | undefined;
+  /** What the node's last report has shown to be waiting for the application. */
+  wait: LongWait | undefined;
+  /** Since when the node has been reporting that its renewals get no answer. */
+  deafSinceMs: number | undefined;
+  /** The grants and hand-overs that the log shows it to have left open. */
+  orders: OpenOrders | undefined;
   readonly #pace = new Pace();
   /** By range id: failures that have just ended. One that returns goes on where it stopped. */
   readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
-  #heldCount = 0;
   #preparingCount = 0;
   #delayMs = 0;
   #failedAtMs = -Infinity;
+  /** When the first of the trials that have failed in a row was planned. */
+  #trialsSinceMs = -Infinity;
   #steadyAtMs = -Infinity;
 
   /** Whether nothing changes here by time alone, once the node's ranges have been counted. */
@@ -54,9 +64,10 @@ export class Condition {
     const { failing, readyCount, sickness } = this;
     const slow = failing.size > 0 ? [...failing.values()].find(({ isSlow }) => isSlow) : undefined;
     const [isServing, why] = [readyCount > 0, sickness?.why || (slow?.why ?? "")];
+    const waits = this.#waits();
     // A plan asks this for every node in every keyspace, and spreading takes ten times as long.
     const as = (state: Fitness["state"], room = 0, trialInMs?: number): Fitness => {
-      return { state, room, isServing, reportAgeMs, why, trialInMs };
+      return { state, room, isServing, reportAgeMs, why, trialInMs, waits };
     };
     if (sickness !== undefined && nowMs < sickness.trialAtMs) {
       const trialInMs = sickness.trialAtMs === Infinity ? undefined : sickness.trialAtMs - nowMs;
@@ -65,13 +76,23 @@ export class Condition {
     if (slow !== undefined || this.unnamedCount > 0) return as("slow");
     if (sickness !== undefined) return as("onTrial", sickness.trial ? 0 : 1 - incomingCount);
     if (nowMs < this.#steadyAtMs) return as("recovering");
+    if (this.orders?.isStalled === true) return as("ready");
     const room = this.#pace.window(readyCount) - this.#pace.backlog - incomingCount;
     return as("ready", isPaced ? room : Infinity);
   }
 
+  #waits(): Fitness["waits"] {
+    for (const { overdue } of this.failing.values()) if (overdue) return "overdue";
+    return this.#isWaiting ? "long" : undefined;
+  }
+
+  get #isWaiting(): boolean {
+    return this.wait !== undefined || this.orders?.isStalled === true;
+  }
+
   /** No range is failing or on its way to being ready. */
   get isSettled(): boolean {
-    return this.failing.size === 0 && !this.isPreparing;
+    return this.failing.size === 0 && !this.isPreparing && !this.#isWaiting;
   }
 
   get isPreparing(): boolean {
@@ -89,8 +110,8 @@ export class Condition {
   }
 
   noteHeld(heldCount: number, isPaced: boolean, nowMs: number): void {
-    const arrivedCount = heldCount - this.#heldCount;
-    this.#heldCount = heldCount;
+    const arrivedCount = heldCount - this.heldCount;
+    this.heldCount = heldCount;
     if (isPaced) this.#pace.noteArrivals(arrivedCount, nowMs);
     const { sickness } = this;
     if (sickness === undefined || sickness.trialAtMs === Infinity) return;
@@ -104,10 +125,35 @@ export class Condition {
     isCutShort: boolean,
     nowMs: number,
   ): void {
+    const unnamedCount = isCutShort ? Math.max(0, counts.unready - unready.length) : 0;
     // A report names every keyspace of its node, and in most of them nothing fails.
     if (this.failing.size + this.#paused.size + unready.length === 0)
-      return this.#noteCounts(counts, isCutShort ? counts.unready : 0, nowMs);
+      return this.#noteCounts(counts, unnamedCount, nowMs);
     const hadFailures = this.#failures().length > 0;
+    const earlier = this.#replaceFailing(unready, counts.ready > 0, nowMs);
+    this.#noteCounts(counts, unnamedCount, nowMs);
+    this.#noteRecovered(earlier, nowMs);
+    this.#judge(hadFailures, nowMs);
+  }
+
+  /** The failures that the node has reported stay as they are. */
+  noteOrders(orders: OpenOrders | undefined, nowMs: number): void {
+    const overdue = orders?.overdue ?? [];
+    const reported = [...this.failing.values()].filter((one) => one.overdue !== "acceptance");
+    this.orders = orders;
+    if (overdue.length === 0 && reported.length === this.failing.size) return;
+    const hadFailures = this.#failures().length > 0;
+    const earlier = this.#replaceFailing([...reported, ...overdue], this.readyCount > 0, nowMs);
+    this.#noteRecovered(earlier, nowMs);
+    this.#judge(hadFailures, nowMs);
+  }
+
+  /** Returns the ranges that were failing before. */
+  #replaceFailing(
+    unready: readonly Unready[],
+    hasReady: boolean,
+    nowMs: number,
+  ): Map<string, Failing> {
     const earlier = new Map(this.failing);
     const isTrial = this.sickness?.trial !== undefined;
     // A range that the last report could not name may have been failing all along.
@@ -120,7 +166,7 @@ export class Condition {
       const known = earlier.get(one.rangeId);
       const beforeMs = this.#paused.get(one.rangeId)?.forMs ?? 0;
       const sinceMs = known?.isSlow === one.isSlow ? known.sinceMs : newSinceMs - beforeMs;
-      const isAmongReady = counts.ready > 0 && known?.isAmongReady !== false;
+      const isAmongReady = hasReady && known?.isAmongReady !== false;
       this.failing.set(one.rangeId, {
         ...one,
         sinceMs,
@@ -128,8 +174,11 @@ export class Condition {
         isTrial: known?.isTrial ?? isTrial,
       });
     }
-    this.#noteCounts(counts, isCutShort ? Math.max(0, counts.unready - unready.length) : 0, nowMs);
-    // Ranges recover one by one, so a node can count as well before its last range has.
+    return earlier;
+  }
+
+  /** Ranges recover one by one, so a node can count as well before its last range has. */
+  #noteRecovered(earlier: ReadonlyMap<string, Failing>, nowMs: number): void {
     const recovered = [...earlier.values()].filter(({ rangeId }) => !this.failing.has(rangeId));
     for (const { rangeId, sinceMs } of recovered.filter(({ isSlow }) => !isSlow)) {
       this.#steadyAtMs = nowMs + TUNING.recoveryMs;
@@ -138,14 +187,13 @@ export class Condition {
         atMs: nowMs,
       });
     }
-    this.#judge(hadFailures, nowMs);
   }
 
   #noteCounts(counts: Omit<Counts, "keyspace">, unnamedCount: number, nowMs: number): void {
     this.unnamedCount = unnamedCount;
     this.readyCount = counts.ready;
     this.#preparingCount = counts.preparing;
-    const backlog = Math.max(counts.preparing, this.#heldCount - counts.ready - counts.unready);
+    const backlog = Math.max(counts.preparing, this.heldCount - counts.ready - counts.unready);
     this.#pace.noteBacklog(backlog, nowMs);
     // Ranges that were ready and are preparing again have workers that are beginning to fail.
     if (counts.preparing - this.#pace.backlog > counts.ready) {
@@ -184,11 +232,11 @@ export class Condition {
     this.#planTrial(nowMs - (this.sickness?.trial?.startMs ?? nowMs), nowMs);
   }
 
-  /** A node that makes no reports has let a lease run out, and has gone on renewing its session. */
-  noteLapse(heldCount: number, leaseMs: number, nowMs: number): void {
-    this.#heldCount = heldCount;
-    this.#fallSick("it let leases expire while it renewed its session", nowMs);
-    this.#planTrial(leaseMs, nowMs);
+  /** The node has refused a range or let its lease run out, and goes on renewing its session. */
+  noteLoss(loss: { why: string; costMs: number }, heldCount: number, nowMs: number): void {
+    this.heldCount = heldCount;
+    this.#fallSick(loss.why, nowMs);
+    this.#planTrial(loss.costMs, nowMs);
   }
 
   /** Ends a trial that has gone well. A failure can take `unseenMs` to show. */
@@ -212,12 +260,17 @@ export class Condition {
   #planTrial(costMs: number, nowMs: number): void {
     if (this.sickness === undefined) return;
     const agoMs = nowMs - this.#failedAtMs;
+    const hasBeenWell = this.sickness.sinceMs > this.#failedAtMs;
+    if (hasBeenWell) this.#trialsSinceMs = nowMs;
     // Ranges that leave in several batches are one failure, and do not double the delay.
-    if (agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
+    if (hasBeenWell && agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
     else if (agoMs >= this.#delayMs) this.#delayMs = Math.min(TUNING.trialMsMax, 2 * this.#delayMs);
     this.#failedAtMs = nowMs;
-    const forCostMs = Math.min(TUNING.memoryMs, TUNING.trialCostFactor * costMs);
-    this.sickness.trialAtMs = nowMs + Math.max(this.#delayMs, forCostMs);
+    // A node that stays sick is tried ever more rarely, but a short fault keeps it out only briefly.
+    const ageMs = Math.min(nowMs - this.#trialsSinceMs, TUNING.trialAgeMsMax);
+    const forCostMs = Math.min(Math.max(TUNING.memoryMs, ageMs), TUNING.trialCostFactor * costMs);
+    this.sickness.trialAtMs =
+      nowMs + Math.max(this.#delayMs, forCostMs, TUNING.trialAgeShare * ageMs);
     this.sickness.trial = undefined;
   }
 }

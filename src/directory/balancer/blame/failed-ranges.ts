@@ -4,7 +4,7 @@
  */
 
 import type { Epoch } from "../../../common/base/brands.ts";
-import { READINESS_TUNING as TUNING } from "../readiness/types.ts";
+import { READINESS_TUNING as TUNING, type Unready } from "../readiness/types.ts";
 
 /** When there are more, the oldest are forgotten early. */
 const RANGES_MAX = 10_000;
@@ -30,9 +30,11 @@ interface Tenure {
 export class FailedRanges {
   /** By range id, oldest first. */
   readonly #histories = new Map<string, History>();
+  /** By range id, oldest first: the owners in a row at which it was overdue, and the next one. */
+  readonly #overdue = new Map<string, Pick<History, "count" | "nextEpoch">>();
 
   note(
-    failed: Tenure & { readonly nextEpoch: Epoch },
+    failed: Tenure & Pick<Unready, "overdue"> & { readonly nextEpoch: Epoch },
     node: { readonly nodeId: string; readonly wasServing: boolean },
     atMs: number,
   ): void {
@@ -42,6 +44,17 @@ export class FailedRanges {
     const nodes = [...(others ?? []), { ...node, atMs }];
     this.#histories.delete(rangeId);
     this.#histories.set(rangeId, { nodes, count, nextEpoch, atMs });
+    const overdueCount = this.overdueCount(failed) + (failed.overdue === undefined ? 0 : 1);
+    this.#overdue.delete(rangeId);
+    if (overdueCount > 0) this.#overdue.set(rangeId, { count: overdueCount, nextEpoch });
+    const [oldestId = ""] = this.#overdue.keys();
+    if (this.#overdue.size > RANGES_MAX) this.#overdue.delete(oldestId);
+  }
+
+  /** Each of these doubles the time that the present owner gets, however long ago it was. */
+  overdueCount({ epoch, rangeId }: Omit<Tenure, "sinceMs">): number {
+    const tries = this.#overdue.get(rangeId);
+    return tries?.nextEpoch === epoch ? tries.count : 0;
   }
 
   prune(nowMs: number): void {

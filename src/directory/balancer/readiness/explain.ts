@@ -61,7 +61,7 @@ export function explainReadiness(
   if (failure === undefined || successorId !== undefined) return undefined;
   const { earlierCount, forMs, isSlow, why } = failure;
   if (isSlow) {
-    const message = `${ownerId} is slow to prepare it (${why}); slowness alone moves no range`;
+    const message = `${ownerId} is slow to prepare it (${why}); it moves only if it takes far longer than others`;
     return { reason: "preparing", message };
   }
   const say = (next: string) => ({

@@ -6,19 +6,17 @@
 
 import type { Incarnation } from "../../../common/base/brands.ts";
 import { balancingOf, pausedUntilMs } from "../../machine/root/balancing.ts";
-import {
-  keyspaceProfile,
-  nodeProfile,
-  reportsReadiness,
-  type RootState,
-} from "../../machine/root/state.ts";
+import { keyspaceProfile, nodeProfile, reportsReadiness } from "../../machine/root/state.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace, Session, ShardState } from "../../machine/shard/state.ts";
-import { type RangeRecord, sameOwner } from "../../machine/shard/types.ts";
+import type { RangeRecord } from "../../machine/shard/types.ts";
 import { Condition } from "../blame/condition.ts";
-import type { Observations } from "../observations.ts";
 import { isUnchanged } from "../processes.ts";
+import { Acceptances } from "./acceptances.ts";
 import { Asks } from "./asks.ts";
+import { lossesIn } from "./losses.ts";
+import { ReportedWaits } from "./reported-waits.ts";
+import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
 import { Turns } from "./turns.ts";
 import {
   type Fitness,
@@ -33,14 +31,6 @@ import {
 const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
 /** Stands for a node that has never had a range of the keyspace. It is never changed. */
 const UNUSED = new Condition();
-
-interface Source {
-  readonly root: RootState;
-  readonly shard: ShardState;
-  readonly observations: Observations;
-  readonly nowMs: number;
-  readonly stamp?: number;
-}
 
 interface Process {
   readonly incarnation: Incarnation;
@@ -57,11 +47,13 @@ interface Process {
 export class Readiness {
   /** By node id. */
   readonly processes: Map<string, Process> = new Map();
+  readonly acceptances: Acceptances = new Acceptances();
   asks: Asks = new Asks(0);
   turns: Turns = new Turns();
   /** The resting nodes that are wanted, and that no entry has summoned yet. */
   readonly toSummon: Set<string> = new Set();
   readonly #onNews: (hasAnswers: boolean) => void;
+  readonly #waits = new ReportedWaits();
   #term: number | undefined;
   #ledSinceMs = 0;
   /** A range has begun to fail, and only later reports show who could take it. */
@@ -79,7 +71,9 @@ export class Readiness {
     this.turns = new Turns();
     this.toSummon.clear();
     for (const nodeId of this.processes.keys()) {
-      if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
+      if (!this.isReporter(source, nodeId)) continue;
+      this.processes.delete(nodeId);
+      this.acceptances.forget(nodeId);
     }
     if (term === undefined) return;
     for (const session of source.shard.sessions.values()) this.#suspectIfEmpty(source, session);
@@ -99,7 +93,7 @@ export class Readiness {
       const { adviseOnly, balanceBy } = balancingOf(root, terms.keyspaceId);
       const isEvened = balanceBy === "count" && !adviseOnly && pausedUntilMs(root) === undefined;
       if (isServed && hasEnough && isEvened && heldCount(session, terms.keyspaceId) === 0) {
-        this.#condition(session, terms.keyspaceId).suspect(nowMs);
+        this.#condition(source, session, terms.keyspaceId).suspect(nowMs);
       }
     }
   }
@@ -154,7 +148,7 @@ export class Readiness {
     const { nowMs, shard } = source;
     const session = shard.sessions.get(report.owner.nodeId);
     if (session?.incarnation !== report.owner.incarnation) return;
-    const process = this.#process(session);
+    const process = this.#process(source, session);
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
     process.lastReport = {
@@ -171,9 +165,18 @@ export class Readiness {
     let hasNews = this.#noteFault(source, process, report) || isFirst;
     hasNews = this.turns.noteReport(session.nodeId, report.restart, nowMs) || hasNews;
     this.#follow(source, session);
+    this.#waits.noteLoads(source, report.keyspaces);
     for (const [keyspaceId, condition] of process.conditions) {
-      const named = unready.filter(({ record }) => record?.keyspaceId === keyspaceId);
-      const own = counts.get(shard.keyspaces.get(keyspaceId)?.terms.name ?? "") ?? NO_RANGES;
+      const terms = shard.keyspaces.get(keyspaceId)?.terms;
+      if (terms === undefined) continue;
+      const named = unready.flatMap(({ one, record }) =>
+        record?.keyspaceId === keyspaceId ? one : [],
+      );
+      const own = counts.get(terms.name) ?? NO_RANGES;
+      named.push(...this.#waits.judge(source, { session, terms, counts: own, condition }));
+      named.push(
+        ...(condition.orders?.overdue.filter((one) => ownedRecord(shard, session, one)) ?? []),
+      );
       const failing = this.#failingNow(shard, condition, named);
       const hasFailed = failing.length > condition.failing.size;
       // The next plan asks for a failed trial back, and the node should hear of that soon.
@@ -189,18 +192,14 @@ export class Readiness {
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
   }
 
-  #failingNow(
-    shard: ShardState,
-    { failing }: Condition,
-    named: readonly { one: Unready }[],
-  ): Unready[] {
+  #failingNow(shard: ShardState, { failing }: Condition, named: readonly Unready[]): Unready[] {
     if (failing.size + named.length === 0) return [];
     // A range that the node has stopped in order to hand it over has not recovered.
     const leaving = [...failing.values()].filter(
       ({ rangeId }) =>
         this.asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
     );
-    const all = [...leaving, ...named.map(({ one }) => one)];
+    const all = [...leaving, ...named];
     return [...new Map(all.map((one) => [one.rangeId, one])).values()];
   }
 
@@ -224,9 +223,25 @@ export class Readiness {
       else {
         this.processes.delete(nodeId);
         this.turns.forget(nodeId);
+        if (session === undefined) this.acceptances.forget(nodeId);
       }
     }
+    for (const session of this.acceptances.review(source)) this.#noteOrders(source, session);
     this.asks.prune(nowMs);
+  }
+
+  #noteOrders(source: Source, session: Session): void {
+    const { nowMs, root } = source;
+    const process = this.#process(source, session);
+    process.calmAt = undefined;
+    this.#follow(source, session);
+    for (const [keyspaceId, condition] of process.conditions) {
+      const isAutomatic = keyspaceProfile(root, keyspaceId).policy.placement === "auto";
+      const orders = isAutomatic ? this.acceptances.of(session.nodeId, keyspaceId) : undefined;
+      condition.noteOrders(orders, nowMs);
+      this.#alert(condition, nowMs);
+      if (!condition.isCalm) process.calmAt = undefined;
+    }
   }
 
   /** The keyspaces in which a node has reported a range that it cannot serve. */
@@ -240,12 +255,12 @@ export class Readiness {
   #follow(source: Source, session: Session): void {
     const { nowMs, shard } = source;
     const { nodeId } = session;
-    const process = this.#process(session);
+    const process = this.#process(source, session);
     if (isUnchanged(source, process.calmAt)) return;
     process.calmAt = source.stamp;
     const { conditions } = process;
     const isReporter = this.isReporter(source, nodeId);
-    for (const keyspaceId of session.held.keys()) this.#condition(session, keyspaceId);
+    for (const keyspaceId of session.held.keys()) this.#condition(source, session, keyspaceId);
     for (const [keyspaceId, condition] of conditions) {
       const terms = shard.keyspaces.get(keyspaceId)?.terms;
       if (terms === undefined) {
@@ -266,27 +281,16 @@ export class Readiness {
     }
   }
 
-  /**
-   * Looks for ranges that a node left out of its renewals, as a failed health check makes it do.
-   */
-  noteEvent(source: Source, { cause, changes, keyspaceId }: ShardEvent): void {
-    const { nowMs, root, shard } = source;
-    // Leases that end together because their node has stopped renewing come with `nodeIds`.
-    if (cause !== "expired" || changes.nodeIds !== undefined) return;
-    const terms = shard.keyspaces.get(keyspaceId)?.terms;
-    if (!terms || keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return;
-    for (const { before } of changes) {
-      const session = before?.owner && shard.sessions.get(before.owner.nodeId);
-      if (!session || !wasLeftOut(session, before) || this.isReporter(source, session.nodeId))
-        continue;
-      const count = heldCount(session, keyspaceId);
-      this.#condition(session, keyspaceId).noteLapse(count, terms.leaseDurationMs, nowMs);
+  noteEvent(source: Source, event: ShardEvent): void {
+    const { nowMs, observations } = source;
+    this.acceptances.noteEvent(source, event);
+    for (const { costMs, isRefusal, range, session, why } of lossesIn(source, event)) {
+      if (!isRefusal && this.isReporter(source, session.nodeId)) continue;
+      const count = heldCount(session, event.keyspaceId);
+      this.#condition(source, session, event.keyspaceId).noteLoss({ why, costMs }, count, nowMs);
       const node = { nodeId: session.nodeId, wasServing: count > 0 };
-      source.observations.blame.failures.note(
-        { ...before, sinceMs: nowMs, nextEpoch: before.epoch },
-        node,
-        nowMs,
-      );
+      const failed = { ...range, sinceMs: nowMs, nextEpoch: range.epoch };
+      observations.blame.failures.note(failed, node, nowMs);
     }
   }
 
@@ -297,7 +301,12 @@ export class Readiness {
     const isReporter = isListening || this.isReporter(source, nodeId);
     const reportAgeMs = isReporter ? source.nowMs - (process?.lastReport?.atMs ?? -Infinity) : 0;
     const fitness = condition.fitness(incomingCount, isListening, source.nowMs, reportAgeMs);
-    if (!isReporter) return fitness;
+    if (!isReporter) {
+      if (this.acceptances.hasAccepted(nodeId)) return fitness;
+      // Reports pace the other nodes. This one gets a single range until it has accepted one.
+      const room = Math.min(fitness.room, 1 - condition.heldCount - incomingCount);
+      return Object.assign(fitness, { room });
+    }
     const fault = process?.fault;
     if (fault !== undefined && (fault.isCrash || fitness.state !== "sick")) {
       const state = fault.isCrash ? "sick" : "slow";
@@ -327,44 +336,21 @@ export class Readiness {
     };
   }
 
-  #process({ incarnation, nodeId }: Session): Process {
+  #process({ nowMs }: Source, session: Session): Process {
+    const { incarnation, nodeId } = session;
     const known = this.processes.get(nodeId);
     if (known?.incarnation === incarnation) return known;
     const fresh = { incarnation, conditions: new Map() };
     this.processes.set(nodeId, fresh);
+    this.acceptances.doubt(session, nowMs);
     this.turns.forget(nodeId);
     return fresh;
   }
 
-  #condition(session: Session, keyspaceId: number): Condition {
-    const { conditions } = this.#process(session);
+  #condition(source: Source, session: Session, keyspaceId: number): Condition {
+    const { conditions } = this.#process(source, session);
     const condition = conditions.get(keyspaceId) ?? new Condition();
     conditions.set(keyspaceId, condition);
     return condition;
   }
-}
-
-function forTerminals(text: string): string {
-  return text.replace(/[\p{Cc}\p{Cf}]/gu, " ");
-}
-
-function heldCount({ held }: Session, keyspaceId: number): number {
-  return held.get(keyspaceId)?.size ?? 0;
-}
-
-function ownedRecord(
-  { rangesById }: ShardState,
-  session: Session,
-  { epoch, rangeId }: Pick<RangeRecord, "epoch" | "rangeId">,
-): RangeRecord | undefined {
-  const record = rangesById.get(rangeId)?.record;
-  return record?.epoch === epoch && sameOwner(record.owner, session) ? record : undefined;
-}
-
-/** Whether a renewal that is still in force would have covered the range. */
-function wasLeftOut(session: Session, range: RangeRecord): boolean {
-  const { acceptedEpoch, epoch, keyspaceId, owner, successor } = range;
-  if (!sameOwner(owner, session) || successor !== undefined || acceptedEpoch !== epoch)
-    return false;
-  return session.standings.get(keyspaceId)?.extensions.some(({ asOf }) => asOf >= epoch) === true;
 }

@@ -106,13 +106,15 @@ function presentReason(
 function fitTarget(
   cluster: ClusterView,
   keyspace: KeyspaceView,
-  { inSyncIds }: RangeView,
+  { inSyncIds, isPinned }: RangeView,
   ask: Ask,
 ): NodeView | undefined {
   const to = cluster.nodes.get(ask.to?.nodeId ?? "");
   if (to === undefined || to.incarnation !== ask.to?.incarnation) return undefined;
   if (obstacleOf(to, keyspace) !== undefined || inSyncIds?.includes(to.nodeId) === false)
     return undefined;
+  // The owner may have accepted the range since it was asked, and then it has the only copy.
+  if (isPinned && inSyncIds === undefined) return undefined;
   // A drain may have been planned to a sick node, for lack of another.
   ask.isLastResort ??= !takesShare(keyspace, to) && !isOptional(ask) && ask.reason !== "unready";
   return ask.isLastResort || takesShare(keyspace, to) ? to : undefined;

@@ -114,7 +114,9 @@ export class Intake {
     const { failure, ownerId } = range;
     if (failure === undefined || rescueInMs(failure) > 0) return [];
     const able = nodes.filter((node) => {
-      const { isServing, reportAgeMs, state } = fitnessOf(keyspace, node);
+      const { isServing, reportAgeMs, state, waits } = fitnessOf(keyspace, node);
+      // Where loads are slow on every node, a move would only start this one again.
+      if (waits === "overdue" || (waits === "long" && failure.overdue)) return false;
       const isWorking = state === "ready" && isServing;
       if (node.nodeId === ownerId || !(isWorking || this.hasRoom(keyspace, node))) return false;
       if (isBarred(range, node) && failure.forMs < TUNING.unreadyMsMax) return false;

@@ -22,9 +22,11 @@ const OVERDUE_MS = 10_000;
 /** Only the shard's leader knows of any. */
 export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): NodeTrouble[] {
   return [...(readiness?.processes ?? [])].flatMap(([nodeId, { conditions, fault }]) =>
-    [...conditions].flatMap(([keyspaceId, { failing, sickness, unnamedCount }]) => {
+    [...conditions].flatMap(([keyspaceId, condition]) => {
+      const { failing, orders, sickness, unnamedCount } = condition;
       const keyspace = shard.keyspaces.get(keyspaceId)?.terms.name;
-      const ranges = failing.size + unnamedCount;
+      const wait = orders?.wait ?? condition.wait;
+      const ranges = Math.max(failing.size + unnamedCount, wait?.count ?? 0);
       const known = sickness?.why === "" ? undefined : sickness;
       const awaitsTrial =
         known !== undefined &&
@@ -33,7 +35,7 @@ export function nodeTroubles({ nowMs, readiness, root, shard }: ViewSource): Nod
       if (keyspace === undefined || (ranges === 0 && !awaitsTrial && !fault)) return [];
       const [first] = failing.values();
       const { sinceMs = nowMs, why = "it has too many unready ranges to name" } =
-        fault ?? known ?? first ?? {};
+        fault ?? wait ?? known ?? first ?? {};
       return [{ nodeId, keyspace, ranges, why, sinceMs: Math.round(nowMs - sinceMs) }];
     }),
   );

@@ -11,6 +11,30 @@ export interface Counts {
   readonly ready: number;
   readonly preparing: number;
   readonly unready: number;
+  /** The longest of the process's loads in the keyspace. undefined: none has finished. */
+  readonly longestLoadMs?: number | undefined;
+  /** The time since a load last finished in the process, in any keyspace. */
+  readonly loadedAgoMs?: number | undefined;
+  readonly waits?: readonly RangeWait[] | undefined;
+  readonly waitCount?: number | undefined;
+  readonly hearsNoRenewal?: boolean | undefined;
+}
+
+/** A range that is loading, or is closed for a hand-over. */
+export interface RangeWait {
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly forMs: number;
+  readonly why: string;
+  readonly isHandOver: boolean;
+}
+
+/** Ranges of one node that have not been served for long, although nothing has failed yet. */
+export interface LongWait {
+  readonly count: number;
+  /** The step that the oldest waits for, and since when. */
+  readonly why: string;
+  readonly sinceMs: number;
 }
 
 export interface Unready {
@@ -18,6 +42,8 @@ export interface Unready {
   readonly epoch: Epoch;
   readonly why: string;
   readonly isSlow: boolean;
+  /** Set if nothing has failed, but the leader has given up waiting for this step (law 50). */
+  readonly overdue?: "acceptance" | "load" | undefined;
 }
 
 /** A node's whole state in one shard. */
@@ -72,6 +98,8 @@ export interface Fitness {
   readonly why: string;
   /** undefined: no trial is planned. */
   readonly trialInMs?: number | undefined;
+  /** One of its own ranges is overdue, or has waited so long that it may soon be. */
+  readonly waits?: "overdue" | "long" | undefined;
 }
 
 /** What the planners know about one range. */
@@ -93,6 +121,7 @@ export interface RangeReadiness {
 export interface Failure {
   readonly why: string;
   readonly isSlow: boolean;
+  readonly overdue?: Unready["overdue"];
   /** The owner was given the range as a trial. */
   readonly isTrial: boolean;
   readonly forMs: number;
@@ -115,6 +144,20 @@ export const READINESS_TUNING = {
   trialMsMax: 120_000,
   /** The delay is also at least so many times as long as the last trial left its range unserved. */
   trialCostFactor: 15,
+  /** While trials keep failing, the delay is also this share of the time for which they have. */
+  trialAgeShare: 0.25,
+  trialAgeMsMax: 86_400_000,
+  /** A grant is overdue after this time, and after as many leases. */
+  acceptMs: 60_000,
+  acceptLeases: 3,
+  /** A load is overdue after this time, once another has finished. */
+  loadMs: 300_000,
+  /** Neither is overdue before it has taken so many times as long as one that has finished. */
+  overdueFactor: 4,
+  /** A range may wait for its acceptance and then for its load, so each is named in half a minute. */
+  namedMs: 30_000,
+  /** A range that is closed for a hand-over is named only shortly before a minute is over. */
+  closedNamedMs: 55_000,
   /** A trial is passed when its range has been ready for so long. */
   provenMs: 5_000,
   /** How long it is remembered that a node was sick, or that a range failed on it. */

@@ -32,6 +32,7 @@ export class Lapses {
   readonly #leaseMsOf: (keyspace: string) => number | undefined;
   readonly #patienceMs: () => number;
   readonly #lapses = new Map<string, Lapse>();
+  readonly #renewedAtMs = new Map<GroupId, number>();
 
   /** The patience that a crowded server asks for is its own delay, and not this node's. */
   constructor(leaseMsOf: (keyspace: string) => number | undefined, patienceMs: () => number) {
@@ -52,12 +53,21 @@ export class Lapses {
     return late !== undefined && late.toMs - late.fromMs >= RUN_SHARE * leaseMs;
   }
 
+  /** The renewals may be arriving all the same, and then the leases never end at the cluster. */
+  hearsNoRenewal(group: GroupId, keyspace: string, nowMs: number): boolean {
+    const leaseMs = this.#leaseMsOf(keyspace) ?? Infinity;
+    const renewedAtMs = this.#renewedAtMs.get(group) ?? nowMs;
+    this.#renewedAtMs.set(group, renewedAtMs);
+    return nowMs - renewedAtMs >= leaseMs / 2 + Math.max(leaseMs / 4, this.#patienceMs());
+  }
+
   /** Whether late answers have followed a lapse, so that the node is or may soon be lapsing. */
   isLate(group: GroupId): boolean {
     return [...this.#lapses.values()].some((one) => one.group === group && one.late !== undefined);
   }
 
   #onRenewed(group: GroupId, nowMs: number, tookMs = 0): void {
+    this.#renewedAtMs.set(group, nowMs);
     for (const [key, lapse] of this.#lapses) {
       if (nowMs - lapse.atMs > MEMORY_MS) this.#lapses.delete(key);
       if (lapse.group !== group) continue;

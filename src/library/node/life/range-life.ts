@@ -98,7 +98,8 @@ export class RangeLife implements RangeUsers {
 
   async report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void> {
     const { faults, ranges, turns } = this;
-    const sources = { faults, lapses: this.#lapses, ranges, summons, turns };
+    const { keyspaces, warn } = this.#parts;
+    const sources = { keyspaces, warn, faults, lapses: this.#lapses, ranges, summons, turns };
     const reports = new ReadinessReports(context, keeper, sources);
     this.#reports = [...this.#reports, reports];
     await reports.run();

@@ -15,7 +15,8 @@ import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../common/wire/api.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
-import { type Lapses, LAPSING } from "./lapses.ts";
+import type { Lapses } from "./lapses.ts";
+import { type Census, type CensusSources, RangeCensus, shortened } from "./range-census.ts";
 import type { RestartTurns } from "./restart-turns.ts";
 import type { ServiceFaults } from "./service-faults.ts";
 
@@ -33,18 +34,10 @@ const LEAVING_MS = 50;
 const CALL_OFF_MS = 1_000;
 /** A range must not stay closed for an ask while the leader that made it cannot be reached. */
 const ASK_LIFE_MS = 3_000;
-const SLOW_PREPARATION_MS = 30_000;
-const UNREADY_MAX = 256;
 const LIST_MAX = 1_000;
-const WHY_CHARS_MAX = 256;
-const NO_RANGES: Report = { keyspaces: [], unready: [] };
+const NO_RANGES: Census = { keyspaces: [], unready: [] };
 
-type Report = Pick<ReportReadinessRequest, "keyspaces" | "unready">;
-type Counts = { keyspace: string; ready: number; preparing: number; unready: number };
-
-interface Sources {
-  readonly ranges: RangeTable;
-  readonly lapses: Lapses;
+interface Sources extends CensusSources {
   readonly faults: ServiceFaults;
   readonly turns: RestartTurns;
   readonly summons: Summons;
@@ -63,9 +56,12 @@ export class ReadinessReports {
   readonly #faults: ServiceFaults;
   readonly #turns: RestartTurns;
   readonly #summons: Summons;
+  readonly #census: RangeCensus;
   readonly #waker = new Waker();
   /** By ask id. undefined: the application does not use the range. */
   readonly #asks = new Map<number, HandOver | undefined>();
+  /** The ranges of those asks. */
+  #askedIds: readonly string[] = [];
   #sequence = 0;
   /** Something urgent has happened since the last report was made. */
   #isWoken = false;
@@ -86,6 +82,7 @@ export class ReadinessReports {
     this.#with = context;
     this.keeper = keeper;
     this.#ranges = ranges;
+    this.#census = new RangeCensus(context.clock, keeper, sources);
   }
 
   readonly wake = (): void => {
@@ -168,7 +165,9 @@ export class ReadinessReports {
       .map(([askId, handOver]) => ({ askId, state: handOver?.outcome ?? "ready" }));
     const fault = this.#faults.faultFor(this.keeper);
     const serviceFault = fault && { ...fault, why: shortened(fault.why) };
-    const counts = this.#faults.isReleasing(this.keeper) ? NO_RANGES : this.#count();
+    const counts = this.#faults.isReleasing(this.keeper)
+      ? NO_RANGES
+      : this.#census.take(this.#askedIds);
     const isOutOfTime = clock.nowMs() >= this.outOfTimeAtMs || undefined;
     const state = { handOvers, serviceFault, restart: this.#turns.state, isOutOfTime, ...counts };
     const mayRest = this.#mayRest(state) || undefined;
@@ -187,12 +186,12 @@ export class ReadinessReports {
     }
   }
 
-  #mayRest(state: Report & Pick<ReportReadinessRequest, "handOvers" | "serviceFault">): boolean {
+  #mayRest(state: Census & Pick<ReportReadinessRequest, "handOvers" | "serviceFault">): boolean {
     const knownMs = this.#summons.knownUntilMs + (this.#fleetMs ?? 0);
     if (this.isLeaving || this.#with.clock.nowMs() >= knownMs) return false;
     if (state.handOvers.length > 0 || state.serviceFault !== undefined) return false;
     if (this.#faults.isReleasing(this.keeper) || this.#turns.isQueued) return false;
-    return state.keyspaces.every(({ preparing, unready }) => preparing + unready === 0);
+    return state.keyspaces.every((one) => one.preparing + one.unready === 0 && !one.hearsNoRenewal);
   }
 
   /** A hand-over never waits, and the leader waits for reports only as its fleet is large. */
@@ -206,6 +205,7 @@ export class ReadinessReports {
   }
 
   #follow(asks: ReportReadinessAnswer["asks"]): void {
+    this.#askedIds = asks.map(({ rangeId }) => rangeId);
     for (const { askId, epoch, isOptional, rangeId } of asks) {
       const entry = this.#ranges.inUse(rangeId);
       const [isKnown, known] = [this.#asks.has(askId), this.#asks.get(askId)];
@@ -232,50 +232,4 @@ export class ReadinessReports {
       else callOff();
     }
   }
-
-  /** Costs as much as there are ranges that are not ready. */
-  #count(): Report {
-    const byKeyspace = new Map<string, Counts>();
-    const unready: Report["unready"][number][] = [];
-    for (const { keyspace, rangeIds } of this.keeper.leases) {
-      const counts = byKeyspace.get(keyspace) ?? { keyspace, ready: 0, preparing: 0, unready: 0 };
-      const isLapsing = this.#isLapsing(keyspace);
-      counts[isLapsing ? "unready" : "ready"] += rangeIds.size;
-      if (rangeIds.size > 0) byKeyspace.set(keyspace, counts);
-      for (const rangeId of isLapsing ? rangeIds : []) {
-        const epoch = this.keeper.hold(rangeId)?.epoch;
-        if (epoch === undefined || unready.length === UNREADY_MAX) break;
-        unready.push({ rangeId, epoch, why: LAPSING, isSlow: false });
-      }
-    }
-    const nowMs = this.#with.clock.nowMs();
-    let isLooping = false;
-    for (const [rangeId, sinceMs] of this.#ranges.unsettled) {
-      const hold = this.keeper.hold(rangeId);
-      const counts = hold && byKeyspace.get(hold.record.descriptor.keyspace);
-      if (hold === undefined || counts === undefined) continue;
-      if (this.#isLapsing(counts.keyspace)) continue;
-      const status = this.#ranges.inUse(rangeId)?.status;
-      const failure = status?.sickness ?? status?.failure?.why;
-      const isRunning = (status?.sickness ?? status?.failure) === undefined;
-      const isSlow = isRunning && nowMs - sinceMs >= SLOW_PREPARATION_MS;
-      // An `acquired` listener may be a loop that runs for as long as the range is owned. Once one
-      // has looked like that, and none has ever returned, the later ones are not waited for.
-      if (isRunning && status?.isWanted !== true && (isSlow || isLooping)) {
-        isLooping = !this.#ranges.hasPrepared;
-        continue;
-      }
-      const why = isSlow ? "requests are waiting for a listener that has not returned" : failure;
-      counts.ready--;
-      counts[why === undefined ? "preparing" : "unready"]++;
-      if (why === undefined || unready.length === UNREADY_MAX) continue;
-      unready.push({ rangeId, epoch: hold.epoch, why: shortened(why), isSlow });
-    }
-    return { keyspaces: [...byKeyspace.values()].slice(0, LIST_MAX), unready };
-  }
-}
-
-/** An application's error can hold anything, and must never get the whole report refused. */
-function shortened(why: string): string {
-  return why.slice(0, WHY_CHARS_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " ");
 }

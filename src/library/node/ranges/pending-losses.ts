@@ -11,6 +11,8 @@ import type { KeyspaceSpan } from "../../../common/wire/api.ts";
 interface Loss {
   readonly span: Span;
   readonly done: Promise<unknown>;
+  /** When the oldest of its listeners was due. */
+  readonly sinceMs: number;
 }
 
 export class PendingLosses {
@@ -18,7 +20,7 @@ export class PendingLosses {
   readonly #byKeyspace = new Map<string, OrderedMap<Bytes, Loss>>();
 
   /** `listeners` must not reject. */
-  add(range: KeyspaceSpan, listeners: Promise<unknown>): void {
+  add(range: KeyspaceSpan, listeners: Promise<unknown>, nowMs: number = Infinity): void {
     const losses = this.#byKeyspace.get(range.keyspace) ?? bytesMap();
     this.#byKeyspace.set(range.keyspace, losses);
     const earlier = this.#find(range);
@@ -29,7 +31,12 @@ export class PendingLosses {
       losses.delete(span.startKey);
       if (losses.size === 0) this.#byKeyspace.delete(range.keyspace);
     });
-    losses.set(span.startKey, { span, done });
+    losses.set(span.startKey, { span, done, sinceMs: Math.min(nowMs, oldestMs(earlier)) });
+  }
+
+  /** Since when listeners for any of these keys have been pending. Infinity: none are. */
+  sinceMs(range: KeyspaceSpan): number {
+    return oldestMs(this.#find(range));
   }
 
   overlapping(range: KeyspaceSpan): Promise<unknown>[] {
@@ -51,4 +58,8 @@ export class PendingLosses {
     }
     return found;
   }
+}
+
+function oldestMs(losses: readonly Loss[]): number {
+  return losses.reduce((ms, { sinceMs }) => Math.min(ms, sinceMs), Infinity);
 }

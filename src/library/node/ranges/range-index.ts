@@ -3,7 +3,7 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
-import type { Span } from "../../../common/base/span.ts";
+import { type Span, spansOverlap } from "../../../common/base/span.ts";
 import type { RangeEntries } from "../../fence/group/range-users.ts";
 import type { Hold } from "../../fence/leases/hold.ts";
 import type { OwnedRange, RangeLookup } from "../../fence/participant.ts";
@@ -57,4 +57,14 @@ export class RangeIndex implements RangeLookup<RangeEntry> {
 
 export function entryOf({ entry }: Hold): RangeEntry {
   return entry as RangeEntry;
+}
+
+export function rangeOf({ range }: RangeEntry): RangeEntry["range"] {
+  return range;
+}
+
+export function overlapping(entries: readonly RangeEntry[], { range }: RangeEntry): RangeEntry[] {
+  return entries.filter(
+    (one) => one.range.keyspace === range.keyspace && spansOverlap(one.range.span, range.span),
+  );
 }

@@ -4,7 +4,7 @@
  * the same keys run in the order of their events.
  */
 
-import { gapsIn, joinSpans, spansOverlap } from "../../../common/base/span.ts";
+import { gapsIn, joinSpans } from "../../../common/base/span.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { onAbort, sleep } from "../../client/wait.ts";
 import { nextTurn } from "../../fence/group/group-context.ts";
@@ -27,11 +27,15 @@ import {
   step,
   type Urgency,
 } from "./lifecycle.ts";
+import { LoadTimes } from "./load-times.ts";
 import { PendingLosses } from "./pending-losses.ts";
-import { type Preparation, RangeEntry } from "./range-entry.ts";
-import { entryOf, RangeIndex } from "./range-index.ts";
+import { type Preparation, RangeEntry, type RangeStatus } from "./range-entry.ts";
+import { entryOf, overlapping, RangeIndex, rangeOf } from "./range-index.ts";
 
 const RELOAD_AGAIN_MS = 2_000;
+/** A range fails at once if it comes back while an earlier listener has hung for so long. */
+const HUNG_MS = 300_000;
+const HUNG_BEFORE = { why: "an earlier acquired or lost listener for its keys has not returned" };
 /** The ranges that a stopping node reports as lost in one turn of the event loop. */
 const LOSSES_PER_TURN = 2_000;
 
@@ -54,10 +58,9 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   readonly unsettled: Map<string, number> = new Map();
   /** The node is releasing its last ranges, and acquires no new ones. */
   isClosing = false;
-  /** Some range has become ready while it was still owned. */
-  hasPrepared = false;
+  readonly loads: LoadTimes = new LoadTimes();
+  readonly losing: PendingLosses = new PendingLosses();
   readonly #parts: RangeTableParts;
-  readonly #losing = new PendingLosses();
   readonly #handOverParts: HandOverParts;
   #stopping: Promise<void> | undefined;
 
@@ -128,7 +131,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   /** Resolves when the `lost` listeners for all events so far have finished. */
   async whenIdle(): Promise<void> {
     await this.#stopping;
-    await this.#losing.all();
+    await this.losing.all();
   }
 
   // ---- The side of the planner, the mover and the health checks
@@ -199,12 +202,15 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   }
 
   #acquire(entry: RangeEntry): void {
-    const { client, keyspaces, stopped } = this.#parts;
+    const { client, clock, keyspaces, stopped } = this.#parts;
     entry.range = new LeasedRange(entry.range, client.clusterId);
     const { range } = entry;
-    const earlier = [keyspaces.whenFresh(), ...this.#losing.overlapping(range)];
+    const earlier = [keyspaces.whenFresh(), ...this.losing.overlapping(range)];
     this.#beginPreparation(entry, async () => {
+      const isBlocked = clock.nowMs() - this.losing.sinceMs(range) >= HUNG_MS;
+      if (isBlocked) this.#setFailure(entry, range, HUNG_BEFORE);
       for (const one of earlier) await one;
+      if (isBlocked) this.#setFailure(entry, range, undefined);
       return stopped.aborted || this.isClosing ? "skipped" : this.#prepare(entry, range);
     });
   }
@@ -217,19 +223,26 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   /** Calls `acquired` until it succeeds. After a split or merge, the new ranges take that over. */
   async #prepare(entry: RangeEntry, range: LeasedRange): Promise<Preparation> {
-    const { participants, stopped } = this.#parts;
+    const { clock, participants, stopped } = this.#parts;
     const retry = new Retry(DELAYS.patient, this.#parts, stopped);
     do {
+      const startMs = clock.nowMs();
       const error = await participants.call({ name: "acquired", subject: range, entry });
       const isCurrent = this.#isCurrent(entry, range);
       // A worker may have reported a failure of its own by now.
       if (isCurrent && retry.failures > 0) entry.update({ failure: undefined });
+      // A listener that is a loop returns when its range is leaving, and has timed no load.
+      const isLoad = isCurrent && !entry.state.handOver && !LeasedRange.isOrphan(range);
+      if (isLoad && error === undefined) this.loads.note(range.keyspace, startMs, clock.nowMs());
       if (error === undefined) return this.#prepared(entry, range);
-      if (isCurrent)
-        entry.update({ failure: { why: `an acquired listener threw: ${error.message}` } });
-      this.review(entry);
+      this.#setFailure(entry, range, { why: `an acquired listener threw: ${error.message}` });
     } while ((await retry.wait()) && this.#isCurrent(entry, range));
     return "failed";
+  }
+
+  #setFailure(entry: RangeEntry, range: LeasedRange, failure: RangeStatus["failure"]): void {
+    if (this.#isCurrent(entry, range)) entry.update({ failure });
+    this.review(entry);
   }
 
   /** An orphan's listeners may have given up their load, so it is not served until its reload. */
@@ -241,7 +254,6 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   #open(entry: RangeEntry): void {
     entry.update({ preparation: undefined, isWanted: false });
-    this.hasPrepared = true;
     this.#parts.probe(entry);
     this.review(entry);
   }
@@ -255,7 +267,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   /** If the range comes back, it must not be loaded while this node's own flush is running. */
   #awaitFlush({ range, status }: RangeEntry): void {
     const flush = status.handOver?.runningFlush();
-    if (flush !== undefined) this.#losing.add(range, flush);
+    if (flush !== undefined) this.losing.add(range, flush);
   }
 
   #endLease(entry: RangeEntry): void {
@@ -272,7 +284,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
       if ((await preparation) === "skipped") return;
       await this.#parts.participants.call({ name: "lost", subject: range, entry });
     };
-    this.#losing.add(range, call());
+    this.losing.add(range, call(), this.#parts.clock.nowMs());
   }
 
   #abortSignals(entry: RangeEntry): void {
@@ -374,14 +386,4 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const facts = { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
     return new LeasedRange(facts, this.#parts.client.clusterId);
   }
-}
-
-function rangeOf({ range }: RangeEntry): LeasedRange {
-  return range;
-}
-
-function overlapping(entries: readonly RangeEntry[], { range }: RangeEntry): RangeEntry[] {
-  return entries.filter(
-    (one) => one.range.keyspace === range.keyspace && spansOverlap(one.range.span, range.span),
-  );
 }

@@ -18,6 +18,7 @@ import {
   type NodeIdentity,
 } from "../../../../common/wire/streams/heartbeat.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
+import type { LogLimit } from "../../../net/log-limit.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { refuseSuperseded } from "../../calls/refusals.ts";
 import { requireVersion } from "../../calls/versions.ts";
@@ -34,6 +35,7 @@ export interface Agent {
   readonly services: ApiServices;
   readonly prng: Prng;
   readonly joins: JoinQueue;
+  readonly unheardLog: LogLimit;
 }
 
 /** Gives new nodes their turns to register, so that a crowd of them delays no renewal (law 36). */

@@ -37,7 +37,7 @@ export const PART_BYTES: number = 640 * 1024;
 /** What a span, a range or a lease takes in an answer at most, beside its keys. */
 const ITEM_BYTES = 100;
 const LARGE_FLEET_SESSIONS = 1_000;
-const FIRST_PAGE: Listing = { keyspaceId: 0, key: EMPTY_BYTES, mustRepeat: false };
+export const FIRST_PAGE: Listing = { keyspaceId: 0, key: EMPTY_BYTES, mustRepeat: false };
 
 export interface ReportSource {
   readonly state: ShardState;

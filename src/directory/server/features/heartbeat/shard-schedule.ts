@@ -46,6 +46,12 @@ export class ShardSchedule {
     return this.changedAt > revision || listing !== undefined;
   }
 
+  /** About the shortest of the node's leases in this shard. Infinity: it has none. */
+  get leaseMs(): number {
+    const { marginMs } = this.cursor;
+    return marginMs === 0 ? Infinity : marginMs + (this.intervalMs || marginMs);
+  }
+
   get isWorking(): boolean {
     return this.#unansweredSinceMs === Infinity || this.round?.result?.ok === true;
   }

@@ -22,17 +22,20 @@ import {
   type HeartbeatStream,
   type OpenHeartbeat,
 } from "../../../../common/wire/streams/heartbeat.ts";
+import { LogLimit } from "../../../net/log-limit.ts";
 import { refuseAbstaining } from "../../calls/abstention.ts";
 import { countdown, inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { Bells } from "./bells.ts";
 import { type Agent, drain, JoinQueue, readToken, register } from "./membership.ts";
+import { isRunningElsewhere, takenText } from "./predecessor.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
 import { readTickets, type Tickets } from "./tickets.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
+import { isStale, listUnrenewed, staleAtMs, UNHEARD } from "./unheard.ts";
 
 /** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
@@ -62,7 +65,9 @@ export function heartbeats(
 ): OpenHeartbeat {
   const [bells, prng] = [new Bells(host, options.drain), Prng.fromSeed(options.seed ^ host.self)];
   const joins = new JoinQueue();
-  return (call) => new NodeStream({ host, prng, joins, services: call.services }, bells, call);
+  const unheardLog = new LogLimit(host.logger, host.clock);
+  return (call) =>
+    new NodeStream({ host, prng, joins, unheardLog, services: call.services }, bells, call);
 }
 
 class NodeStream implements HeartbeatStream {
@@ -92,9 +97,13 @@ class NodeStream implements HeartbeatStream {
     if (abstention !== undefined) return failed(refuseAbstaining(abstention));
     const tickets = readTickets(beat);
     if (!tickets.ok) return tickets;
+    const isFirst = this.#sent === undefined;
     const token = this.#lastToken(beat) ?? (await this.#begin(beat));
     if (!token.ok) return token;
     if (token.value.incarnation === 0) return await this.#join(beat, token.value);
+    // A later beat on a stream has heard the answer before it, however late that came.
+    if (isFirst && beat.state !== "stopped" && isStale(host, token.value, beat.clockMs))
+      return await this.#answerUnheard(beat, token.value);
     const [nowMs, timeoutMs] = [host.clock.nowMs(), this.#timeoutMs()];
     const stuck = this.#shards.find((shard) => shard.isStuck(nowMs, beat.clockMs, timeoutMs));
     if (stuck !== undefined) return failed(unanswered(stuck.cursor.group));
@@ -133,24 +142,47 @@ class NodeStream implements HeartbeatStream {
     return token;
   }
 
-  async #join({ node, state, token: given }: Beat, token: Token): Answered<BeatAnswer> {
+  async #join(beat: Beat, token: Token): Answered<BeatAnswer> {
+    const { node, state, token: given } = beat;
     const isDue = given.length > 0 && state === "running";
-    const next = isDue ? await register(this.#agent, { node, token }, this.#context()) : ok(token);
+    const isTaken = isDue && (await isRunningElsewhere(this.#agent, node, this.#context()));
+    const mayRegister = isDue && !isTaken;
+    const next = mayRegister
+      ? await register(this.#agent, { node, token }, this.#context())
+      : ok(token);
     if (!next.ok) return next;
     const ending = { drained: state !== "running", closed: state === "stopped" };
     const { host, joins } = this.#agent;
     const waitMs = given.length === 0 ? joins.takeTurn(node.nodeId, host.clock.nowMs()) : 0;
-    const pace = { nextMs: state === "running" ? waitMs : RETRY_MS, timeoutMs: TIMEOUT_MS_MAX };
-    const { clusterId } = token;
-    return ok({
-      ...BELL,
-      bell: false,
-      clusterId,
-      token: this.#send(next.value),
-      timeoutMsMax: ACCEPT_MS_MAX,
-      ...pace,
-      ...ending,
+    const nextMs = state === "running" && !isTaken ? waitMs : RETRY_MS;
+    const notice = isTaken ? takenText(node.nodeId) : "";
+    const pace = { nextMs, timeoutMs: TIMEOUT_MS_MAX };
+    return ok({ ...this.#bare(beat, next.value), notice, ...pace, ...ending });
+  }
+
+  async #answerUnheard(beat: Beat, token: Token): Answered<BeatAnswer> {
+    const { host, unheardLog } = this.#agent;
+    const { incarnation, nodeId } = token;
+    const node = {
+      owner: { nodeId, incarnation },
+      keyspaces: keyspacesOf(beat),
+      shards: this.#shards,
+    };
+    const limits = { bytesMax: REPORTS_BYTES_MAX, context: this.#context() };
+    const draft = await listUnrenewed(host, node, limits);
+    unheardLog.warn("nodeHearsNoAnswer", "", {
+      nodeId,
+      remedy: "if this repeats, check the network path back to that node",
     });
+    const pace = { nextMs: 0, timeoutMs: this.#timeoutMs() };
+    return ok({ ...this.#bare(beat, token), ...draft, ...pace, notice: UNHEARD });
+  }
+
+  /** An answer that has only the next token. */
+  #bare(beat: Beat, token: Token): BeatAnswer {
+    const { clusterId } = token;
+    const next = this.#send(beat, token);
+    return { ...BELL, bell: false, clusterId, token: next, timeoutMsMax: ACCEPT_MS_MAX };
   }
 
   async #drain({ incarnation, nodeId }: Token): Promise<void> {
@@ -184,7 +216,7 @@ class NodeStream implements HeartbeatStream {
     const { host, services } = this.#agent;
     const { clockMs } = beat;
     const [startMs, isStopped] = [host.clock.nowMs(), beat.state === "stopped"];
-    const keyspaces = beat.node.keyspaces?.length ? beat.node.keyspaces : undefined;
+    const keyspaces = keyspacesOf(beat);
     const [owner, ticketsMs] = [{ nodeId, incarnation }, this.#timeoutMs() / 4];
     const started: StartedRound[] = [];
     for (const shard of this.#shards) {
@@ -237,7 +269,8 @@ class NodeStream implements HeartbeatStream {
     });
   }
 
-  #answer({ node, state }: Beat, token: Token): Result<BeatAnswer, Refusal> {
+  #answer(beat: Beat, token: Token): Result<BeatAnswer, Refusal> {
+    const { node, state } = beat;
     const nowMs = this.#agent.host.clock.nowMs();
     const draft: AnswerDraft = { updates: [], leases: {} };
     let bytes = 0;
@@ -271,7 +304,7 @@ class NodeStream implements HeartbeatStream {
     const acceptMs = ACCEPT_MS_PER_NODE * this.#agent.host.rootState.nodes.size;
     return ok({
       bell: false,
-      token: this.#send({ ...token, cursors: this.#shards.map(({ cursor }) => cursor) }),
+      token: this.#send(beat, token),
       nextMs,
       timeoutMs,
       timeoutMsMax: Math.max(timeoutMs, Math.min(acceptMs, ACCEPT_MS_MAX)),
@@ -317,7 +350,13 @@ class NodeStream implements HeartbeatStream {
     this.#call.ring();
   }
 
-  #send(token: Token): Bytes {
+  #send({ clockMs }: Beat, last: Token): Bytes {
+    const cursors = this.#shards.map(({ cursor }) => cursor);
+    const token = {
+      ...last,
+      cursors,
+      staleAtMs: staleAtMs(this.#agent.host, this.#shards, clockMs),
+    };
     this.#sent = { token, bytes: encodeToken(token) };
     return this.#sent.bytes;
   }
@@ -337,6 +376,10 @@ class NodeStream implements HeartbeatStream {
     const timeoutMs = Math.max(TIMEOUT_MS_MAX, this.#timeoutMs());
     return countdown(this.#agent.host, { caller, timeoutMs, isAbandoned });
   }
+}
+
+function keyspacesOf({ node }: Beat): readonly string[] | undefined {
+  return node.keyspaces?.length ? node.keyspaces : undefined;
 }
 
 function unanswered(group: GroupId): Refusal {

@@ -3,8 +3,8 @@
  * so any server can answer the next beat. Both come back as input. They are checksummed and not
  * signed, because they can say nothing that the node could not say with the other calls.
  *
- * Running nodes keep them across upgrades. Every later release must read form 1, and may write
- * another form only from a later cluster version.
+ * Running nodes keep them across upgrades. Every later release must read each form, and may write
+ * a new one only from a later cluster version. Form 2 of the token is from cluster version 7.
  */
 
 import type { GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";
@@ -28,6 +28,7 @@ import type { GivenUpRange } from "../../../machine/shard/grants/owner-reports.t
 import { epochCodec, revisionCodec } from "../../../machine/shard/types.ts";
 
 const FORM = 1;
+const DATED_FORM = 2;
 const CHECKSUM_BYTES = 4;
 const SEQUENCE_MAX = 2 ** 48;
 
@@ -43,6 +44,8 @@ export interface Token {
   readonly incarnation: Incarnation;
   /** In ascending order of their groups. */
   readonly cursors: readonly Cursor[];
+  /** On the node's clock. A later beat with this token has heard no answer for two leases. */
+  readonly staleAtMs?: number | undefined;
 }
 
 /** Where the node stands with one shard. */
@@ -105,7 +108,7 @@ export const ticketCodec: Codec<Ticket> = struct<Ticket>({
   handOverRevision: revisionCodec,
 });
 
-const tokenCodec = struct<Token>({
+const tokenFields = {
   clusterId: text,
   founderMark: optional(uint),
   generation: uint,
@@ -114,7 +117,9 @@ const tokenCodec = struct<Token>({
   seenRevision: revisionCodec,
   incarnation: brandedUint<Incarnation>(),
   cursors: list(cursorCodec),
-});
+};
+const tokenCodec = struct<Omit<Token, "staleAtMs">>(tokenFields);
+const datedTokenCodec = struct<Token>({ ...tokenFields, staleAtMs: optional(uint) });
 
 /** Its pair is the same on every server, because the answer that adds a shard may be lost. */
 export function firstCursor(group: GroupId): Cursor {
@@ -123,12 +128,13 @@ export function firstCursor(group: GroupId): Cursor {
 }
 
 export function encodeToken(token: Token): Bytes {
-  return seal(tokenCodec, token);
+  if (token.staleAtMs === undefined) return seal(tokenCodec, token);
+  return seal(datedTokenCodec, token, DATED_FORM);
 }
 
 /** Returns undefined unless a server could have written the token. */
 export function decodeToken(bytes: Bytes): Token | undefined {
-  const token = unseal(tokenCodec, bytes);
+  const token = unseal(datedTokenCodec, bytes, DATED_FORM) ?? unseal(tokenCodec, bytes);
   if (token === undefined || token.cursors.length > SHARDS_MAX) return undefined;
   const { clientId, clusterId, cursors, nodeId } = token;
   const isValid = ({ group, sequence, view }: Cursor, at: number): boolean =>
@@ -154,19 +160,19 @@ function isName(name: string): boolean {
   return name.length <= NAME_CHARS_MAX && /^[\w.-]+$/.test(name);
 }
 
-function seal<T>(codec: Codec<T>, value: T): Bytes {
+function seal<T>(codec: Codec<T>, value: T, form = FORM): Bytes {
   const body = encode(codec, value);
-  return concatBytes(headOf(body), body);
+  return concatBytes(headOf(body, form), body);
 }
 
-function unseal<T>(codec: Codec<T>, bytes: Bytes): T | undefined {
+function unseal<T>(codec: Codec<T>, bytes: Bytes, form = FORM): T | undefined {
   const body = bytes.subarray(1 + CHECKSUM_BYTES);
-  if (!bytesEqual(bytes.subarray(0, 1 + CHECKSUM_BYTES), headOf(body))) return undefined;
+  if (!bytesEqual(bytes.subarray(0, 1 + CHECKSUM_BYTES), headOf(body, form))) return undefined;
   const value = decode(codec, body);
   return value.ok ? value.value : undefined;
 }
 
-function headOf(body: Bytes): Bytes {
+function headOf(body: Bytes, form: number): Bytes {
   const sum = crc32c(body);
-  return Uint8Array.of(FORM, sum >>> 24, sum >>> 16, sum >>> 8, sum);
+  return Uint8Array.of(form, sum >>> 24, sum >>> 16, sum >>> 8, sum);
 }

@@ -139,6 +139,9 @@ export class PlacementController {
   #observe(source: ViewSource): void {
     const { history, state } = this.shard;
     const seenRevision = Math.max(history.floor, this.#observedRevision) as Revision;
+    if (seenRevision > this.#observedRevision)
+      for (const one of state.sessions.values())
+        this.#readiness.acceptances.doubt(one, source.nowMs);
     this.#observedRevision = history.revision;
     const events = [...history.after(seenRevision)].flatMap((entry) => entry.events);
     for (const event of events) {

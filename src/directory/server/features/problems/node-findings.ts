@@ -146,7 +146,7 @@ function isOverdue(
 }
 
 /** The planner looks back only ten seconds, so it trusts a dead node whose leases are long. */
-function hasMissedRenewals(
+export function hasMissedRenewals(
   { logTimeMs, shard }: ViewSource,
   { held, standings }: Session,
 ): boolean {

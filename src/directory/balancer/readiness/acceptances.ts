@@ -1,0 +1,188 @@
+/**
+ * The grants that nodes have not accepted, and the hand-overs that they have not finished (law 50).
+ * Both show in the log, so this works for every kind of node and on every server. A node's ranges
+ * are read only while an event has left something open, and at most every two seconds.
+ */
+
+import type { Incarnation, Revision } from "../../../common/base/brands.ts";
+import type { ShardEvent } from "../../machine/shard/events.ts";
+import type { RangeSet } from "../../machine/shard/ranges/store/range-set.ts";
+import type { Session } from "../../machine/shard/state.ts";
+import type { RangeStatus } from "../../machine/shard/types.ts";
+import type { Source } from "./source.ts";
+import { type LongWait, READINESS_TUNING as TUNING, type Unready } from "./types.ts";
+
+const READ_EVERY_MS = 2_000;
+/** Several rounds of hand-overs. The others are named when these have moved. */
+const OVERDUE_MAX = 1_000;
+const UNACCEPTED = "it has not accepted its grants, so its store of epochs may hang";
+const UNRELEASED = "it has not released the ranges that it was asked to hand over";
+const OPENING_CAUSES = new Set<ShardEvent["cause"]>(["granted", "grantedNow", "successorSet"]);
+
+/** What one node has left open in one keyspace, when its ranges were last read. */
+export interface OpenOrders {
+  /** A grant has waited for longer than sound nodes take. */
+  readonly isStalled: boolean;
+  readonly wait: LongWait | undefined;
+  readonly overdue: readonly Unready[];
+}
+
+interface Node {
+  readonly incarnation: Incarnation;
+  hasAccepted: boolean;
+  /** The log time since which it has had grants, and accepted none. It stands still in an outage. */
+  quietSinceMs: number | undefined;
+  /** By keyspace id. */
+  open: ReadonlyMap<number, OpenOrders>;
+}
+
+const NOTHING_OPEN: Node["open"] = new Map();
+
+export class Acceptances {
+  readonly #nodes = new Map<string, Node>();
+  /** By node id, earliest first: when its ranges are to be read. */
+  readonly #readAtMs = new Map<string, number>();
+  /** By keyspace id: a grant was accepted after so long, and others may be as slow until then. */
+  readonly #slowest = new Map<number, { readonly tookMs: number; readonly untilMs: number }>();
+
+  of(nodeId: string, keyspaceId: number): OpenOrders | undefined {
+    return this.#nodes.get(nodeId)?.open.get(keyspaceId);
+  }
+
+  hasAccepted(nodeId: string): boolean {
+    return this.#nodes.get(nodeId)?.hasAccepted === true;
+  }
+
+  /** To be called for each session that is new here, and for all after events were missed. */
+  doubt({ incarnation, nodeId }: Session, nowMs: number): Node {
+    let node = this.#nodes.get(nodeId);
+    if (node?.incarnation !== incarnation) {
+      node = { incarnation, hasAccepted: false, quietSinceMs: undefined, open: NOTHING_OPEN };
+      this.#nodes.set(nodeId, node);
+    }
+    if (!this.#readAtMs.has(nodeId)) this.#readAtMs.set(nodeId, nowMs + READ_EVERY_MS);
+    return node;
+  }
+
+  forget(nodeId: string): void {
+    this.#nodes.delete(nodeId);
+  }
+
+  noteEvent(source: Source, event: ShardEvent): void {
+    const { cause, changes } = event;
+    if (cause === "accepted") return this.#noteAccepted(source, event);
+    if (!OPENING_CAUSES.has(cause)) return;
+    const ownerIds = changes.ownerIds?.() ?? [...changes].map(({ after }) => after?.owner?.nodeId);
+    for (const nodeId of ownerIds) {
+      const session = source.shard.sessions.get(nodeId ?? "");
+      if (session !== undefined) this.doubt(session, source.nowMs);
+    }
+  }
+
+  #noteAccepted({ nowMs, observations, shard }: Source, { changes, keyspaceId }: ShardEvent): void {
+    const [first] = changes;
+    const { epoch = 0, owner } = first?.after ?? {};
+    const session = owner && shard.sessions.get(owner.nodeId);
+    if (session === undefined || session.incarnation !== owner?.incarnation) return;
+    const node = this.doubt(session, nowMs);
+    node.hasAccepted = true;
+    node.quietSinceMs = undefined;
+    const tookMs = observations.ageMs(epoch as Revision, nowMs);
+    const longMs = TUNING.overdueFactor * tookMs;
+    if (longMs > Math.max(TUNING.acceptMs, this.#slowLimitMs(keyspaceId)))
+      this.#slowest.set(keyspaceId, { tookMs, untilMs: nowMs + longMs });
+  }
+
+  /** Reads the nodes that are due, and returns those that have or had something open. */
+  review(source: Source): Session[] {
+    const { nowMs, shard } = source;
+    for (const [id, { untilMs }] of this.#slowest) if (nowMs > untilMs) this.#slowest.delete(id);
+    const changed: Session[] = [];
+    for (const [nodeId, atMs] of this.#readAtMs) {
+      if (atMs > nowMs) break;
+      this.#readAtMs.delete(nodeId);
+      const session = shard.sessions.get(nodeId);
+      const node = this.#nodes.get(nodeId);
+      if (node === undefined || session?.incarnation !== node.incarnation) continue;
+      const before = node.open;
+      node.open = this.#read(source, session, node);
+      if (node.open.size > 0) this.doubt(session, nowMs);
+      if (node.open.size + before.size > 0) changed.push(session);
+    }
+    return changed;
+  }
+
+  #read(source: Source, { held }: Session, node: Node): Node["open"] {
+    const { nowMs, observations, shard } = source;
+    const open = new Map<number, OpenOrders>();
+    let hasGrants = false;
+    for (const [keyspaceId, ranges] of held.entries()) {
+      const { grants, handOvers } = tally(ranges);
+      node.hasAccepted ||= grants.count < ranges.size;
+      if (grants.count + handOvers.count === 0) continue;
+      const ageOf = ({ count, oldest }: Tally): number =>
+        count === 0 ? 0 : observations.ageMs(oldest as Revision, nowMs);
+      const grantMs = ageOf(grants);
+      const handOverMs = ageOf(handOvers);
+      let wait: LongWait | undefined;
+      if (grantMs >= TUNING.namedMs)
+        wait = { count: grants.count, why: UNACCEPTED, sinceMs: nowMs - grantMs };
+      else if (handOverMs >= TUNING.closedNamedMs)
+        wait = { count: handOvers.count, why: UNRELEASED, sinceMs: nowMs - handOverMs };
+      hasGrants ||= grants.count > 0;
+      const quietMs = Math.min(grantMs, shard.timeMs - (node.quietSinceMs ?? shard.timeMs));
+      const overdue = this.#overdue(source, ranges, quietMs);
+      open.set(keyspaceId, { isStalled: grantMs >= READ_EVERY_MS, wait, overdue });
+    }
+    node.quietSinceMs = hasGrants ? (node.quietSinceMs ?? shard.timeMs) : undefined;
+    return open.size === 0 ? NOTHING_OPEN : open;
+  }
+
+  #overdue({ nowMs, observations, shard }: Source, ranges: RangeSet, quietMs: number): Unready[] {
+    const { keyspaceId } = ranges.rows;
+    const leaseMs = shard.keyspaces.get(keyspaceId)?.terms.leaseDurationMs ?? Infinity;
+    const usualMs = Math.max(TUNING.acceptMs, TUNING.acceptLeases * leaseMs);
+    const limitMs = Math.max(usualMs, this.#slowLimitMs(keyspaceId));
+    const overdue: Unready[] = [];
+    for (const slot of quietMs < limitMs ? [] : ranges.values()) {
+      if (isAccepted(slot.status)) continue;
+      const { epoch, rangeId } = slot.record;
+      const waitedMs = Math.min(quietMs, observations.ageMs(epoch as number as Revision, nowMs));
+      if (waitedMs < limitMs * 2 ** observations.blame.failures.overdueCount(slot.record)) continue;
+      overdue.push({ rangeId, epoch, why: UNACCEPTED, isSlow: false, overdue: "acceptance" });
+      if (overdue.length === OVERDUE_MAX) break;
+    }
+    return overdue;
+  }
+
+  #slowLimitMs(keyspaceId: number): number {
+    return TUNING.overdueFactor * (this.#slowest.get(keyspaceId)?.tookMs ?? 0);
+  }
+}
+
+interface Tally {
+  count: number;
+  /** The lowest revision at which one of them began. */
+  oldest: number;
+}
+
+/** Reads only the shared statuses, and makes no record. */
+function tally(ranges: RangeSet): Record<"grants" | "handOvers", Tally> {
+  const grants = { count: 0, oldest: Infinity };
+  const handOvers = { count: 0, oldest: Infinity };
+  for (const row of ranges.toRows()) {
+    const status = ranges.rows.status(row);
+    if (!isAccepted(status)) add(grants, status.epoch);
+    else if (status.handOverRevision !== 0) add(handOvers, status.handOverRevision);
+  }
+  return { grants, handOvers };
+}
+
+function add(sum: Tally, revision: number): void {
+  sum.count++;
+  sum.oldest = Math.min(sum.oldest, revision);
+}
+
+function isAccepted({ acceptedEpoch, epoch }: RangeStatus): boolean {
+  return acceptedEpoch === epoch;
+}
