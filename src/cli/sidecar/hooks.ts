@@ -7,6 +7,7 @@
 import { toError } from "../../library/errors.ts";
 import { bytesToHex } from "../../common/base/bytes.ts";
 import { joinSpans, spansEqual, WHOLE_SPAN } from "../../common/base/span.ts";
+import type { Timers } from "../../library/client/ports.ts";
 import { DELAYS, Retry } from "../../library/client/retry.ts";
 import { limited, linkAborts, onAbort } from "../../library/client/wait.ts";
 import type {
@@ -58,6 +59,9 @@ export interface HooksOptions {
   readonly isPastFlush: (range: OwnedRange) => boolean;
   /** Gets the failures that are not thrown to the node. */
   readonly warn: (error: unknown) => void;
+  /** Simulations replace the process's timers and its sockets. */
+  readonly timers?: Timers;
+  readonly call?: typeof callService;
 }
 
 export class Hooks implements RangeParticipant {
@@ -68,6 +72,7 @@ export class Hooks implements RangeParticipant {
   flushCount = 0;
   readonly unflushed: Unflushed = new Unflushed(systemClock);
   readonly #options: HooksOptions;
+  readonly #timers: Timers;
   readonly #queue: SpanQueue;
   readonly #ranges: Pick<RangeLookup, "all" | "get">;
   /** Lasts from the first time that a process of the service is ready until it is gone. */
@@ -77,6 +82,7 @@ export class Hooks implements RangeParticipant {
 
   constructor(options: HooksOptions, ranges: Pick<RangeLookup, "all" | "get">) {
     this.#options = options;
+    this.#timers = options.timers ?? systemTimers;
     this.#ranges = ranges;
     this.keyspace = options.keyspace;
     this.flushes = { limitMs: options.drainMs, atOnce: options.hookConcurrency ?? HOOKS_AT_ONCE };
@@ -182,7 +188,7 @@ export class Hooks implements RangeParticipant {
       told.process = signal;
       this.unflushed.onLoaded(told.range, this.#options.isPastFlush(told.range));
     };
-    await new Retry(DELAYS.patient, { timers: systemTimers }, signal).until(async () => {
+    await new Retry(DELAYS.patient, { timers: this.#timers }, signal).until(async () => {
       if (isDue()) await this.#queue.run(told.range.span, attempt).catch(this.#options.warn);
       return isDue() ? undefined : told;
     });
@@ -192,7 +198,7 @@ export class Hooks implements RangeParticipant {
   #notify(event: Notice, range: RangeFields, more?: object): Promise<void> {
     const { signal } = this.#process;
     const deliver = async (): Promise<void> => {
-      const retry = new Retry(DELAYS.urgent, { timers: systemTimers }, signal);
+      const retry = new Retry(DELAYS.urgent, { timers: this.#timers }, signal);
       for (let failures = 0; !signal.aborted;) {
         try {
           if (!this.#contact.signal.aborted) return await this.#post(event, range, more);
@@ -221,8 +227,8 @@ export class Hooks implements RangeParticipant {
     try {
       const options = { method: "POST", path, headers, signal: call.signal };
       const ended = await limited(
-        callService(upstream, options, body),
-        systemTimers,
+        (this.#options.call ?? callService)(upstream, options, body),
+        this.#timers,
         hookTimeoutMs,
       );
       if (ended.kind !== "answered") throw new Error(`no answer within ${hookTimeoutMs} ms`);

@@ -3,6 +3,7 @@
  */
 
 import { SCENARIOS } from "../gray/scenarios.ts";
+import { WAITS } from "../gray/waits/points.ts";
 import { type Chosen, CLOCKS, MODES } from "../shape.ts";
 import { isTrouble } from "../troubles.ts";
 
@@ -10,7 +11,8 @@ export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
-  " | --heartbeats] [--gray [--fault NAME] [--severity N]] [--trace TEXT,...] [--json FILE]";
+  " | --heartbeats] [--gray [--fault NAME] [--severity N]] [--waits [--fault NAME]]" +
+  " [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
 const PROFILE_NAMES = [
@@ -24,7 +26,7 @@ const PROFILE_NAMES = [
   "heartbeats",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
-const FLAGS = [...PROFILE_NAMES, "gray"] as const;
+const FLAGS = [...PROFILE_NAMES, "gray", "waits"] as const;
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;
@@ -35,7 +37,7 @@ export class UsageError extends Error {
 
 export interface Choices extends Chosen {
   /** undefined: the simulation of the whole. */
-  readonly profile?: ProfileName | "gray" | undefined;
+  readonly profile?: ProfileName | "gray" | "waits" | undefined;
   /** Of the gray failures: one scenario, and how severe it is. */
   readonly fault?: string | undefined;
   readonly severity?: number | undefined;
@@ -78,8 +80,9 @@ export function parseOptions(all: readonly string[]): SimOptions {
   if (details !== undefined && (profile === undefined || seed === undefined)) {
     throw new UsageError("--trace shows one seed of the data simulation; give --data and --seed");
   }
-  const [faults, severity] = [SCENARIOS.map(({ name }) => name), given.has("--severity")];
-  if (profile !== "gray" && (given.has("--fault") || severity)) {
+  const isWaits = profile === "waits";
+  const faults = isWaits ? WAITS.map(({ id }) => id) : SCENARIOS.map(({ name }) => name);
+  if (profile !== "gray" && ((given.has("--fault") && !isWaits) || given.has("--severity"))) {
     throw new UsageError("--fault and --severity choose a gray failure; give --gray");
   }
   return {
