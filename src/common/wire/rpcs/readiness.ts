@@ -22,7 +22,7 @@ export interface KeyspaceReadiness {
   readonly longestLoadMs?: number | undefined;
   /** The time since this process last finished loading a range of any keyspace. */
   readonly loadedAgoMs?: number | undefined;
-  /** The ranges that have waited long for the application, oldest first. */
+  /** The ranges that have waited long for the application. */
   readonly waits?: readonly RangeWait[] | undefined;
   /** How many such ranges there are in all. */
   readonly waitCount?: number | undefined;

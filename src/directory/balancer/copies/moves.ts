@@ -4,7 +4,7 @@
 
 import type { MoveCause } from "../../machine/shard/moves/records.ts";
 import type { Draft } from "../draft.ts";
-import { fittest } from "../readiness/rules.ts";
+import { fitnessOf, fittest } from "../readiness/rules.ts";
 import type { NodeView } from "../types.ts";
 import { awaitedIds, hasSender, mayReceive, preferredTargets } from "./rules.ts";
 import { type CopiedKeyspace, type CopiedRange, COPY_TUNING } from "./types.ts";
@@ -34,7 +34,10 @@ export function moveToBest(
     !intent.isEmpty && draft.budget.slots.full(cause, range.ownerId ?? "") !== undefined;
   if (isFull || !isIdle(draft, range, cause) || !draft.budget.spend(nodes.length)) return "stays";
   const legal = nodes.filter((node) => mayReceive(draft.copies, range, node, fromNodeId));
-  const fit = fromNodeId === range.ownerId ? fittest(keyspace.view, legal, range) : legal;
+  // A node that never accepts the range could not send it on, and may have its only copy by then.
+  const isAble = (node: NodeView): boolean => fitnessOf(keyspace.view, node).waits !== "overdue";
+  const isOwners = fromNodeId === range.ownerId;
+  const fit = isOwners ? fittest(keyspace.view, legal.filter(isAble), range) : legal;
   const best = preferredTargets(draft.copies, range, fit);
   const hasIntended = best.some(({ nodeId }) => range.intendedIds.includes(nodeId));
   const mayWait = !hasIntended && fromNodeId === undefined;

@@ -43,7 +43,7 @@ function rescueWithData(draft: Draft, keyspace: CopiedKeyspace): void {
   for (const range of keyspace.unready) {
     targets ??= receivers(draft.copies, view).filter((node) => takesShare(view, node));
     if (targets.length === 0 || !draft.budget.spend(targets.length)) return;
-    const isFree = isIdle(draft, { ...range, isAccepted: true });
+    const isFree = range.isAccepted ? isIdle(draft, range) : mayLeave(draft, range);
     if (!draft.budget.mayTakeFrom(range.ownerId) || !isFree || !range.isPinned) continue;
     // An owner that has not accepted the range cannot send a copy of it.
     const refuges = refugesOf(draft.copies, view, range, targets).filter(

@@ -81,13 +81,16 @@ export class Acceptances {
 
   #noteAccepted({ nowMs, observations, shard }: Source, { changes, keyspaceId }: ShardEvent): void {
     const [first] = changes;
-    const { epoch = 0, owner } = first?.after ?? {};
+    // A change of a range's copies has the same cause.
+    if (!first?.before || !first.after || isAccepted(first.before) || !isAccepted(first.after))
+      return;
+    const { epoch, owner } = first.after;
     const session = owner && shard.sessions.get(owner.nodeId);
     if (session === undefined || session.incarnation !== owner?.incarnation) return;
     const node = this.doubt(session, nowMs);
     node.hasAccepted = true;
     node.quietSinceMs = undefined;
-    const tookMs = observations.ageMs(epoch as Revision, nowMs);
+    const tookMs = observations.ageMs(epoch as number as Revision, nowMs);
     const longMs = TUNING.overdueFactor * tookMs;
     if (longMs > Math.max(TUNING.acceptMs, this.#slowLimitMs(keyspaceId)))
       this.#slowest.set(keyspaceId, { tookMs, untilMs: nowMs + longMs });
@@ -183,6 +186,9 @@ function add(sum: Tally, revision: number): void {
   sum.oldest = Math.min(sum.oldest, revision);
 }
 
-function isAccepted({ acceptedEpoch, epoch }: RangeStatus): boolean {
+function isAccepted({
+  acceptedEpoch,
+  epoch,
+}: Pick<RangeStatus, "acceptedEpoch" | "epoch">): boolean {
   return acceptedEpoch === epoch;
 }

@@ -4,6 +4,7 @@
 
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 import { fitnessOf, Intake, rescueInMs, takesShare } from "./rules.ts";
+import { READINESS_TUNING as TUNING } from "./types.ts";
 
 /** Why nothing more is handed over to the node now; undefined: it has room. */
 export function unfitText(keyspace: KeyspaceView, node: NodeView): string | undefined {
@@ -58,7 +59,12 @@ export function explainReadiness(
       `${ownerId} was asked to hand it over to ${askedForId}, ` + "and is finishing its work";
     return { reason: "moving", message };
   }
-  if (failure === undefined || successorId !== undefined) return undefined;
+  if (successorId !== undefined) return undefined;
+  if (failure === undefined) {
+    if (ownerId === undefined || range.isAccepted || range.ageMs < TUNING.namedMs) return undefined;
+    const message = `${ownerId} has not accepted it for ${seconds(range.ageMs)}`;
+    return { reason: "preparing", message };
+  }
   const { earlierCount, forMs, isSlow, why } = failure;
   if (isSlow) {
     const message = `${ownerId} is slow to prepare it (${why}); it moves only if it takes far longer than others`;

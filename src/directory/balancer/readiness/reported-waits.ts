@@ -90,7 +90,7 @@ function longWaitOf(
   unnamedCount: number,
   nowMs: number,
 ): LongWait | undefined {
-  const [oldest] = waits;
+  const [oldest] = waits.toSorted((a, b) => b.forMs - a.forMs);
   if (oldest === undefined) return undefined;
   const count = waits.length + unnamedCount;
   return { count, why: forTerminals(oldest.why), sinceMs: nowMs - oldest.forMs };

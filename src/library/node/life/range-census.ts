@@ -23,6 +23,7 @@ const WARN_MS = 60_000;
 const WAITS_MAX = 2_000;
 const CLOSED = "its requests or releasing listeners have not ended for a hand-over";
 const UNACCEPTED = "its epoch has not been stored and accepted";
+const UNRENEWED = "no renewal has begun its lease";
 
 export type Census = Pick<ReportReadinessRequest, "keyspaces" | "unready">;
 
@@ -95,7 +96,11 @@ export class RangeCensus {
       if (hold === undefined || counts === undefined || this.#isLapsing(hold.keyspace)) continue;
       const entry = ranges.inUse(rangeId);
       const forMs = nowMs - sinceMs;
-      if (entry === undefined && !hold.accepted) this.#warn(hold, UNACCEPTED, forMs);
+      if (entry === undefined && forMs >= SLOW_PREPARATION_MS) {
+        const why = hold.accepted ? UNRENEWED : UNACCEPTED;
+        this.#addWait(hold, { forMs, why, isHandOver: false });
+        this.#warn(hold, why, forMs);
+      }
       const { failure, isWanted, sickness } = entry?.status ?? {};
       const isLoading = entry !== undefined && (sickness ?? failure) === undefined;
       const isSlow = isLoading && forMs >= SLOW_PREPARATION_MS;

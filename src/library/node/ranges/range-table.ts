@@ -317,6 +317,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
    */
   #reshape({ after, before }: Reshaping): void {
     const entries = { before: before.map(entryOf), after: after.map(entryOf) };
+    // Otherwise each split would give a hung load its whole time again.
+    const loading = entries.before.filter(({ state }) => state.phase === "preparing");
+    const sinceMs = Math.min(
+      ...loading.flatMap(({ range }) => this.unsettled.get(range.rangeId) ?? []),
+    );
     for (const entry of entries.before) {
       if (hasSuccessor(entry.state)) this.#endLease(entry);
       this.unsettled.delete(entry.range.rangeId);
@@ -359,6 +364,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
         if (outcome === "skipped") return outcome;
         return this.#isCurrent(entry, range) ? this.#prepare(entry, range) : "failed";
       });
+      if (sinceMs < Infinity) this.unsettled.set(range.rangeId, sinceMs);
       for (const effect of effects) this.#perform(entry, effect, flushed);
     }
     for (const participant of this.#parts.participants.all) participant.onReshaped?.(entries);

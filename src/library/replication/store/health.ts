@@ -21,6 +21,7 @@ const SLICES_MAX = 10;
 
 /** A full disk may still take the checkpoint, which replaces a few bytes. */
 const FILLER_BYTES = 64 * 1024;
+const NAMESPACE = "#probe";
 
 /** Asks for a probe ahead of its time. */
 export class Probes extends Waker {
@@ -54,6 +55,8 @@ export async function probeRegularly(
     !isInUse(namespace) && !isBusy({ keyspace: namespace.replace(/@.*/, ""), span: WHOLE_SPAN });
   let failures = 0;
   let wasSuspected = false;
+  // A store that fails from the start must be known for it before any sole copy is moved there.
+  probes.wake();
   for (;;) {
     // An application whose handlers keep throwing should not keep its disk busy with probes.
     await sleep(
@@ -70,6 +73,7 @@ export async function probeRegularly(
     const room = wasSuspected ? tryRoom(tail.store) : Promise.resolve();
     const probe = holdings
       .settle(() => room.then(() => delays.timeProbe(() => tail.checkpoint())), onApplied)
+      .then(() => tryReads(tail.store))
       .then(() => undefined, messageOf);
     let ended = await limited(probe, timers, SLICE_MS);
     for (let slices = 1; ended.kind !== "answered"; slices++) {
@@ -91,11 +95,18 @@ export async function probeRegularly(
   }
 }
 
+/** Every write waits for these, and a checkpoint needs none of them on a node without ranges. */
+async function tryReads(store: RangeMover): Promise<void> {
+  await store.changes({ namespace: NAMESPACE, span: WHOLE_SPAN }, Number.MAX_SAFE_INTEGER, 1);
+  await store.receipt(NAMESPACE);
+  await store.receiptTable?.get(NAMESPACE, { id: NAMESPACE, key: EMPTY_BYTES });
+}
+
 async function tryRoom(store: RangeMover): Promise<void> {
   // A hash does not compress.
   const filler = createHash("shake128", { outputLength: FILLER_BYTES }).digest();
   for (const value of [filler, undefined]) {
-    await store.apply([{ namespace: "#probe", entries: [{ key: EMPTY_BYTES, value }] }]);
+    await store.apply([{ namespace: NAMESPACE, entries: [{ key: EMPTY_BYTES, value }] }]);
   }
 }
 

@@ -68,7 +68,7 @@ export const POINTS: readonly Point[] = [
   { name: "ORDER_RELEASE", kinds: ["heartbeat"], ways: HANGS },
   ...["out", "back"].flatMap((direction): Point[] => [
     ...CALLS.map((call): Point => {
-      const limits = call === "listKeyspaces" ? LOAD : ACCEPTANCE;
+      const limits = call === "listKeyspaces" || call === "accept" ? LOAD : ACCEPTANCE;
       return {
         name: `link.${direction}.${call}`,
         kinds: ["node"],

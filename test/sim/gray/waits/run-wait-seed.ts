@@ -56,6 +56,7 @@ class WaitRun {
   readonly #wait: Wait;
   readonly #prng: Prng;
   readonly #fault: Fault;
+  readonly #captive = new WeakSet<Outage>();
   #askedAtMs = -Infinity;
 
   constructor(scene: Scene, wait: Wait, prng: Prng) {
@@ -112,7 +113,7 @@ class WaitRun {
     const beganMs = scene.nowMs;
     const hitsBefore = this.#fault.hitCount;
     const own = (): Outage[] =>
-      scene.outages.filter((one) => one.toMs > beganMs && !this.#isCaptive(one));
+      scene.outages.filter((one) => one.toMs > beganMs && !this.#captive.has(one));
     await scene.pass(QUIET_MS);
     const isTried = (await scene.verdict()).problems.some(({ kind }) => kind === "nodeUnready");
     if (own().length === 0 && !(isTried && this.#fault.hitCount >= hitsBefore)) return;
@@ -130,7 +131,8 @@ class WaitRun {
     const scene = this.#scene;
     const { step, withinMs } = this.#wait;
     for (const outage of scene.open.values()) {
-      const isInTime = outage.toMs - outage.fromMs <= withinMs || this.#isCaptive(outage);
+      if (this.#isCaptive(outage)) this.#captive.add(outage);
+      const isInTime = outage.toMs - outage.fromMs <= withinMs || this.#captive.has(outage);
       must(isInTime, 62, `${textOf(outage)}, although a sound node could serve it`);
     }
     const long = [...scene.open.values()].find(({ fromMs, toMs }) => toMs - fromMs > MINUTE_MS);

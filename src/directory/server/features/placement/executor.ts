@@ -127,7 +127,8 @@ function batches<T extends Step>(
   const byName = new Map<string, T[]>();
   for (const step of steps) {
     const { rangeId, reason } = step;
-    const isAlone = !isGrant(step) || reason === "load" || goesAlone?.(step) === true;
+    const waits = step.kind === "handOver" && awaitsLeaseEnd(slotOf(shard, rangeId));
+    const isAlone = !isGrant(step) || waits || reason === "load" || goesAlone?.(step) === true;
     const shared = isEmptyCopy(step) ? `to ${step.toNodeId}` : isAlone ? undefined : reason;
     const name = shared === undefined ? rangeId : `${shared} ${slotOf(shard, rangeId).keyspaceId}`;
     const batch = byName.get(name) ?? [];
@@ -135,6 +136,11 @@ function batches<T extends Step>(
     byName.set(name, batch);
   }
   return [...byName.values()];
+}
+
+/** An owner that has not accepted a range cannot confirm its copies, so its lease has to end. */
+function awaitsLeaseEnd({ status }: RangeSlot): boolean {
+  return status.replicas.length > 1 && status.acceptedEpoch !== status.epoch;
 }
 
 /** The step is the first of its batch. */
@@ -149,8 +155,9 @@ function commandOf(shard: ShardState, step: Step, batch: readonly Step[]): Shard
     case "handOver": {
       const grants = batch.filter(isGrant);
       const items = grants.map((one) => Object.assign(expected(one.rangeId), targetOf(shard, one)));
-      const handOver = step.kind === "handOver";
-      return { kind: "grant", items, onlyUnowned: !handOver, handOver };
+      const onlyUnowned = step.kind === "grant";
+      const handOver = !onlyUnowned && !awaitsLeaseEnd(slotOf(shard, step.rangeId));
+      return { kind: "grant", items, onlyUnowned, handOver };
     }
     case "move": {
       const { fromNodeId, toNodeId } = step;
