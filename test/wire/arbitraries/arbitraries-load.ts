@@ -22,6 +22,7 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
   const facts = { isFull: flag, isAppendOnly: flag, splitKey: fc.option(key, { nil: undefined }) };
   const rate = { requestsPerSecond: count };
   const held = { rangeId: name, epoch: fc.integer({ min: 1 }).map((one) => one as Epoch) };
+  const wait = fc.record({ ...held, forMs: count, why: name, isHandOver: flag });
   const state = fc.constantFrom("waiting", "ready", "putOff");
   return {
     reportReadiness: {
@@ -30,7 +31,17 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         group,
         sequence: count,
         keyspaces: few(
-          fc.record({ keyspace: name, ready: fc.nat(), preparing: fc.nat(), unready: fc.nat() }),
+          fc.record({
+            keyspace: name,
+            ready: fc.nat(),
+            preparing: fc.nat(),
+            unready: fc.nat(),
+            longestLoadMs: fc.option(count, { nil: undefined }),
+            loadedAgoMs: fc.option(count, { nil: undefined }),
+            waits: fc.option(fc.array(wait, { minLength: 1, maxLength: 3 }), { nil: undefined }),
+            waitCount: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
+            hearsNoRenewal: fc.option(fc.constant(true), { nil: undefined }),
+          }),
         ),
         unready: few(fc.record({ ...held, why: name, isSlow: flag })),
         handOvers: few(fc.record({ askId: count, state })),

@@ -13,6 +13,7 @@ import { compareStrings } from "../../../common/base/collections/ordered-map.ts"
 import { keyspaceProfile } from "../../machine/root/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import { type Ending, type Moment, type Run, servedMs, sessionOf } from "../processes.ts";
+import { READINESS_TUNING } from "../readiness/types.ts";
 import { Cases, type Crash, type Present } from "./cases.ts";
 import { FailedRanges } from "./failed-ranges.ts";
 import { byService, type Deploy, Services, servicesOf } from "./services.ts";
@@ -88,7 +89,11 @@ export class Blame {
       .slice(TUNING.crashCount)
       .filter((one) => one.servingSinceMs !== undefined && !this.#excused.has(one)).length;
     const trialMs = Math.min(provingMs, TRIAL_MS_MAX);
-    const delayMs = Math.max(provingMs - trialMs, trialDelayMs(failedCount, false));
+    const delayMs = Math.max(
+      provingMs - trialMs,
+      trialDelayMs(failedCount, false),
+      agedDelayMs(last, run),
+    );
     const trialInMs = run.startMs + delayMs - nowMs;
     if (trialInMs > 0) return { state: "sick", crashCount, trialInMs };
     const hasPassed = servedMs(run) >= trialMs;
@@ -126,7 +131,11 @@ export class Blame {
     const ranMs = aliveAtMs - (servingSinceMs ?? Math.min(...runs.map((run) => run.startMs)));
     const provingMs = provingMsAfter(this.#ownCrashes(name));
     const times = { atMs: nowMs, aliveAtMs, servingSinceMs, ranMs, provingMs };
-    const crash = { name, services: servicesOf(runs), ...times, isFollowed: false };
+    const incarnation = runs.find(({ nodeId }) => nodeId === name)?.incarnation ?? 0;
+    const earlier = this.#records.get(name)?.at(-1)?.process;
+    const process =
+      earlier?.incarnation === incarnation ? earlier : { incarnation, sinceMs: nowMs };
+    const crash = { name, services: servicesOf(runs), ...times, process, isFollowed: false };
     if (this.#isCommon(crash)) this.#common.add(crash);
     this.cases.note(crash, present);
     if (ranMs < TUNING.runMs) this.#recent.push(crash);
@@ -156,7 +165,8 @@ export class Blame {
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < RELEASE_WINDOW_MS);
     for (const [nodeId, crashes] of this.#records) {
       const run = this.#runs.get(nodeId);
-      const agoMs = nowMs - (crashes.at(-1)?.atMs ?? 0);
+      const last = crashes.at(-1);
+      const agoMs = nowMs - (last?.atMs ?? 0) - (last && run ? agedDelayMs(last, run) : 0);
       const isOver =
         run === undefined
           ? agoMs > TUNING.runMs
@@ -217,4 +227,11 @@ function presentAt(
   for (const { changes } of lost) for (const { before } of changes) add(before);
   for (const slots of held) for (const { record } of slots.values()) add(record);
   return present;
+}
+
+/** A process that keeps losing its leases is tried ever more rarely, until it is restarted. */
+function agedDelayMs({ atMs, process }: Crash, { incarnation }: Run): number {
+  if (process?.incarnation !== incarnation) return 0;
+  const { trialAgeMsMax, trialAgeShare } = READINESS_TUNING;
+  return trialAgeShare * Math.min(atMs - process.sinceMs, trialAgeMsMax);
 }

@@ -38,6 +38,8 @@ export interface Crash {
   readonly ranMs: number;
   /** How long the process had to serve to count as established. */
   readonly provingMs: number;
+  /** The incarnation, and when that one first lost its leases in this row of crashes. */
+  readonly process?: { readonly incarnation: number; readonly sinceMs: number };
   /** A later crash has continued its case. */
   isFollowed: boolean;
 }

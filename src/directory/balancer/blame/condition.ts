@@ -36,7 +36,6 @@ export class Condition {
   /** Unready ranges that the last report had no room to name. */
   unnamedCount = 0;
   readyCount = 0;
-  heldCount = 0;
   sickness: Sickness | undefined;
   /** What the node's last report has shown to be waiting for the application. */
   wait: LongWait | undefined;
@@ -47,6 +46,7 @@ export class Condition {
   readonly #pace = new Pace();
   /** By range id: failures that have just ended. One that returns goes on where it stopped. */
   readonly #paused = new Map<string, { readonly forMs: number; readonly atMs: number }>();
+  #heldCount = 0;
   #preparingCount = 0;
   #delayMs = 0;
   #failedAtMs = -Infinity;
@@ -73,7 +73,7 @@ export class Condition {
       const trialInMs = sickness.trialAtMs === Infinity ? undefined : sickness.trialAtMs - nowMs;
       return as("sick", 0, trialInMs);
     }
-    if (slow !== undefined || this.unnamedCount > 0) return as("slow");
+    if (slow !== undefined || this.unnamedCount > 0 || this.wait?.isUnusual) return as("slow");
     if (sickness !== undefined) return as("onTrial", sickness.trial ? 0 : 1 - incomingCount);
     if (nowMs < this.#steadyAtMs) return as("recovering");
     if (this.orders?.isStalled === true) return as("ready");
@@ -110,8 +110,8 @@ export class Condition {
   }
 
   noteHeld(heldCount: number, isPaced: boolean, nowMs: number): void {
-    const arrivedCount = heldCount - this.heldCount;
-    this.heldCount = heldCount;
+    const arrivedCount = heldCount - this.#heldCount;
+    this.#heldCount = heldCount;
     if (isPaced) this.#pace.noteArrivals(arrivedCount, nowMs);
     const { sickness } = this;
     if (sickness === undefined || sickness.trialAtMs === Infinity) return;
@@ -193,7 +193,7 @@ export class Condition {
     this.unnamedCount = unnamedCount;
     this.readyCount = counts.ready;
     this.#preparingCount = counts.preparing;
-    const backlog = Math.max(counts.preparing, this.heldCount - counts.ready - counts.unready);
+    const backlog = Math.max(counts.preparing, this.#heldCount - counts.ready - counts.unready);
     this.#pace.noteBacklog(backlog, nowMs);
     // Ranges that were ready and are preparing again have workers that are beginning to fail.
     if (counts.preparing - this.#pace.backlog > counts.ready) {
@@ -234,7 +234,7 @@ export class Condition {
 
   /** The node has refused a range or let its lease run out, and goes on renewing its session. */
   noteLoss(loss: { why: string; costMs: number }, heldCount: number, nowMs: number): void {
-    this.heldCount = heldCount;
+    this.#heldCount = heldCount;
     this.#fallSick(loss.why, nowMs);
     this.#planTrial(loss.costMs, nowMs);
   }

@@ -5,10 +5,10 @@
 
 import { isIdle, moveToBest } from "../copies/moves.ts";
 import { receivers, refugesOf } from "../copies/rules.ts";
-import type { CopiedKeyspace } from "../copies/types.ts";
+import type { CopiedKeyspace, CopiedRange } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
 import { takesShare } from "../readiness/rules.ts";
-import { eligibleNodes, forNewRanges } from "../rules.ts";
+import { eligibleNodes, forNewRanges, isSound, obstacleOf } from "../rules.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 
 export function rescue(draft: Draft): void {
@@ -42,18 +42,32 @@ function rescueWithData(draft: Draft, keyspace: CopiedKeyspace): void {
   let targets: readonly NodeView[] | undefined;
   for (const range of keyspace.unready) {
     targets ??= receivers(draft.copies, view).filter((node) => takesShare(view, node));
-    if (targets.length === 0 || !draft.budget.spend(targets.length)) return;
-    const isFree = range.isAccepted ? isIdle(draft, range) : mayLeave(draft, range);
-    if (!draft.budget.mayTakeFrom(range.ownerId) || !isFree || !range.isPinned) continue;
-    // An owner that has not accepted the range cannot send a copy of it.
-    const refuges = refugesOf(draft.copies, view, range, targets).filter(
-      ({ nodeId }) => range.isAccepted || range.copyIds.includes(nodeId),
-    );
+    if (!draft.budget.spend(targets.length)) return;
+    if (!draft.budget.mayTakeFrom(range.ownerId)) continue;
+    if (!range.isAccepted) takeBack(draft, view, range);
+    if (targets.length === 0 || !isIdle(draft, range)) continue;
+    const refuges = refugesOf(draft.copies, view, range, targets);
     const nodes = draft.budget.intake.rescuers(view, range, refuges);
     const to = draft.owners.lightest(view, nodes);
     if (to && range.copyIds.includes(to.nodeId)) draft.grant(view, "unready", range, to);
     else moveToBest(draft, keyspace, { cause: "repair", range, fromNodeId: range.ownerId }, nodes);
   }
+}
+
+/**
+ * An owner that has not accepted a range cannot send it, so only another in-sync copy can take it.
+ * One on a draining node is better than none, and can be moved on from there.
+ */
+function takeBack(draft: Draft, view: KeyspaceView, range: CopiedRange): void {
+  if (!mayLeave(draft, range)) return;
+  const copies = (range.inSyncIds ?? []).flatMap((nodeId) => {
+    const node = draft.copies.cluster.nodes.get(nodeId);
+    const hasData = !range.stalledIds.includes(nodeId) && range.lostIds?.includes(nodeId) !== true;
+    const isAble = node && obstacleOf({ ...node, isDraining: false }, view) === undefined;
+    return isAble && hasData && isSound(node) ? [node] : [];
+  });
+  const to = draft.owners.lightest(view, draft.budget.intake.rescuers(view, range, copies));
+  if (to !== undefined) draft.grant(view, "unready", range, to);
 }
 
 function mayLeave({ budget }: Draft, { askedForId, rangeId, successorId }: RangeView): boolean {

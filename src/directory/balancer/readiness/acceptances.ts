@@ -49,11 +49,13 @@ export class Acceptances {
     return this.#nodes.get(nodeId)?.open.get(keyspaceId);
   }
 
-  hasAccepted(nodeId: string): boolean {
-    return this.#nodes.get(nodeId)?.hasAccepted === true;
+  /** Whether the session's process has ever accepted a range. */
+  hasAccepted({ incarnation, nodeId }: Session): boolean {
+    const node = this.#nodes.get(nodeId);
+    return node?.incarnation === incarnation && node.hasAccepted;
   }
 
-  /** To be called for each session that is new here, and for all after events were missed. */
+  /** Has the session's ranges read soon. All must be, once events have been missed. */
   doubt({ incarnation, nodeId }: Session, nowMs: number): Node {
     let node = this.#nodes.get(nodeId);
     if (node?.incarnation !== incarnation) {
@@ -62,10 +64,6 @@ export class Acceptances {
     }
     if (!this.#readAtMs.has(nodeId)) this.#readAtMs.set(nodeId, nowMs + READ_EVERY_MS);
     return node;
-  }
-
-  forget(nodeId: string): void {
-    this.#nodes.delete(nodeId);
   }
 
   noteEvent(source: Source, event: ShardEvent): void {
@@ -100,6 +98,8 @@ export class Acceptances {
   review(source: Source): Session[] {
     const { nowMs, shard } = source;
     for (const [id, { untilMs }] of this.#slowest) if (nowMs > untilMs) this.#slowest.delete(id);
+    if (this.#nodes.size > 2 * shard.sessions.size)
+      for (const id of this.#nodes.keys()) if (!shard.sessions.has(id)) this.#nodes.delete(id);
     const changed: Session[] = [];
     for (const [nodeId, atMs] of this.#readAtMs) {
       if (atMs > nowMs) break;

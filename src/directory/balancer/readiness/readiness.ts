@@ -71,9 +71,7 @@ export class Readiness {
     this.turns = new Turns();
     this.toSummon.clear();
     for (const nodeId of this.processes.keys()) {
-      if (!this.isReporter(source, nodeId)) continue;
-      this.processes.delete(nodeId);
-      this.acceptances.forget(nodeId);
+      if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
     }
     if (term === undefined) return;
     for (const session of source.shard.sessions.values()) this.#suspectIfEmpty(source, session);
@@ -93,7 +91,7 @@ export class Readiness {
       const { adviseOnly, balanceBy } = balancingOf(root, terms.keyspaceId);
       const isEvened = balanceBy === "count" && !adviseOnly && pausedUntilMs(root) === undefined;
       if (isServed && hasEnough && isEvened && heldCount(session, terms.keyspaceId) === 0) {
-        this.#condition(source, session, terms.keyspaceId).suspect(nowMs);
+        this.#condition(session, terms.keyspaceId).suspect(nowMs);
       }
     }
   }
@@ -148,7 +146,7 @@ export class Readiness {
     const { nowMs, shard } = source;
     const session = shard.sessions.get(report.owner.nodeId);
     if (session?.incarnation !== report.owner.incarnation) return;
-    const process = this.#process(source, session);
+    const process = this.#process(session);
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
     process.lastReport = {
@@ -223,7 +221,6 @@ export class Readiness {
       else {
         this.processes.delete(nodeId);
         this.turns.forget(nodeId);
-        if (session === undefined) this.acceptances.forget(nodeId);
       }
     }
     for (const session of this.acceptances.review(source)) this.#noteOrders(source, session);
@@ -232,7 +229,7 @@ export class Readiness {
 
   #noteOrders(source: Source, session: Session): void {
     const { nowMs, root } = source;
-    const process = this.#process(source, session);
+    const process = this.#process(session);
     process.calmAt = undefined;
     this.#follow(source, session);
     for (const [keyspaceId, condition] of process.conditions) {
@@ -255,12 +252,12 @@ export class Readiness {
   #follow(source: Source, session: Session): void {
     const { nowMs, shard } = source;
     const { nodeId } = session;
-    const process = this.#process(source, session);
+    const process = this.#process(session);
     if (isUnchanged(source, process.calmAt)) return;
     process.calmAt = source.stamp;
     const { conditions } = process;
     const isReporter = this.isReporter(source, nodeId);
-    for (const keyspaceId of session.held.keys()) this.#condition(source, session, keyspaceId);
+    for (const keyspaceId of session.held.keys()) this.#condition(session, keyspaceId);
     for (const [keyspaceId, condition] of conditions) {
       const terms = shard.keyspaces.get(keyspaceId)?.terms;
       if (terms === undefined) {
@@ -287,7 +284,7 @@ export class Readiness {
     for (const { costMs, isRefusal, range, session, why } of lossesIn(source, event)) {
       if (!isRefusal && this.isReporter(source, session.nodeId)) continue;
       const count = heldCount(session, event.keyspaceId);
-      this.#condition(source, session, event.keyspaceId).noteLoss({ why, costMs }, count, nowMs);
+      this.#condition(session, event.keyspaceId).noteLoss({ why, costMs }, count, nowMs);
       const node = { nodeId: session.nodeId, wasServing: count > 0 };
       const failed = { ...range, sinceMs: nowMs, nextEpoch: range.epoch };
       observations.blame.failures.note(failed, node, nowMs);
@@ -302,9 +299,10 @@ export class Readiness {
     const reportAgeMs = isReporter ? source.nowMs - (process?.lastReport?.atMs ?? -Infinity) : 0;
     const fitness = condition.fitness(incomingCount, isListening, source.nowMs, reportAgeMs);
     if (!isReporter) {
-      if (this.acceptances.hasAccepted(nodeId)) return fitness;
+      const session = source.shard.sessions.get(nodeId);
+      if (session === undefined || this.acceptances.hasAccepted(session)) return fitness;
       // Reports pace the other nodes. This one gets a single range until it has accepted one.
-      const room = Math.min(fitness.room, 1 - condition.heldCount - incomingCount);
+      const room = Math.min(fitness.room, 1 - heldCount(session, terms.keyspaceId) - incomingCount);
       return Object.assign(fitness, { room });
     }
     const fault = process?.fault;
@@ -336,19 +334,17 @@ export class Readiness {
     };
   }
 
-  #process({ nowMs }: Source, session: Session): Process {
-    const { incarnation, nodeId } = session;
+  #process({ incarnation, nodeId }: Session): Process {
     const known = this.processes.get(nodeId);
     if (known?.incarnation === incarnation) return known;
     const fresh = { incarnation, conditions: new Map() };
     this.processes.set(nodeId, fresh);
-    this.acceptances.doubt(session, nowMs);
     this.turns.forget(nodeId);
     return fresh;
   }
 
-  #condition(source: Source, session: Session, keyspaceId: number): Condition {
-    const { conditions } = this.#process(source, session);
+  #condition(session: Session, keyspaceId: number): Condition {
+    const { conditions } = this.#process(session);
     const condition = conditions.get(keyspaceId) ?? new Condition();
     conditions.set(keyspaceId, condition);
     return condition;

@@ -55,14 +55,15 @@ export class ReportedWaits {
     if (nowMs - (condition.deafSinceMs ?? nowMs) >= 1.5 * terms.leaseDurationMs)
       return deafRanges(reported);
     if (counts.waits === undefined || counts.waits.length === 0) return [];
-    const limitMs = this.#loadLimitMs(source, terms);
+    const usualMs = TUNING.overdueFactor * this.#longestMs(source, terms);
+    const limitMs = Math.max(TUNING.loadMs, usualMs);
     const waits = counts.waits
       .filter((one) => ownedRecord(shard, session, one)?.keyspaceId === terms.keyspaceId)
       .filter(({ forMs, isHandOver }) =>
         isHandOver ? forMs >= TUNING.closedNamedMs : forMs >= TUNING.namedMs && limitMs < Infinity,
       );
     const unnamedCount = Math.max(0, (counts.waitCount ?? 0) - counts.waits.length);
-    condition.wait = longWaitOf(waits, unnamedCount, nowMs);
+    condition.wait = longWaitOf(waits, { unnamedCount, usualMs }, nowMs);
     return waits.flatMap((wait): Unready[] => {
       const { epoch, forMs, isHandOver, rangeId, why } = wait;
       const tryMs = limitMs * 2 ** source.observations.blame.failures.overdueCount(wait);
@@ -72,14 +73,14 @@ export class ReportedWaits {
     });
   }
 
-  /** Loads from before all nodes were restarted say nothing about a cold start. */
-  #loadLimitMs({ root, shard }: Source, { keyspaceId, name }: KeyspaceTerms): number {
+  /** Infinity: none counts. Loads from before all nodes were restarted say nothing about a cold start. */
+  #longestMs({ root, shard }: Source, { keyspaceId, name }: KeyspaceTerms): number {
     const loads = this.#loads.get(keyspaceId);
     if (loads === undefined) return Infinity;
     for (const { nodeId, openedRevision } of shard.sessions.values()) {
       const { keyspaces } = nodeProfile(root, nodeId);
       if (openedRevision <= loads.revision && (keyspaces.length === 0 || keyspaces.includes(name)))
-        return Math.max(TUNING.loadMs, TUNING.overdueFactor * loads.longestMs);
+        return loads.longestMs;
     }
     return Infinity;
   }
@@ -87,13 +88,14 @@ export class ReportedWaits {
 
 function longWaitOf(
   waits: readonly RangeWait[],
-  unnamedCount: number,
+  { unnamedCount, usualMs }: Record<"unnamedCount" | "usualMs", number>,
   nowMs: number,
 ): LongWait | undefined {
   const [oldest] = waits.toSorted((a, b) => b.forMs - a.forMs);
   if (oldest === undefined) return undefined;
   const count = waits.length + unnamedCount;
-  return { count, why: forTerminals(oldest.why), sinceMs: nowMs - oldest.forMs };
+  const isUnusual = !oldest.isHandOver && oldest.forMs > usualMs;
+  return { count, why: forTerminals(oldest.why), sinceMs: nowMs - oldest.forMs, isUnusual };
 }
 
 function deafRanges({ session, terms }: Reported): Unready[] {

@@ -59,9 +59,7 @@ function check(source: LeaderSource, cluster: ClusterView, ask: Ask): NodeView |
   if (!keyspace || reason === undefined || ask.state === "recorded") return callOff();
   ask.reason = reason;
   const copying = shard.moves.active.get(ask.rangeId);
-  // A move in its cutover copies nothing, and only waits for this owner to accept.
-  if (copying && copying.step !== "cutover" && (isOptional(ask) || copying.cause !== "repair"))
-    return callOff();
+  if (copying && (isOptional(ask) || copying.cause !== "repair")) return callOff();
   const to = fitTarget(cluster, keyspace, range, ask);
   ask.to = to;
   if (to === undefined) {

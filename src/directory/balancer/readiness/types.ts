@@ -35,6 +35,8 @@ export interface LongWait {
   /** The step that the oldest waits for, and since when. */
   readonly why: string;
   readonly sinceMs: number;
+  /** It is a load that has taken far longer than any that has finished. */
+  readonly isUnusual?: boolean;
 }
 
 export interface Unready {

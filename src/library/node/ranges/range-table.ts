@@ -271,20 +271,21 @@ export class RangeTable extends RangeIndex implements RangeEntries {
   }
 
   #endLease(entry: RangeEntry): void {
-    this.unsettled.delete(entry.range.rangeId);
     this.#input(entry, { kind: "leaseEnded" });
+    this.unsettled.delete(entry.range.rangeId);
   }
 
   /** `range` is the entry's, or the part of it that no new range continues. */
   #lose(entry: RangeEntry, range: LeasedRange): void {
-    const { preparation } = entry.status;
+    const { failure, preparation } = entry.status;
+    const loadingSinceMs = preparation && !failure ? this.unsettled.get(range.rangeId) : undefined;
     this.unsettled.delete(range.rangeId);
     this.#abortSignals(entry);
     const call = async (): Promise<void> => {
       if ((await preparation) === "skipped") return;
       await this.#parts.participants.call({ name: "lost", subject: range, entry });
     };
-    this.losing.add(range, call(), this.#parts.clock.nowMs());
+    this.losing.add(range, call(), loadingSinceMs ?? this.#parts.clock.nowMs());
   }
 
   #abortSignals(entry: RangeEntry): void {

@@ -87,7 +87,7 @@ export class Fleet {
       isHealthy: () => !fault.hits("SeatOptions.isHealthy"),
     };
     if (this.#kind === "worker") return this.#startWorker(options, fault);
-    return this.#startNode({ ...options, address: `${id}:1`, keyspaces: [KEYSPACE] }, fault);
+    return this.#startNode({ ...options, address: `${id}:1` }, fault);
   }
 
   async #startNode(options: JoinOptions, fault: Fault): Promise<void> {

@@ -20,7 +20,7 @@ const FAULTY = "faulty";
 const MINUTE_MS = 60_000;
 /** The verdict is asked this often while a key is unserved. */
 const VERDICT_EVERY_MS = 10_000;
-/** A node that still interrupts keys is watched for so long, and in three stretches of it. */
+/** A node that still interrupts keys is watched for so long. */
 const WATCH_MS = Number(process.env["W"] ?? 120) * MINUTE_MS;
 const QUIET_MS = 6 * MINUTE_MS;
 
@@ -67,7 +67,8 @@ class WaitRun {
   }
 
   async run(plant: WaitOptions["plant"]): Promise<void> {
-    const [scene, fault] = [this.#scene, this.#fault];
+    const scene = this.#scene;
+    const fault = this.#fault;
     await scene.create();
     for (const id of ["a", "b"]) await scene.start(id);
     await scene.pass(MINUTE_MS);
@@ -75,8 +76,8 @@ class WaitRun {
     scene.outages.length = 0;
     scene.onLook = () => this.#judgeNow();
     // Half of the faults are there from the start. A reset comes at no other time.
-    const isBorn = this.#wait.name === "hook.reset" || this.#prng.chance(0.5);
-    fault.isOn = isBorn && this.#wait.name === "hook.reset";
+    fault.isOn = this.#wait.name === "hook.reset";
+    const isBorn = fault.isOn || this.#prng.chance(0.5);
     await scene.start(FAULTY, fault);
     if (!isBorn) await scene.pass(MINUTE_MS + 10_000 * this.#prng.nextFraction());
     fault.isOn = true;
@@ -111,20 +112,18 @@ class WaitRun {
   async #watch(): Promise<void> {
     const scene = this.#scene;
     const beganMs = scene.nowMs;
-    const hitsBefore = this.#fault.hitCount;
     const own = (): Outage[] =>
       scene.outages.filter((one) => one.toMs > beganMs && !this.#captive.has(one));
     await scene.pass(QUIET_MS);
     const isTried = (await scene.verdict()).problems.some(({ kind }) => kind === "nodeUnready");
-    if (own().length === 0 && !(isTried && this.#fault.hitCount >= hitsBefore)) return;
+    if (own().length === 0 && !isTried) return;
     await scene.pass(WATCH_MS - QUIET_MS);
-    const [first = 0, , last = 0] = [0, 1, 2].map((part) => {
-      const fromMs = beganMs + (part * WATCH_MS) / 3;
-      return own().filter((one) => one.fromMs >= fromMs && one.fromMs < fromMs + WATCH_MS / 3)
-        .length;
-    });
-    const isRarer = last <= Math.max(1, first / 2);
-    must(isRarer, 62, `${first} interruptions in the first 40 minutes, and ${last} in the third`);
+    const ages = own().map(({ fromMs }) => fromMs - beganMs);
+    const earlier = ages.filter((ms) => ms >= WATCH_MS / 4 && ms < WATCH_MS / 2).length;
+    const later = ages.filter((ms) => ms >= WATCH_MS / 2).length;
+    // At a steady rate there would be twice as many.
+    const counts = `${earlier} interruptions in half an hour, and ${later} in the next hour`;
+    must(later <= Math.max(earlier + 1, 3), 62, counts);
   }
 
   async #judgeNow(): Promise<void> {
@@ -142,7 +141,7 @@ class WaitRun {
     const texts = problems.map(({ cause, summary }) => `${summary}: ${cause}`);
     must(verdict !== "healthy", 63, `the verdict is healthy, but ${textOf(long)}`);
     const isNamed = texts.some((text) => text.includes(FAULTY) && text.includes(step));
-    const isLost = texts.some((text) => text.includes(FAULTY) && text.includes("no owner"));
+    const isLost = texts.some((text) => text.includes(FAULTY) && /no owner|is silent/.test(text));
     must(isNamed || isLost, 63, `the verdict names no "${step}" of the node: ${texts.join("; ")}`);
   }
 

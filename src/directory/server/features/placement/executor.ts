@@ -46,7 +46,8 @@ export class Executor {
     const direct: Step[] = [];
     for (const step of steps) {
       if (step.kind === "move") observations.attempts.note(shard, step.rangeId, step.toNodeId);
-      if (step.kind === "handOver" && readiness?.isReporter(source, step.fromNodeId ?? "")) {
+      const mayAsk = step.kind === "handOver" && !awaitsLeaseEnd(slotOf(shard, step.rangeId));
+      if (mayAsk && readiness?.isReporter(source, step.fromNodeId ?? "")) {
         const { record } = slotOf(shard, step.rangeId);
         readiness.asks.add(record, step.reason, targetOf(shard, step), nowMs);
         readiness.summon(step.fromNodeId ?? "", nowMs);
