@@ -30,7 +30,8 @@ test("an answer without a renewal lists the changes, and gives no time to serve 
   await rig.until(() => node.served.length === 2);
   const { leases, updates } = valueOf(await rig.beatOnce({ token, clockMs: 9_000_000 }));
   const listed = updates.flatMap(({ ranges }) => ranges);
-  expect([leases, listed]).toMatchObject([{}, [{ order: "serve", lease: "", untilMs: 0 }]]);
+  const terms = new Set(listed.map(({ lease, order, untilMs }) => `${order} ${lease || untilMs}`));
+  expect([leases, [...terms]]).toEqual([{}, ["serve 0"]]);
 });
 
 test("a node that hears again after an outage of the servers keeps all its ranges", async () => {

@@ -20,7 +20,8 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/directory/balancer src/directory/fanout src/directory/storage src/library/client
       src/library/fence src/library/node src/library/replication src/library/work src/testing
       test/sim test/invariants`,
-    tests: "sim/data/moves sim/data/splits sim/gray sim/heartbeats/mutants week",
+    tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
+      sim/heartbeats/mutants week`,
     hasSeeds: true,
   },
   {

@@ -21,7 +21,7 @@ const MINUTE_MS = 60_000;
 /** The verdict is asked this often while a key is unserved. */
 const VERDICT_EVERY_MS = 10_000;
 /** A node that still interrupts keys is watched for so long. */
-const WATCH_MS = Number(process.env["W"] ?? 120) * MINUTE_MS;
+const WATCH_MS = 120 * MINUTE_MS;
 const QUIET_MS = 6 * MINUTE_MS;
 
 export interface WaitOptions {
