@@ -62,7 +62,8 @@ spec:
     spec:
       serviceAccountName: tenants
       # The ranges leave first, then the port drains, and then the service stops.
-      # That usually takes seconds. This covers turns and requests that hang, with default flags.
+      # That usually takes seconds. A service that starts slowly needs more, because the other pods
+      # restart theirs in turn. Keep this equal to --stop-timeout below.
       terminationGracePeriodSeconds: 180
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
@@ -108,6 +109,7 @@ spec:
             # request) or keep (it caches nothing), the service is restarted less often.
             - --memory=preloaded
             - --health-path=/healthz
+            - --stop-timeout=180s
             # With IPv6, write [::] and [$(POD_IP)].
             - --listen=0.0.0.0:8443
             - --advertise=$(POD_IP):8443

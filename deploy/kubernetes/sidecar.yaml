@@ -41,6 +41,7 @@ spec:
       labels: { app: tenants }
     spec:
       # A stop usually takes seconds. This covers hooks and requests that hang, with default flags.
+      # Keep it equal to --stop-timeout below.
       terminationGracePeriodSeconds: 180
       # Otherwise the Service named cadastre would set CADASTRE_* variables.
       enableServiceLinks: false
@@ -77,6 +78,7 @@ spec:
             # The service caches nothing. Otherwise replace this with --hooks-path.
             - --memory=keep
             - --health-path=/healthz
+            - --stop-timeout=180s
             # With IPv6, write [::] and [$(POD_IP)].
             - --listen=0.0.0.0:8443
             - --advertise=$(POD_IP):8443

@@ -75,6 +75,25 @@ describe.each(["restart", "preloaded"] as const)("in the mode %s", LONG, (mode) 
     expect([fleet.mostAtOnce, fleet.counts()]).toEqual([count, { a: 36, b: 36 }]);
   });
 
+  test.each([
+    ["one shard", ""],
+    ["three shards", "@p"],
+  ])("in %s, a stop during a restart sends all ranges to one instance at once", async (_, at) => {
+    const fleet = Object.assign(await RestartingFleet.of(mode, "abcz", 64, at), {
+      startMs: 15_000,
+    });
+    await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));
+    await fleet.cluster.until(() => fleet.restarting.size > 0);
+    await fleet.pass(1_000);
+    const stoppedId = there(fleet.restarts[0]);
+    expect(await fleet.stop(stoppedId)).toBeLessThan(1_000);
+    await fleet.pass(3_000);
+    expect(fleet.restarting.size).toBe(1);
+    fleet.mostAtOnce = 0;
+    await fleet.settle();
+    expect([fleet.mostAtOnce, Object.values(fleet.counts())]).toEqual([1, [32, 32]]);
+  });
+
   test("a drain has no limit, and takes all its turns", async () => {
     const fleet = Object.assign(await RestartingFleet.of(mode, "abz"), { startMs: 25_000 });
     await fleet.run(fleet.client.ownership.drainNode({ nodeId: "z" }));

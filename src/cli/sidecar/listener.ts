@@ -147,9 +147,10 @@ export class Listener {
   /**
    * Closes the port, and returns the number of requests that had to be cut off. Closing an idle
    * connection could cross its next request, so each response says `connection: close` instead, and
-   * we close the remaining connections only when requests have stopped coming.
+   * we close the remaining connections only when requests have stopped coming. Requests that
+   * another instance serves get extra time, but not beyond `relayUntilMs` of `performance.now()`.
    */
-  async drain(): Promise<number> {
+  async drain(relayUntilMs: number = Infinity): Promise<number> {
     const { drainMs } = this.#options;
     void this.proxy.drain();
     // A load balancer takes a while to notice that this process is not ready.
@@ -158,7 +159,7 @@ export class Listener {
     const untilMs = performance.now() + drainMs;
     await this.#untilQuiet(untilMs, () => this.#sockets.size === 0);
     await within(Math.max(0, untilMs - performance.now()), this.proxy.drain());
-    await this.#untilRelayed(untilMs + (RELAY_DRAINS - 1) * drainMs);
+    await this.#untilRelayed(Math.min(relayUntilMs, untilMs + (RELAY_DRAINS - 1) * drainMs));
     const { open } = this.proxy.stats();
     this.#dismissIdleProxies();
     this.#server.close();

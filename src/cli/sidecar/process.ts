@@ -19,12 +19,13 @@ import { checkPort } from "./check-port.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { type OwnerRouteOptions, withOwnerRoute } from "./owner-route.ts";
 import { PortTls, type PortTlsOptions, type TlsMode } from "./port-tls.ts";
+import { relayMsOf, type StopTimes } from "./stop-budget.ts";
 import { type FrontFacts, frontSurface, type ServiceFacts } from "./surface.ts";
 import { acceptsPlain } from "../../common/tls/mode.ts";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 
-export interface FrontOptions extends ListenerOptions {
+export interface FrontOptions extends ListenerOptions, StopTimes {
   readonly keyspace: string;
   /** host:port of probes and metrics. */
   readonly http?: string | undefined;
@@ -78,9 +79,10 @@ export async function runFront(options: FrontOptions, backend: Backend): Promise
     logger.info("listening", { address: listen, keyspace, tls: options.tls?.mode ?? "off" });
     failure = await untilStop(signal, backend);
     logger.info("stopping");
+    const relayUntilMs = performance.now() + relayMsOf(options);
     const loss = await leave(backend);
     failure ??= loss;
-    const count = await listener.drain();
+    const count = await listener.drain(relayUntilMs);
     if (count > 0) logger.warn("requestsCutOff", { count, remedy: "raise --drain" });
     if (failure !== undefined) throw failure;
     logger.info("stopped");

@@ -6,7 +6,6 @@
 import { once } from "node:events";
 import type { RangeRecord } from "../../common/wire/api.ts";
 import { toError } from "../../library/errors.ts";
-import { LEAVE_MS } from "../../library/node/join-options.ts";
 import { StorageNode } from "../../library/node/storage-node.ts";
 import { OWN_SERVICE, upstreamSender } from "../../library/proxy/service/upstream.ts";
 import type { JoinOptions, OwnedRange, ProxyListener, ShardingOptions } from "../../index.ts";
@@ -28,12 +27,13 @@ import {
 import { Untouched } from "./memory/untouched.ts";
 import type { Backend } from "./process.ts";
 import { ServiceHealth, type ServiceState } from "./service-health.ts";
+import { leaveMsOf, type StopTimes } from "./stop-budget.ts";
 import type { ServiceFacts } from "./surface.ts";
 
 /** A planned restart counts as a fault after this time, and three times that of the first start. */
 const RESTART_MS = 30_000;
 
-export interface ServiceNodeOptions extends MemoryOptions {
+export interface ServiceNodeOptions extends MemoryOptions, StopTimes {
   readonly id: string;
   readonly routing: ShardingOptions;
   /** host:port. It is needed unless there is a command. */
@@ -43,7 +43,6 @@ export interface ServiceNodeOptions extends MemoryOptions {
   readonly healthTimeoutMs: number;
   readonly hookTimeoutMs: number;
   readonly hookConcurrency?: number | undefined;
-  readonly drainMs: number;
   readonly logger: Logger;
   /** Ends the wait for the service. */
   readonly signal: AbortSignal;
@@ -138,7 +137,6 @@ export class ServiceNode implements Backend {
       id,
       keyspaces: [routing.keyspace],
       leaveOnSignals: false,
-      leaveTimeoutMs: Math.max(LEAVE_MS, 2 * this.#options.drainMs),
       isHealthy: ({ rangeId }) =>
         this.#problem === undefined && this.#hooks?.isUnheard(rangeId) !== true,
     });
@@ -167,7 +165,8 @@ export class ServiceNode implements Backend {
 
   async leave(): Promise<void> {
     this.#hooks?.unflushed.beginStop(this.#options.drainMs);
-    await this.#node?.leave();
+    const isStated = this.#options.stopTimeoutMs !== undefined;
+    if (this.#node) await StorageNode.leave(this.#node, leaveMsOf(this.#options), isStated);
     this.#hooks?.onService("gone");
   }
 

@@ -111,8 +111,13 @@ export interface KeyspaceView {
   fitnessOf?(nodeId: string): Fitness;
   /** Whether a hand-over has to wait for its target's turn to restart. Only the leader knows. */
   readonly turns?:
-    | { mustWait(reason: MoveReason, fromId: string, toId: string, range?: RangeView): boolean }
+    | {
+        mustWait(reason: MoveReason, fromId: string, toId: string, range?: RangeView): boolean;
+        narrow(owner: NodeView, targets: readonly NodeView[]): readonly NodeView[];
+      }
     | undefined;
+  /** Whether the ranges that a stopping owner serves must wait until the target has room. */
+  readonly isStopPaced?: (owner: NodeView, to: NodeView) => boolean;
 }
 
 /** The members on which suspect ranges are kept apart. */

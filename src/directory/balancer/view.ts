@@ -26,6 +26,7 @@ import type { Observations } from "./observations.ts";
 import type { Moment } from "./processes.ts";
 import type { Readiness } from "./readiness/readiness.ts";
 import { FIT } from "./readiness/rules.ts";
+import { isStopPaced } from "./readiness/stop-rules.ts";
 import { gathers, TurnRules } from "./readiness/turn-rules.ts";
 import type { Fitness } from "./readiness/types.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./types.ts";
@@ -227,9 +228,9 @@ function readinessView(
   source: ViewSource,
   keyspace: Keyspace,
   { counts, incoming, isolatingIds, nodes }: Tally,
-): Pick<KeyspaceView, "fitnessOf" | "unreadyOf"> {
+): Pick<KeyspaceView, "fitnessOf" | "isStopPaced" | "unreadyOf"> {
   const { readiness, root } = source;
-  const { dataKind, keyspaceId } = keyspace.terms;
+  const { dataKind, keyspaceId, name } = keyspace.terms;
   if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return {};
   const judge = (nodeId: string): Fitness => {
     const reported = readiness?.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0) ?? FIT;
@@ -249,6 +250,8 @@ function readinessView(
       const isUnpaced = source.ignoresHolds === true || gathers(readiness, nodeId);
       return isUnpaced && fitness.state === "ready" ? { ...fitness, room: Infinity } : fitness;
     },
+    isStopPaced: (owner, to) =>
+      readiness !== undefined && isStopPaced(source, readiness, { keyspace: name, owner, to }),
     unreadyOf(nodeId) {
       const condition = readiness?.processes.get(nodeId)?.conditions.get(keyspaceId);
       return condition?.failing.size ? rangesNamed(source, keyspace, condition.failing.keys()) : [];

@@ -25,6 +25,7 @@ export async function handRangesOver(
   signal: AbortSignal,
 ): Promise<void> {
   if (signal.aborted) return;
+  users?.onLeaving?.(timeoutMs ?? LEAVE_MS, timeoutMs !== undefined);
   let sinceMs = clock.nowMs();
   const limits = { deadlineMs: Math.min(CALL_MS, timeoutMs ?? CALL_MS), signal };
   try {

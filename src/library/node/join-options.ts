@@ -88,7 +88,11 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
    * keyspace it runs before each renewal, and the lease of a range that fails it expires.
    */
   readonly isHealthy?: SeatOptions["isHealthy"];
-  /** How long `leave` waits for other nodes. Default: 20,000 ms, or a whole drain if longer. */
+  /**
+   * How long `leave` waits for other nodes. Default: 20,000 ms, or a whole drain if longer. Until
+   * then, nodes that load slowly get a few ranges at a time. With `releasing` listeners, that lasts
+   * for at most half of this time, and for at most 5 s unless you set it.
+   */
   readonly leaveTimeoutMs?: number | undefined;
   /** Reports request counts and sampled keys to the cluster every 5 s. Default: true. */
   readonly reportLoad?: boolean | undefined;

@@ -145,6 +145,11 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     node.#parts.life.queue.isRelay = true;
   }
 
+  /** `leave` for a sidecar, whose default time is not one that its supervisor is known to allow. */
+  static leave(node: StorageNode, timeoutMs: number, isStated: boolean): Promise<void> {
+    return node.#leave(timeoutMs, isStated);
+  }
+
   /** For a sidecar, whose service can fail without it. */
   static faults(node: StorageNode): ServiceFaults {
     return node.#parts.life.faults;
@@ -284,7 +289,12 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     warnOfLeaveOptions(options, this.#parts.host.log);
     const { timeoutMs = drainTimesOf(this.#parts.options).leaveMs } = options;
     checkLimits({ timeoutMs });
-    this.#parts.life.onLeaving(timeoutMs);
+    const statedMs = options.timeoutMs ?? this.#parts.options.leaveTimeoutMs;
+    return this.#leave(timeoutMs, statedMs !== undefined);
+  }
+
+  #leave(timeoutMs: number, isStated: boolean): Promise<void> {
+    this.#parts.life.onLeaving(timeoutMs, isStated);
     // The planner asks for a few hundred ranges at a time, and each round would take a whole stop.
     if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishAll();
     this.#stopping ??= this.#stop(this.#leaveSeat(timeoutMs));

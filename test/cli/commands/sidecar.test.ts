@@ -37,6 +37,8 @@ test.each([
   [`${SIDECAR} --max-replay 1GiB`, "128MiB"],
   [`${SIDECAR} --max-replay 0B`, "--max-replay"],
   [`${SIDECAR} --drain 25h`, "24h"],
+  [`${SIDECAR} --stop-timeout 25h`, "24h"],
+  [`${SIDECAR} --stop-timeout 0s`, "--stop-timeout"],
   [`${SIDECAR} --memory eager`, "lazy, preloaded, keep"],
   [`${SIDECAR} --memory preloaded`, "needs a command"],
   [`${SIDECAR} --memory lazy --keep-memory`, "contradicts"],

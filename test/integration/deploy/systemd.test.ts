@@ -4,8 +4,6 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { DRAIN_MS, HOOK_TIMEOUT_MS } from "../../../src/cli/sidecar/limits.ts";
-import { LEAVE_MS } from "../../../src/library/node/join-options.ts";
 import { there } from "../../there.ts";
 import { ROOT } from "../../kit/processes/builds.ts";
 import { isAlive } from "../../kit/processes/child.ts";
@@ -44,15 +42,9 @@ test("systemd knows every directive of the sidecar's unit", () => {
   expect({ stderr: String(stderr), status }).toEqual({ stderr: "", status: 0 });
 });
 
-test("the sidecar's unit leaves the service to the sidecar, and waits for a whole stop", () => {
+test("the sidecar's unit leaves the service to the sidecar", () => {
   expect(["KillMode", "OOMPolicy"].map(sidecarSetting)).toEqual(["mixed", "continue"]);
   expect(sidecarSetting("ExecStart")).toMatch(/ --memory \w+ .*-- /);
-  // The steps under "Stops" in docs/build/timeouts.md, with the default times.
-  expect(sidecarSetting("ExecStart")).not.toMatch(/--drain|--hook-timeout/);
-  const handOverMs = LEAVE_MS + 2 * DRAIN_MS + HOOK_TIMEOUT_MS + DRAIN_MS;
-  const [portMs, requestsMs, serviceMs] = [5_000 + DRAIN_MS / 2, 6 * DRAIN_MS + 1_000, DRAIN_MS];
-  const stopMs = handOverMs + portMs + requestsMs + serviceMs;
-  expect(1_000 * Number(sidecarSetting("TimeoutStopSec"))).toBeGreaterThan(stopMs);
 });
 
 test("sidecars that are set up as their unit says serve over TLS, and hand over at SIGTERM", async () => {

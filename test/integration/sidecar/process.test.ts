@@ -11,6 +11,7 @@ import type { StorageNode } from "../../../src/index.ts";
 import { splitAddress } from "../../../src/directory/server/config/schema.ts";
 import { type FrontOptions, openPortWarnings, runFront } from "../../../src/cli/sidecar/process.ts";
 import { ServiceNode } from "../../../src/cli/sidecar/service-node.ts";
+import { StopTime } from "../../../src/library/node/life/stop-time.ts";
 import { createTestCluster } from "../../../src/testing/index.ts";
 import { TlsFiles, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { there } from "../../there.ts";
@@ -249,6 +250,23 @@ test("a request that never ends does not hold up a stop", async () => {
   expect(await running).toBe("");
   expect(events).toContain("requestsCutOff");
 });
+
+test.each([
+  [undefined, 10_000, 20_000, false],
+  [undefined, 15_000, 30_000, false],
+  [180_000, 10_000, 125_000, true],
+  [30_000, 10_000, 15_000, true],
+])(
+  "with a stop timeout of %s ms and a drain of %i ms, the ranges may wait %i ms",
+  async (stopTimeoutMs, drainMs, leaveMs, isStated) => {
+    const begin = vi.spyOn(StopTime.prototype, "begin");
+    onTestFinished(() => begin.mockRestore());
+    const { ended, stop } = await setUp({}, { drainMs, stopTimeoutMs });
+    stop.abort();
+    await ended;
+    expect(begin.mock.calls[0]).toEqual([leaveMs, isStated]);
+  },
+);
 
 test("a node that stops with an error ends the process with it", async () => {
   const { ended, node } = await setUp();

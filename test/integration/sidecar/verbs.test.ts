@@ -132,6 +132,28 @@ test("keys leave a frozen service without waiting for a drain, and come back to 
   expect(await ownerAt(b)).toBe("a");
 });
 
+test("a request that another instance serves does not make a stop outlast its timeout", async () => {
+  await verbs.must(
+    "keyspace create single --kind hash --partitions 1 --data none --placement auto",
+  );
+  const service = await Service.start();
+  const flags = `--keyspace single --memory keep --upstream ${service.address} --drain 3s`;
+  const owner = await spawn(`sidecar owner ${flags}`);
+  await owner.says("listening");
+  expect(await ownerAt(owner)).toBe("owner");
+  const relay = await spawn(`sidecar relay ${flags} --stop-timeout 10s`);
+  await relay.says("listening");
+  service.freeze("/t/slow");
+  const cut = fetch(`http://${relay.listen}/t/slow`).catch(() => "cut");
+  await eventually(() => expect(service.heard).toContain("/t/slow"));
+  const startMs = performance.now();
+  relay.child.kill("SIGTERM");
+  expect(await relay.ended).toMatchObject({ code: 0 });
+  // Without the flag, the request alone would get six drain times.
+  expect(performance.now() - startMs).toBeLessThan(18_000);
+  expect(await cut).toBe("cut");
+});
+
 test("a gateway ends when its endpoints answer for another cluster", async () => {
   const port = await freeBasePort([0, 1, 2]);
   const dev = async () => {

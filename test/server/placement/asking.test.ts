@@ -91,7 +91,7 @@ test("a node whose reports do not arrive is not balanced, but can be drained", a
   await placed.until({ b: 12 }, 2_000);
 });
 
-test("a slow node gets few ranges at a time, and delays neither a quick one nor a leave", async () => {
+test("a slow node gets few ranges at a time, and delays no quick one, even in a leave", async () => {
   const placed = await VirtualNodes.with([], { partitions: 60 });
   const a = await placed.join("a");
   await placed.pass(5_000);
@@ -110,8 +110,13 @@ test("a slow node gets few ranges at a time, and delays neither a quick one nor 
   expect(waitingMax).toBeLessThanOrEqual(3);
   expect(placed.events).not.toContain("quick-");
   const startMs = placed.cluster.clock.nowMs();
-  await placed.run(a.leave());
-  expect(placed.cluster.clock.nowMs() - startMs).toBeLessThan(1_000);
+  const left = a.leave();
+  await placed.pass(1_000);
+  expect(placed.counts()["quick"]).toBe(30);
+  await placed.pass(15_000);
+  expect(waitingMax).toBeLessThanOrEqual(3);
+  await placed.run(left);
+  expect(placed.cluster.clock.nowMs() - startMs).toBeLessThan(20_000);
 });
 
 test("a node with 3,000 ranges leaves in seconds", async () => {

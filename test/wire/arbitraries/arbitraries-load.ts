@@ -50,6 +50,7 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
           nil: undefined,
         }),
         isOutOfTime: fc.option(fc.constant(true), { nil: undefined }),
+        canPaceStop: fc.option(fc.constant(true), { nil: undefined }),
         mayRest: fc.option(fc.constant(true), { nil: undefined }),
       }),
       answer: fc.record({

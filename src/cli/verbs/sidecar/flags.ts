@@ -44,6 +44,7 @@ export interface SidecarFlags extends FrontFlags {
   readonly hooksPath?: string;
   readonly hookTimeout: number;
   readonly hookConcurrency?: number;
+  readonly stopTimeout?: number;
   readonly maxInFlight?: number;
   readonly zone?: string;
   readonly label?: Readonly<Record<string, string>>;
@@ -103,7 +104,7 @@ export function parsePath(text: string): string {
   );
 }
 
-function parseTimeMs(text: string): number {
+export function parseTimeMs(text: string): number {
   const ms = parseDurationMs(text);
   if (ms <= DURATION_MS_MAX) return ms;
   throw new InvalidArgumentError("Give at most 24h.");

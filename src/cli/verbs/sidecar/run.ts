@@ -7,6 +7,7 @@ import { loadHttp } from "../../../directory/server/config/load.ts";
 import { createServerLog, type ServerLog } from "../../../directory/server/process/logging.ts";
 import { type Backend, runFront } from "../../sidecar/process.ts";
 import { ServiceNode } from "../../sidecar/service-node.ts";
+import type { StopTimes } from "../../sidecar/stop-budget.ts";
 import type { CliContext } from "../../context.ts";
 import { CliError, usageError } from "../../messages/failure.ts";
 import { NodeStart } from "../node/node-start.ts";
@@ -50,7 +51,8 @@ export function runSidecar(
   const [program, ...args] = flags.command;
   const { cwd } = context;
   const env = { ...context.env, ...(Reflect.get(globalThis, GIVEN_VARIABLES) as object) };
-  return run(world, context, flags, (parts) => {
+  const timed = { ...flags, stopTimeoutMs: flags.stopTimeout };
+  return run(world, context, timed, (parts) => {
     const node = {
       address: advertisedAddress(parts.tls, flags.id, flags.advertise ?? flags.listen),
       dataDir: path.resolve(context.cwd, flags.dataDir ?? `.cadastre-node-${flags.id}`),
@@ -62,7 +64,7 @@ export function runSidecar(
     };
     const identity = `${flags.id} ${node.dataDir}`;
     return new ServiceNode({
-      ...flags,
+      ...timed,
       ...parts,
       healthTimeoutMs: flags.healthTimeout,
       drainMs: flags.drain,
@@ -82,7 +84,7 @@ export function runSidecar(
 async function run(
   world: VerbWorld,
   context: CliContext,
-  flags: FrontFlags & { readonly id: string },
+  flags: FrontFlags & Pick<StopTimes, "stopTimeoutMs"> & { readonly id: string },
   backendOf: (parts: Parts) => ClosingBackend,
 ): Promise<void> {
   const { deadline: deadlineMs, keyspace, maxReplay: maxReplayBytes, maxWaiting } = flags;

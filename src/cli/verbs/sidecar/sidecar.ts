@@ -11,6 +11,7 @@ import {
   parseCount,
   parseHttpAddress,
   parsePath,
+  parseTimeMs,
   type SidecarFlags,
   timeOption,
 } from "./flags.ts";
@@ -72,6 +73,11 @@ function addNodeFlags(sidecar: Command): Command {
     .option("--hooks-path <path>", "where to POST acquired, releasing and lost", parsePath)
     .addOption(timeOption("--hook-timeout", "how long a hook may take", HOOK_TIMEOUT_MS))
     .option("--hook-concurrency <n>", "hooks that run at a time (default: 4)", parseCount)
+    .option(
+      "--stop-timeout <duration>",
+      "your supervisor's time from SIGTERM to SIGKILL",
+      parseTimeMs,
+    )
     .option("--max-in-flight <n>", "keyed requests at the service (default: 1024)", parseCount)
     .option("--zone <name>", "zone that the node runs in", parseName)
     .option("--label <name=value>", "node label; repeatable", gatherPairs)

@@ -84,6 +84,8 @@ export interface ReportReadinessRequest {
   readonly restart?: RestartState | undefined;
   /** The node is stopping, and its ranges can no longer wait for their next owners' turns. */
   readonly isOutOfTime?: boolean | undefined;
+  /** If the node stops, its ranges can still wait for next owners that are slow to load. */
+  readonly canPaceStop?: boolean | undefined;
 }
 
 export interface HandOverAsk {
@@ -157,6 +159,7 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       mayRest: flag,
       restart: optional(message({ needsTurn: bool, isRestarting: bool, ticket: uint32() })),
       isOutOfTime: flag,
+      canPaceStop: flag,
     }),
     answer: message({
       header,

@@ -9,7 +9,7 @@ import type { CopiedKeyspace } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
 import { fittest, isAtRest } from "../readiness/rules.ts";
 import { bestTargets, eligibleNodes, ruleAgainst, some } from "../rules.ts";
-import type { KeyspaceView } from "../types.ts";
+import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 
 export function drain(draft: Draft): void {
   for (const keyspace of draft.inTurn(({ hasLocalData }) => !hasLocalData)) vacate(draft, keyspace);
@@ -23,14 +23,25 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
     const rule = node && ruleAgainst(node, keyspace);
     if (node === undefined || rule === undefined) continue;
     targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
-    for (const range of some(keyspace.rangesOf(nodeId), isAtRest)) {
-      const to = draft.targetOf(keyspace, range, targetsOf(range));
+    for (const range of some(unservedFirst(keyspace, node), isAtRest)) {
+      const targets = targetsOf(range);
+      const to = draft.targetOf(keyspace, range, keyspace.turns?.narrow(node, targets) ?? targets);
       if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
       if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
         const reason = rule === "draining" ? "drain" : "rules";
         if (!draft.grant(keyspace, reason, range, to) && draft.isOverlong) break;
       } else if (!draft.returns.has(range.rangeId) && !draft.defer(keyspace, node, to)) break;
     }
+  }
+}
+
+/** The node's ranges. If it is stopping, those that it cannot serve come before the others. */
+function* unservedFirst(keyspace: KeyspaceView, node: NodeView): Generator<RangeView> {
+  const unserved = node.isLeaving === true ? [...(keyspace.unreadyOf?.(node.nodeId) ?? [])] : [];
+  yield* unserved;
+  const unservedIds = new Set(unserved.map(({ rangeId }) => rangeId));
+  for (const range of keyspace.rangesOf(node.nodeId)) {
+    if (!unservedIds.has(range.rangeId)) yield range;
   }
 }
 

@@ -19,6 +19,7 @@ import { ReportedWaits } from "./reported-waits.ts";
 import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
 import { Turns } from "./turns.ts";
 import {
+  type Counts,
   type Fitness,
   muteAfterMs,
   type RangeReadiness,
@@ -38,7 +39,11 @@ interface Process {
   readonly conditions: Map<number, Condition>;
   /** The stamp at which it was last followed, unless it has a trial or a failing range. */
   calmAt?: number | undefined;
-  lastReport?: Pick<Report, "sequence" | "isOutOfTime"> & { readonly atMs: number };
+  lastReport?: Pick<Report, "sequence" | "isOutOfTime" | "canPaceStop"> & {
+    /** By keyspace name. */
+    readonly counts: ReadonlyMap<string, Counts>;
+    readonly atMs: number;
+  };
   /** No report is expected before this time. */
   restsUntilMs?: number | undefined;
   fault?: (ServiceFault & { readonly sinceMs: number }) | undefined;
@@ -149,18 +154,21 @@ export class Readiness {
     const process = this.#process(session);
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
+    const hasStoppedWaiting = process.lastReport?.canPaceStop === true && !report.canPaceStop;
+    const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     process.lastReport = {
       sequence: report.sequence,
       isOutOfTime: report.isOutOfTime,
+      canPaceStop: report.canPaceStop,
+      counts,
       atMs: nowMs,
     };
     process.restsUntilMs = undefined;
-    const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     const unready = report.unready.map((one) => ({
       one: { ...one, why: forTerminals(one.why) },
       record: ownedRecord(shard, session, one),
     }));
-    let hasNews = this.#noteFault(source, process, report) || isFirst;
+    let hasNews = this.#noteFault(source, process, report) || isFirst || hasStoppedWaiting;
     hasNews = this.turns.noteReport(session.nodeId, report.restart, nowMs) || hasNews;
     this.#follow(source, session);
     this.#waits.noteLoads(source, report.keyspaces);

@@ -12,7 +12,7 @@ import {
   READINESS_TUNING as TUNING,
 } from "./types.ts";
 
-type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf">;
+type Keyspace = Pick<KeyspaceView, "name" | "fitnessOf" | "isStopPaced">;
 type Node = Pick<NodeView, "nodeId">;
 
 export const FIT: Fitness = {
@@ -94,15 +94,16 @@ export class Intake {
   }
 
   /**
-   * Neither a process that is shutting down nor a range that is being wound down can wait, and a
-   * sick target would never have room.
+   * A range that is being wound down cannot wait, and a sick target would never have room. A
+   * process that is shutting down keeps only ranges that it serves, and only while it has time.
    */
   admitsDrain(keyspace: Keyspace, range: RangeView, from: NodeView, to: NodeView): boolean {
     const { state } = fitnessOf(keyspace, to);
+    const canWait =
+      from.isLeaving !== true ||
+      (range.failure === undefined && keyspace.isStopPaced?.(from, to) === true);
     const isPaced =
-      from.isLeaving !== true &&
-      range.needsTarget !== true &&
-      (state === "ready" || state === "unheard");
+      canWait && range.needsTarget !== true && (state === "ready" || state === "unheard");
     return !isPaced || this.hasRoom(keyspace, to);
   }
 

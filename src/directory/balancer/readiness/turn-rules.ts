@@ -2,11 +2,14 @@
  * Which hand-overs wait for their target's turn in the queue of restarts (turns.ts).
  */
 
+import { compareStrings } from "../../../common/base/collections/ordered-map.ts";
 import type { NodeSource } from "../node-view.ts";
 import { obstacleOf, serves } from "../rules.ts";
-import type { ClusterView, KeyspaceView, MoveReason, RangeView } from "../types.ts";
+import type { ClusterView, KeyspaceView, MoveReason, NodeView, RangeView } from "../types.ts";
 import type { Readiness } from "./readiness.ts";
 import { fitnessOf } from "./rules.ts";
+import { stopsInRestart } from "./stop-rules.ts";
+import { turnCountOf } from "./turns.ts";
 
 /** The other reasons are faults, for which no range can wait. */
 const PLANNED: readonly MoveReason[] = ["balance", "load", "drain", "rules"];
@@ -37,12 +40,30 @@ export class TurnRules {
     const from = processes.get(fromId);
     if (!PLANNED.includes(reason) || from?.lastReport?.isOutOfTime === true) return false;
     const isServed = (range?.failure ?? from?.fault) === undefined;
-    if (!isServed || this.#nodes.get(fromId)?.health !== "up") return false;
+    const owner = this.#nodes.get(fromId);
+    if (!isServed || owner?.health !== "up" || stopsInRestart(this.#readiness, owner)) return false;
     // A new leader does not know yet whether the target restarts, so the owner's kind decides.
     if (this.#isUnheard(toId))
       return this.#isUnheard(fromId) || turns.stateOf(fromId) !== undefined;
     if (turns.stateOf(toId)?.needsTurn !== true) return false;
     return !(this.#holderIds ??= this.#holders()).has(toId);
+  }
+
+  /**
+   * Those of the targets that may take the owner's ranges. The ranges of an instance that stops
+   * during a restart wait for no turn, so they go to no more targets than may restart at a time.
+   * Every shard picks the same ones, and balancing evens the counts out later.
+   */
+  narrow(owner: NodeView, targets: readonly NodeView[]): readonly NodeView[] {
+    if (!stopsInRestart(this.#readiness, owner)) return targets;
+    const { turns } = this.#readiness;
+    const free = targets.filter(({ nodeId }) => turns.stateOf(nodeId)?.needsTurn !== true);
+    if (free.length > 0) return free;
+    // A service that is starting already may have to start once more for these ranges.
+    const rankOf = ({ nodeId }: NodeView): number => (turns.stateOf(nodeId)?.isRestarting ? 1 : 0);
+    return targets
+      .toSorted((a, b) => rankOf(a) - rankOf(b) || compareStrings(a.nodeId, b.nodeId))
+      .slice(0, turnCountOf(targets.length));
   }
 
   /** A node whose reports have stopped may be frozen, and holds up no other. */

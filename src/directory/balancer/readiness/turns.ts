@@ -18,6 +18,11 @@ export const TURN_TUNING = {
 
 const TICKET_MAX = 2 ** 32 - 1;
 
+/** How many of a keyspace's instances may restart at a time. */
+export function turnCountOf(instanceCount: number): number {
+  return Math.max(1, Math.floor(instanceCount / TURN_TUNING.instancesPerTurn));
+}
+
 /** A plan has hand-overs for a node. */
 export interface Demand {
   /** They wait for the node's turn. Otherwise they begin now. */
@@ -118,7 +123,7 @@ export class Turns {
     });
     const front = queue
       .sort((a, b) => a.place - b.place || (a.nodeId < b.nodeId ? -1 : 1))
-      .slice(0, Math.max(1, Math.floor(instanceCount / TURN_TUNING.instancesPerTurn)));
+      .slice(0, turnCountOf(instanceCount));
     return new Set(front.filter(({ isDue }) => isDue).map(({ nodeId }) => nodeId));
   }
 

@@ -62,6 +62,8 @@ export interface Report {
   readonly restart?: RestartState | undefined;
   /** The node is stopping, and its ranges can no longer wait for their next owners' turns. */
   readonly isOutOfTime?: boolean | undefined;
+  /** If the node stops, its ranges can still wait for next owners that are slow to load. */
+  readonly canPaceStop?: boolean | undefined;
 }
 
 /** The place in the queue of a node that may restart its service when it is given ranges. */

@@ -43,6 +43,8 @@ export interface RangeUsers {
   report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void>;
   /** The application has released the range, or the range fails its health check. */
   isUnusable(rangeId: string): boolean;
+  /** The seat begins to leave. `isStated`: the application has chosen `timeoutMs`. */
+  onLeaving?(timeoutMs: number, isStated: boolean): void;
   /** Is awaited before a leaving seat releases the ranges that no other node has taken. */
   finishAll(): Promise<void>;
 }

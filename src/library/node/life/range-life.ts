@@ -24,6 +24,7 @@ import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
 import { RestartTurns } from "./restart-turns.ts";
 import { ServiceFaults } from "./service-faults.ts";
+import { StopTime } from "./stop-time.ts";
 
 /** A merge that has not happened by then has failed, and its ranges open again. */
 const MERGE_MS = 2_000;
@@ -32,8 +33,6 @@ const MERGE_MS = 2_000;
  */
 const COPIED_DRAIN_MS = 20_000;
 const HAND_OVERS_PER_TURN = 2_000;
-/** A stop keeps so much of its time for the hand-overs that have been waiting for a turn. */
-const LAST_HAND_OVERS_MS = 2_000;
 
 type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
@@ -49,6 +48,7 @@ export class RangeLife implements RangeUsers {
   readonly turns: RestartTurns;
   readonly #parts: Parts;
   readonly #lapses: Lapses;
+  readonly #stopTime: StopTime;
   #reports: readonly ReadinessReports[] = [];
 
   constructor(parts: Parts) {
@@ -70,6 +70,7 @@ export class RangeLife implements RangeUsers {
     const report = (): void => this.#reports.forEach(({ wake }) => wake());
     this.faults = new ServiceFaults({ ...parts, ranges: this.ranges, report });
     this.turns = new RestartTurns(report);
+    this.#stopTime = new StopTime(parts.clock, this.ranges, parts.participants);
     this.queue = new NodeQueue({
       ...parts,
       preparingSinceMs: (id) => this.ranges.unsettled.get(id),
@@ -99,8 +100,11 @@ export class RangeLife implements RangeUsers {
   async report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void> {
     const { faults, ranges, turns } = this;
     const { keyspaces, warn } = this.#parts;
-    const sources = { keyspaces, warn, faults, lapses: this.#lapses, ranges, summons, turns };
+    const lapses = this.#lapses;
+    const stopTime = this.#stopTime;
+    const sources = { keyspaces, warn, faults, lapses, ranges, summons, turns, stopTime };
     const reports = new ReadinessReports(context, keeper, sources);
+    reports.isLeaving = stopTime.hasBegun;
     this.#reports = [...this.#reports, reports];
     await reports.run();
     this.#reports = this.#reports.filter((one) => one !== reports);
@@ -131,11 +135,10 @@ export class RangeLife implements RangeUsers {
   }
 
   /** The node is about to be drained, so it listens for asks more closely. */
-  onLeaving(timeoutMs: number): void {
-    const atMs = this.#parts.clock.nowMs() + timeoutMs - LAST_HAND_OVERS_MS;
+  onLeaving(timeoutMs: number, isStated: boolean): void {
+    this.#stopTime.begin(timeoutMs, isStated);
     for (const reports of this.#reports) {
       reports.isLeaving = true;
-      reports.outOfTimeAtMs = Math.min(reports.outOfTimeAtMs, atMs);
       reports.wake();
     }
   }

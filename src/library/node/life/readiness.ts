@@ -19,6 +19,7 @@ import type { Lapses } from "./lapses.ts";
 import { type Census, type CensusSources, RangeCensus, shortened } from "./range-census.ts";
 import type { RestartTurns } from "./restart-turns.ts";
 import type { ServiceFaults } from "./service-faults.ts";
+import type { StopTime } from "./stop-time.ts";
 
 const DEADLINE_MS = 2_000;
 /** A node that is lapsing may need this long for a round trip. */
@@ -40,6 +41,7 @@ const NO_RANGES: Census = { keyspaces: [], unready: [] };
 interface Sources extends CensusSources {
   readonly faults: ServiceFaults;
   readonly turns: RestartTurns;
+  readonly stopTime: StopTime;
   readonly summons: Summons;
 }
 
@@ -47,14 +49,13 @@ export class ReadinessReports {
   /** A leader has taken a report, so the cluster moves the ranges that this node cannot serve. */
   isHeard = false;
   isLeaving = false;
-  /** From then on, a leaving node's ranges wait for no turn of their next owners. */
-  outOfTimeAtMs: number = Infinity;
   readonly keeper: LeaseKeeper;
   readonly #with: GroupContext;
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
   readonly #turns: RestartTurns;
+  readonly #stopTime: StopTime;
   readonly #summons: Summons;
   readonly #census: RangeCensus;
   readonly #waker = new Waker();
@@ -75,6 +76,7 @@ export class ReadinessReports {
   constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
     const { faults, lapses, ranges, summons, turns } = sources;
     this.#turns = turns;
+    this.#stopTime = sources.stopTime;
     this.#summons = summons;
     summons.onChange = () => this.#waker.wake();
     this.#faults = faults;
@@ -157,7 +159,7 @@ export class ReadinessReports {
   }
 
   async #send(): Promise<ReportReadinessAnswer | undefined> {
-    const { client, clock, group, owner, stopped: signal } = this.#with;
+    const { client, group, owner, stopped: signal } = this.#with;
     this.#waker.clear();
     [this.#isWoken, this.#changedAtMs, this.#obeyed] = [false, Infinity, this.#summons.revision];
     const handOvers = [...this.#asks]
@@ -168,8 +170,8 @@ export class ReadinessReports {
     const counts = this.#faults.isReleasing(this.keeper)
       ? NO_RANGES
       : this.#census.take(this.#askedIds);
-    const isOutOfTime = clock.nowMs() >= this.outOfTimeAtMs || undefined;
-    const state = { handOvers, serviceFault, restart: this.#turns.state, isOutOfTime, ...counts };
+    const stop = this.#stopTime.report();
+    const state = { handOvers, serviceFault, restart: this.#turns.state, ...stop, ...counts };
     const mayRest = this.#mayRest(state) || undefined;
     const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));

@@ -39,6 +39,8 @@ export class FlushPace {
   readonly #hung = new Set<HandOver>();
   /** Recent successes, in the order of both their calls and their times. */
   readonly #successes: { readonly number: number; readonly atMs: number }[] = [];
+  /** When each of the flushes that are being waited for began, oldest first. */
+  readonly #running = new Map<HandOver, number>();
   /** How long the slower of the recent flushes took. undefined: none has succeeded yet. */
   #flushMs: number | undefined;
   /** How many flushes in a row have failed for good. */
@@ -52,6 +54,17 @@ export class FlushPace {
 
   get hasQueue(): boolean {
     return this.#waiting.size > 0;
+  }
+
+  /**
+   * How long so many flushes would take, judged by the recent and the running ones. An application
+   * that has not stated its concurrency may run them one at a time.
+   */
+  expectedMs(count: number): number {
+    const nowMs = this.#with.clock.nowMs();
+    const [oldestMs = nowMs] = this.#running.values();
+    const roundCount = Math.max(1, Math.ceil(count / (this.atOnce ?? 1)));
+    return roundCount * Math.max(this.#flushMs ?? 0, nowMs - oldestMs);
   }
 
   /** Calls `start` now, or when it is the hand-over's turn. */
@@ -90,13 +103,18 @@ export class FlushPace {
     const [{ limitMs }, startMs] = [this, clock.nowMs()];
     // A hand-over that has skipped the queue occupies the application too.
     if (this.atOnce !== undefined && !this.#started.has(handOver)) this.#turns.add(handOver);
+    this.#running.set(handOver, startMs);
     for (let restMs = limitMs; restMs > 0;) {
       const ended = await limited(flush, timers, restMs, handOver.ending.signal);
       if (ended.kind === "answered" && ended.value) this.#noteSuccess(handOver.callNumber, startMs);
-      if (ended.kind !== "timedOut") return true;
+      if (ended.kind !== "timedOut") {
+        this.#running.delete(handOver);
+        return true;
+      }
       const ahead = this.#successes.findLast(({ number }) => number < handOver.callNumber);
       restMs = (ahead?.atMs ?? -Infinity) + limitMs - clock.nowMs();
     }
+    this.#running.delete(handOver);
     void flush.then((hasFlushed) => {
       if (!hasFlushed && ++this.#failedCount >= (this.atOnce ?? Infinity)) this.#startAll();
     });
@@ -110,10 +128,10 @@ export class FlushPace {
   }
 
   #noteSuccess(number: number, startMs: number): void {
-    // Flushes that all run at once wait for none of the others.
-    if (this.atOnce === Infinity) return;
     const atMs = this.#with.clock.nowMs();
     this.#flushMs = Math.max(atMs - startMs, (this.#flushMs ?? 0) / 2);
+    // Flushes that all run at once wait for none of the others.
+    if (this.atOnce === Infinity) return;
     this.#failedCount = 0;
     this.#stopHungTimer();
     while ((this.#successes[0]?.atMs ?? atMs) < atMs - this.limitMs) this.#successes.shift();

@@ -1,0 +1,46 @@
+// Every shipped file that runs a sidecar under a supervisor tells it how long a stop may take.
+import { readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { parseDurationMs } from "../../src/cli/flags/arguments.ts";
+import { DRAIN_MS, HOOK_TIMEOUT_MS } from "../../src/cli/sidecar/limits.ts";
+import { leaveMsOf, relayMsOf } from "../../src/cli/sidecar/stop-budget.ts";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const GRACE_SECONDS =
+  /(?:terminationGracePeriodSeconds: |TimeoutStopSec=|stop_grace_period: )(\d+)/g;
+
+function withoutComments(file: string): string {
+  return readFileSync(path.join(root, file), "utf8").replaceAll(/^ *#.*$/gm, "");
+}
+
+const files = readdirSync(path.join(root, "deploy"), { recursive: true, encoding: "utf8" })
+  .map((name) => `deploy/${name}`)
+  .concat("docker-compose.yml")
+  .filter((file) => /\.(ya?ml|service)$/.test(file))
+  .filter((file) => /(^ *- |cadastre |command: \[?)sidecar\b/m.test(withoutComments(file)));
+
+test("the files that run a sidecar are found", () => {
+  expect(files.toSorted((a, b) => a.localeCompare(b))).toEqual([
+    "deploy/kubernetes/deployment.yaml",
+    "deploy/kubernetes/sidecar.yaml",
+    "deploy/systemd/cadastre-sidecar.service",
+  ]);
+});
+
+test.each(files)("%s gives the sidecar its grace period, which covers a whole stop", (file) => {
+  const text = withoutComments(file);
+  const graces = [...text.matchAll(GRACE_SECONDS)].map((match) => 1_000 * Number(match[1]));
+  const stopTimeoutMs = parseDurationMs(/--stop-timeout[= ](\S+)/.exec(text)?.[1] ?? "");
+  expect(graces).toEqual([stopTimeoutMs]);
+
+  // The steps under "Stops" in docs/build/timeouts.md, with the default times.
+  expect(text).not.toMatch(/--drain|--hook-timeout/);
+  const times = { drainMs: DRAIN_MS, stopTimeoutMs };
+  const afterTurnsMs = leaveMsOf(times) + DRAIN_MS;
+  const afterHungHooksMs = leaveMsOf(times) / 2 + 2 * DRAIN_MS + HOOK_TIMEOUT_MS + DRAIN_MS;
+  const portMs = 5_000 + DRAIN_MS / 2 + DRAIN_MS;
+  const closedMs = Math.max(afterTurnsMs + portMs, afterHungHooksMs + portMs, relayMsOf(times));
+  expect(closedMs + DRAIN_MS).toBeLessThan(stopTimeoutMs);
+});
