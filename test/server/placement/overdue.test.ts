@@ -107,6 +107,7 @@ describe("a load", () => {
       node.on("warning", ({ message }) => void scene.fleet.warnings.push(message));
       node.on(
         "acquired",
+        // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         ({ signal }) => new Promise((end) => signal.addEventListener("abort", end)),
       );
       await scene.pass(3 * MINUTE);
@@ -203,6 +204,7 @@ test("a hand-over that keeps a range closed for a minute is named", SLOW, async 
   await scene.create();
   const options = { id: "x", address: "x:1", dataDir: "x", drainMs: 5 * MINUTE };
   const node = await scene.run(scene.fleet.connect().join(options));
+  // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
   node.on("releasing", () => new Promise(() => {}));
   await scene.pass(4_000);
   await scene.start("a");

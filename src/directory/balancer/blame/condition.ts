@@ -266,7 +266,7 @@ export class Condition {
     if (hasBeenWell && agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
     else if (agoMs >= this.#delayMs) this.#delayMs = Math.min(TUNING.trialMsMax, 2 * this.#delayMs);
     this.#failedAtMs = nowMs;
-    // A node that stays sick is tried ever more rarely, but a short fault keeps it out only briefly.
+    // A node that stays sick is tried ever more rarely, but a short fault costs it little time.
     const ageMs = Math.min(nowMs - this.#trialsSinceMs, TUNING.trialAgeMsMax);
     const forCostMs = Math.min(Math.max(TUNING.memoryMs, ageMs), TUNING.trialCostFactor * costMs);
     this.sickness.trialAtMs =

@@ -4,10 +4,10 @@
  */
 
 import { isIdle, moveToBest } from "../copies/moves.ts";
-import { heirsOf, receivers } from "../copies/rules.ts";
-import type { CopiedKeyspace } from "../copies/types.ts";
+import { heirsOf, mayReceive, receivers } from "../copies/rules.ts";
+import type { CopiedKeyspace, CopiedRange } from "../copies/types.ts";
 import type { Draft } from "../draft.ts";
-import { fittest, isAtRest } from "../readiness/rules.ts";
+import { fitnessOf, fittest, isAtRest, takesShare } from "../readiness/rules.ts";
 import { bestTargets, eligibleNodes, ruleAgainst, some } from "../rules.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../types.ts";
 
@@ -56,7 +56,7 @@ function vacateCopies(draft: Draft, keyspace: CopiedKeyspace): void {
     const targets = node.isLeaving === true ? [] : receivers(draft.copies, view);
     const isAutomatic = view.policy.placement === "auto";
     for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
-      const heirs = fittest(view, heirsOf(draft.copies, view, range), range);
+      const heirs = drainHeirs(draft, view, range, targets);
       const heir = draft.targetOf(view, range, heirs);
       if (heir === undefined) {
         moveToBest(draft, keyspace, { cause, range, fromNodeId: nodeId }, targets);
@@ -68,4 +68,18 @@ function vacateCopies(draft: Draft, keyspace: CopiedKeyspace): void {
       moveToBest(draft, keyspace, { cause, range, fromNodeId: nodeId }, targets);
     }
   }
+}
+
+/** A sick replica takes over only if the range cannot be moved to a better node. */
+function drainHeirs(
+  { copies }: Draft,
+  view: KeyspaceView,
+  range: CopiedRange,
+  targets: readonly NodeView[],
+): readonly NodeView[] {
+  const heirs = fittest(view, heirsOf(copies, view, range), range);
+  if (!heirs.some((heir) => fitnessOf(view, heir).state === "sick")) return heirs;
+  const isBetter = (to: NodeView): boolean =>
+    takesShare(view, to) && mayReceive(copies, range, to, range.ownerId);
+  return targets.some(isBetter) ? [] : heirs;
 }

@@ -30,7 +30,7 @@ export interface OpenOrders {
 interface Node {
   readonly incarnation: Incarnation;
   hasAccepted: boolean;
-  /** The log time since which it has had grants, and accepted none. It stands still in an outage. */
+  /** Since when it has had grants and accepted none, in log time, which an outage stops. */
   quietSinceMs: number | undefined;
   /** By keyspace id. */
   open: ReadonlyMap<number, OpenOrders>;

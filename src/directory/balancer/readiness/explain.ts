@@ -67,7 +67,8 @@ export function explainReadiness(
   }
   const { earlierCount, forMs, isSlow, why } = failure;
   if (isSlow) {
-    const message = `${ownerId} is slow to prepare it (${why}); it moves only if it takes far longer than others`;
+    const rule = "it moves only if it takes far longer than other loads";
+    const message = `${ownerId} is slow to prepare it (${why}); ${rule}`;
     return { reason: "preparing", message };
   }
   const say = (next: string) => ({

@@ -73,7 +73,7 @@ export class ReportedWaits {
     });
   }
 
-  /** Infinity: none counts. Loads from before all nodes were restarted say nothing about a cold start. */
+  /** Infinity: no load counts. Those from before all nodes restarted say nothing about now. */
   #longestMs({ root, shard }: Source, { keyspaceId, name }: KeyspaceTerms): number {
     const loads = this.#loads.get(keyspaceId);
     if (loads === undefined) return Infinity;

@@ -158,7 +158,7 @@ export const READINESS_TUNING = {
   loadMs: 300_000,
   /** Neither is overdue before it has taken so many times as long as one that has finished. */
   overdueFactor: 4,
-  /** A range may wait for its acceptance and then for its load, so each is named in half a minute. */
+  /** A range may wait for its acceptance and then for its load, so each is named after 30 s. */
   namedMs: 30_000,
   /** A range that is closed for a hand-over is named only shortly before a minute is over. */
   closedNamedMs: 55_000,

@@ -17,7 +17,7 @@ import {
   type RequestContext,
   type WorkContext,
 } from "../../../../src/index.ts";
-import { sleep } from "../../../../src/library/client/wait.ts";
+import { sleep as pause } from "../../../../src/library/client/wait.ts";
 import { StorageNode } from "../../../../src/library/node/storage-node.ts";
 import { MemoryNodeData } from "../../../../src/testing/memory/memory-node-data.ts";
 import { MemoryStore } from "../../../../src/testing/replication/memory-store.ts";
@@ -97,10 +97,12 @@ export class Fleet {
     node.on("warning", ({ message }) => void this.warnings.push(`${id}: ${message}`));
     if (this.#kind === "sidecar") this.#addHooks(node, fault);
     else {
+      // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
       node.on("acquired", ({ span }) =>
         fault.at("NodeEvents.acquired", () => this.#load(id, span.startKey)),
       );
       for (const name of ["releasing", "lost", "reshaped"] as const)
+        // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
         node.on(name, () => fault.at(`NodeEvents.${name}`, () => {}));
     }
     const write = (context: RequestContext): void => {
@@ -158,7 +160,7 @@ export class Fleet {
       const { stopping } = context;
       running.add(context);
       while (!stopping.aborted && !fault.failsAt("WorkFunction"))
-        await sleep(this.#cluster.clock, 5_000, stopping);
+        await pause(this.#cluster.clock, 5_000, stopping);
       running.delete(context);
       await fault.at("WorkFunction", () => {});
     };

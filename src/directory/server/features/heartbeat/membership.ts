@@ -18,13 +18,13 @@ import {
   type NodeIdentity,
 } from "../../../../common/wire/streams/heartbeat.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
-import type { LogLimit } from "../../../net/log-limit.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { refuseSuperseded } from "../../calls/refusals.ts";
 import { requireVersion } from "../../calls/versions.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { decodeToken, type Token } from "./token.ts";
+import type { UnheardLog } from "./unheard.ts";
 
 const JOIN_GAP_MS = 15;
 const JOIN_BURST = 100;
@@ -35,7 +35,7 @@ export interface Agent {
   readonly services: ApiServices;
   readonly prng: Prng;
   readonly joins: JoinQueue;
-  readonly unheardLog: LogLimit;
+  readonly unheardLog: UnheardLog;
 }
 
 /** Gives new nodes their turns to register, so that a crowd of them delays no renewal (law 36). */

@@ -1,7 +1,7 @@
 /**
  * A second process with the id of a running Heartbeat node. If it registered, the registry would
- * describe it even after it had gone, and the first could neither be granted ranges nor drain. So it
- * registers only once the first has stopped renewing, which is before any lease of the first ends.
+ * describe it even after it had gone, and the first could neither be granted ranges nor drain. So
+ * it registers only once the first has missed two renewals, which is before its leases end.
  */
 
 import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";

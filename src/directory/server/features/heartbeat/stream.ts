@@ -22,7 +22,6 @@ import {
   type HeartbeatStream,
   type OpenHeartbeat,
 } from "../../../../common/wire/streams/heartbeat.ts";
-import { LogLimit } from "../../../net/log-limit.ts";
 import { refuseAbstaining } from "../../calls/abstention.ts";
 import { countdown, inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
@@ -35,7 +34,7 @@ import { runRound } from "./round.ts";
 import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
 import { readTickets, type Tickets } from "./tickets.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
-import { isStale, listUnrenewed, staleAtMs, UNHEARD } from "./unheard.ts";
+import { isStale, listUnrenewed, staleAtMs, UNHEARD, UnheardLog } from "./unheard.ts";
 
 /** A node without a lease waits this long for an answer, unless the cluster is slow. */
 const TIMEOUT_MS_MAX = 10_000;
@@ -65,7 +64,7 @@ export function heartbeats(
 ): OpenHeartbeat {
   const [bells, prng] = [new Bells(host, options.drain), Prng.fromSeed(options.seed ^ host.self)];
   const joins = new JoinQueue();
-  const unheardLog = new LogLimit(host.logger, host.clock);
+  const unheardLog = new UnheardLog(host);
   return (call) =>
     new NodeStream({ host, prng, joins, unheardLog, services: call.services }, bells, call);
 }
@@ -170,10 +169,7 @@ class NodeStream implements HeartbeatStream {
     };
     const limits = { bytesMax: REPORTS_BYTES_MAX, context: this.#context() };
     const draft = await listUnrenewed(host, node, limits);
-    unheardLog.warn("nodeHearsNoAnswer", "", {
-      nodeId,
-      remedy: "if this repeats, check the network path back to that node",
-    });
+    unheardLog.note(nodeId);
     const pace = { nextMs: 0, timeoutMs: this.#timeoutMs() };
     return ok({ ...this.#bare(beat, token), ...draft, ...pace, notice: UNHEARD });
   }

@@ -1,13 +1,13 @@
 /**
  * Nodes whose beats arrive while their answers do not (law 50). Such a node serves nothing, so it
- * must not be renewed for ever. Each token says when it goes stale, and a beat with a stale token is
+ * must not be renewed for ever. Each token says when it goes stale, and a beat with a stale one is
  * answered without a renewal. A node that hears this answer is renewed by its next beat.
  *
  * The answer still lists the node's changes. A path that drops only large messages would deliver a
  * short answer, and the node would earn another two leases with each.
  */
 
-import { type GroupId, type Revision } from "../../../../common/base/brands.ts";
+import type { GroupId, Revision } from "../../../../common/base/brands.ts";
 import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { list, optional, struct, text } from "../../../../common/base/codec.ts";
 import { ok } from "../../../../common/base/result.ts";
@@ -33,6 +33,7 @@ export const UNHEARD =
 const CROWDED_MS = 30_000;
 /** The next beat has the renewal, so a shard that is slow to list its changes is left out. */
 const READ_MS = 250;
+const LOG_EVERY_MS = 10_000;
 
 type Question = Pick<RenewalQuestion, "cursor" | "keyspaces" | "owner">;
 
@@ -47,6 +48,24 @@ const LIST_FOR_NODE = peerMethod<Question, Report | undefined>({
   ),
   serve: listHere,
 });
+
+/** After an outage every node sends one stale token, so most of them are left out of the log. */
+export class UnheardLog {
+  readonly #host: Serving;
+  #loggedAtMs = -Infinity;
+
+  constructor(host: Serving) {
+    this.#host = host;
+  }
+
+  note(nodeId: string): void {
+    const { clock, logger } = this.#host;
+    if (clock.nowMs() - this.#loggedAtMs < LOG_EVERY_MS) return;
+    this.#loggedAtMs = clock.nowMs();
+    const remedy = "if this repeats, check the network path back to that node, and its MTU";
+    logger.warn("nodeHearsNoAnswer", { nodeId, remedy });
+  }
+}
 
 /** When the token of the answer to this beat goes stale. Older servers could not read that. */
 export function staleAtMs(
