@@ -17,7 +17,8 @@ test("a token renews for two leases, and its beats are still answered after that
     valueOf(await rig.beatOnce({ token, clockMs: clockMs + ms }));
   expect(Object.keys((await beatAfter(2 * LEASE_MS - 10)).leases)).toHaveLength(1);
   const late = await beatAfter(2 * LEASE_MS + 500);
-  expect(late).toMatchObject({ leases: {}, nextMs: 0, notice: expect.stringMatching(/no answer/) });
+  expect(late).toMatchObject({ leases: {}, nextMs: 0 });
+  expect(late.notice).toMatch(/no answer/);
   const heard = await rig.beatOnce({ token: late.token, clockMs: clockMs + 2 * LEASE_MS + 510 });
   expect(Object.keys(valueOf(heard).leases)).toHaveLength(1);
 });

@@ -3,7 +3,7 @@
  */
 
 import { SLOW_NODE } from "../../common/base/cluster-version.ts";
-import { fittest } from "./readiness/rules.ts";
+import { fitnessOf, fittest } from "./readiness/rules.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -99,7 +99,14 @@ export function bestTargets(
   const usual = fittest(keyspace, eligible);
   return (range) => {
     if (suitsAnyNode(range)) return usual;
-    const trusted = eligible.filter(({ nodeId }) => nodeId !== range.untrustedNodeId);
+    // Nodes that refuse a range in turn would otherwise pass it back and forth without a pause.
+    const mustWait = (node: NodeView): boolean =>
+      range.untrustedNodeId !== undefined &&
+      range.failedOn?.has(node.nodeId) === true &&
+      fitnessOf(keyspace, node).trialInMs !== undefined;
+    const trusted = eligible.filter(
+      (node) => node.nodeId !== range.untrustedNodeId && !mustWait(node),
+    );
     return fittest(keyspace, trusted, range);
   };
 }

@@ -213,3 +213,16 @@ test("a hand-over that keeps a range closed for a minute is named", SLOW, async 
   await scene.pass(12_000);
   expect(await causes(scene)).toMatch(/node x is not ready.*releasing listeners have not ended/);
 });
+
+test("nodes that all refuse their grants are not offered them without a pause", SLOW, async () => {
+  const scene = new Scene("heartbeat");
+  const fault = new Fault({ name: "ORDER_TAKE", way: "fails" });
+  fault.isOn = true;
+  await scene.create();
+  for (const id of "ab") await scene.start(id, fault);
+  await scene.pass(MINUTE);
+  expect(fault.hitCount).toBeLessThan(8 * KEYS.length);
+  fault.isOn = false;
+  await scene.pass(2 * MINUTE);
+  expect(scene.open.size).toBe(0);
+});
