@@ -83,6 +83,7 @@ export function connect(
   const files = tls && tlsFilesOf(tls);
   if (files !== undefined && log !== undefined) {
     files.onProblem = ({ message }) => log.write("warn", "TLS reload failed", { problem: message });
+    files.onExpired = (problem) => log.write("error", "certificate expired", { problem });
     files.onDialFailed = (address, problem) =>
       log.write("warn", "TLS dial failed", { address, problem });
   }

@@ -7,6 +7,13 @@ export const VERDICTS = ["healthy", "degraded", "noLeader", "noQuorum"] as const
 /** "degraded": it serves, but something is wrong. "noLeader": a quorum lives, nobody leads yet. */
 export type Verdict = (typeof VERDICTS)[number];
 
+/** A quarantined server has the released kind `serverDown`. Its summary ends with these words. */
+export const QUARANTINED = "is quarantined";
+
+export function isQuarantine(problem: Readonly<Record<"kind" | "summary", string>>): boolean {
+  return problem.kind === "serverDown" && problem.summary.endsWith(QUARANTINED);
+}
+
 export function verdictOf(
   problems: readonly { readonly kind: string; readonly severity: string }[],
 ): Verdict {

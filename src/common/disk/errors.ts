@@ -49,8 +49,8 @@ export const STORAGE_ERROR_CODES = [
 export type StorageErrorCode = (typeof STORAGE_ERROR_CODES)[number];
 
 const KEEP =
-  "this server is quarantined, and the others continue without it; to replace it, keep the " +
-  "directory aside, start a server with a new id, an empty directory and cluster.join, and run " +
+  "this server is quarantined; to replace it while the others have a quorum, keep the directory " +
+  "aside, start a server with a new id, an empty directory and cluster.join, and run " +
   "`cadastre cluster replace`";
 
 const REMEDIES: Record<StorageErrorCode, string> = {

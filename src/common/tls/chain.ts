@@ -73,6 +73,37 @@ export function expiryMsOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
+/** The time at the end of a certificate's life in which it should already have been renewed. */
+export interface FinalPeriod extends Period {
+  readonly isIssuer: boolean;
+}
+
+const FINAL_MS_MAX = 14 * 86_400_000;
+/** Tools that renew certificates do so when a half to a fifth of the lifetime is left. */
+const FINAL_SHARE = 0.1;
+
+/** One for each certificate of a path, with the one that expires first at the front. */
+export function finalPeriodsOf(path: readonly X509Certificate[]): FinalPeriod[] {
+  const periods = path.map((certificate, at) => {
+    const { startMs, expiryMs } = periodOf([certificate]);
+    const lengthMs = Math.min(FINAL_MS_MAX, FINAL_SHARE * (expiryMs - startMs));
+    return { startMs: expiryMs - lengthMs, expiryMs, isIssuer: at > 0 };
+  });
+  return periods.toSorted((a, b) => a.expiryMs - b.expiryMs);
+}
+
+/** The first of the periods that has begun by that time. */
+export function begunBy(periods: readonly FinalPeriod[], atMs: number): FinalPeriod | undefined {
+  return periods.find(({ startMs }) => startMs <= atMs);
+}
+
+export function endOf(
+  { expiryMs, isIssuer }: FinalPeriod,
+  nowMs: number,
+): { readonly remainingMs: number; readonly isIssuer: boolean } {
+  return { remainingMs: Math.max(0, Math.round(expiryMs - nowMs)), isIssuer };
+}
+
 const KEY_USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" };
 
 /** The first key usage that the certificate lacks for both listening and dialling. */

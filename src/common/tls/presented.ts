@@ -5,7 +5,14 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { type DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { CHAIN_LENGTH_MAX, isValid, pathOf, periodOf } from "./chain.ts";
+import {
+  CHAIN_LENGTH_MAX,
+  type FinalPeriod,
+  finalPeriodsOf,
+  isValid,
+  pathOf,
+  periodOf,
+} from "./chain.ts";
 import { ANONYMOUS, type Identity, identityInNames } from "./identity.ts";
 import { serialEntry } from "./revocations.ts";
 import type { TlsMaterial } from "./tls-files.ts";
@@ -17,6 +24,8 @@ export interface Credential {
   readonly expiresAtMs: number;
   /** The line that revokes only this credential: `serial HEX` or `token JTI`. */
   readonly serial: string | undefined;
+  /** Only a storage node's certificate has these. */
+  readonly finalPeriods?: readonly FinalPeriod[];
 }
 
 export interface Unproved {
@@ -53,7 +62,10 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
   if (!socket.authorized) {
     const code = String(socket.authorizationError);
     if (code === "CERT_HAS_EXPIRED") {
-      return { cause: "expired", message: "the certificate or its CA has expired; renew it" };
+      return {
+        cause: "expired",
+        message: "the caller's certificate or its CA has expired; renew it",
+      };
     }
     if (code === "CERT_NOT_YET_VALID") {
       const message = "the certificate or its CA is not valid yet; wait, or check the clocks";
@@ -75,7 +87,10 @@ export function presentedOn(socket: Socket, material: TlsMaterial, nowMs: number
     // OpenSSL has just verified the chain, so it did not use an issuer that is invalid now.
     const path = pathOf(chain, material.authorities, nowMs).filter((one) => isValid([one], nowMs));
     const expiresAtMs = periodOf([certificate, ...path]).expiryMs;
-    return { identity: identity.value, expiresAtMs, serial: serialEntry(certificate.serialNumber) };
+    const serial = serialEntry(certificate.serialNumber);
+    const credential = { identity: identity.value, expiresAtMs, serial };
+    if (identity.value.role !== "node") return credential;
+    return { ...credential, finalPeriods: finalPeriodsOf(path) };
   }
   const problem = identity.ok ? "it needs a URI name cadastre://ROLE/NAME" : identity.error;
   return { cause: "noIdentity", message: `the certificate has no identity: ${problem}` };

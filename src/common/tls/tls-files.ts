@@ -7,7 +7,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { type OptionCheck, optionCheck } from "../base/text/unknown-options.ts";
-import { isAnchored, isValid, pathOf, periodOf } from "./chain.ts";
+import { expiryMsOf, isAnchored, isValid, pathOf, periodOf } from "./chain.ts";
 import { type Identity, identityInNames } from "./identity.ts";
 import { readText, readTextSync, TlsError } from "./read-text.ts";
 import { TLS_MODES } from "./mode.ts";
@@ -58,10 +58,14 @@ export class TlsFiles {
   onProblem: ((error: Error) => void) | undefined;
   /** Told when a port that is dialled has no TLS, or a certificate that fails the checks. */
   onDialFailed: ((address: string, problem: string) => void) | undefined;
+  /** Told by {@link refresh} that this process's certificate has expired, once for each. */
+  onExpired: ((problem: string) => void) | undefined;
   readonly #check: (material: TlsMaterial) => void;
   #texts: readonly string[];
   #current: TlsMaterial;
   #problem: string | undefined;
+  /** When the certificate in use must next be checked for expiry. Never, once that was reported. */
+  #checkAtMs = 0;
 
   /** Reads the files. Throws a TlsError, as may `check`, which every new version must pass too. */
   constructor(paths: TlsOptions, check: (material: TlsMaterial) => void = () => {}) {
@@ -105,18 +109,32 @@ export class TlsFiles {
   }
 
   /** Reloads for a new connection, which goes ahead with the previous files if that fails. */
-  async refresh(): Promise<void> {
-    const error = await this.reload().then(
+  async refresh(wallMs: () => number = Date.now): Promise<void> {
+    const error = await this.reload(wallMs).then(
       () => undefined,
       (thrown: Error) => thrown,
     );
     if (error !== undefined && error.message !== this.#problem) this.onProblem?.(error);
     this.#problem = error?.message;
+    this.#checkExpiry(wallMs());
+  }
+
+  /** The other side closes its connections at the expiry, so a new one follows it at once. */
+  #checkExpiry(nowMs: number): void {
+    if (nowMs < this.#checkAtMs) return;
+    const path = ownPath(this.#current, nowMs);
+    const expired = path.find((one) => expiryMsOf(one) <= nowMs);
+    this.#checkAtMs = expired === undefined ? periodOf(path).expiryMs : Infinity;
+    if (expired === undefined) return;
+    const which = expired === path[0] ? "" : "an issuer of ";
+    const own = `this process's certificate ${this.paths.cert}`;
+    this.onExpired?.(`${which}${own} ${invalidText([expired], nowMs)}`);
   }
 
   #use(texts: readonly string[], material: TlsMaterial): void {
     this.#texts = texts;
     this.#current = material;
+    this.#checkAtMs = 0;
   }
 
   get #files(): readonly string[] {
@@ -162,6 +180,8 @@ const OPENED = new WeakMap<TlsOptions, TlsFiles>();
 export function tlsFilesOf(options: TlsOptions): TlsFiles {
   const files = OPENED.get(options) ?? new TlsFiles(options);
   files.onProblem ??= (error) => process.emitWarning(error);
+  files.onExpired ??= (problem) =>
+    process.emitWarning(problem, { code: "CADASTRE_CERTIFICATE_EXPIRED" });
   OPENED.set(options, files);
   return files;
 }

@@ -7,6 +7,7 @@
 
 import type { Socket } from "node:net";
 import { TlsAcceptor } from "./acceptor.ts";
+import { begunBy, endOf } from "./chain.ts";
 import { identityText } from "./identity.ts";
 import {
   type Credential,
@@ -22,6 +23,11 @@ import { PlainConnections } from "./plain-connections.ts";
 
 /** Long enough to tell a client why it is refused. Then it must reconnect, with its new files. */
 const UNPROVED_MS_MAX = 2_000;
+/** A certificate near its end is asked for again this often, and four times in a short period. */
+const RECHECK_MS_MAX = 3_600_000;
+const RECHECKS_PER_PERIOD = 4;
+/** The certificates of a whole fleet may end together, and its handshakes must not. */
+const RECHECKS_PER_REFRESH = 20;
 
 export interface TrustOptions {
   readonly files: TlsFiles;
@@ -93,6 +99,42 @@ export class Trust {
     }
     if (!this.#options.revocations.includes(credential)) return undefined;
     return { cause: "revoked", message: "the credential was revoked; ask an administrator" };
+  }
+
+  /**
+   * The certificates near their end, by the id of the storage node. A connection keeps its
+   * certificate after the node has renewed its files, so only the newest handshake of each node
+   * counts, and only if the certificate was already near its end then.
+   */
+  nodeCertificates(): Map<string, ReturnType<typeof endOf>> {
+    const ends = new Map<string, ReturnType<typeof endOf>>();
+    const nowMs = this.#options.wallMs();
+    for (const { presented, sinceMs } of this.#connections.values()) {
+      if ("cause" in presented || presented.finalPeriods === undefined) continue;
+      const period = begunBy(presented.finalPeriods, sinceMs);
+      if (period === undefined) ends.delete(presented.identity.name);
+      else ends.set(presented.identity.name, endOf(period, nowMs));
+    }
+    return ends;
+  }
+
+  /**
+   * Closes connections of storage nodes whose certificates are near their end, as their expiry
+   * would. The next handshake shows whether the node has been given a new certificate.
+   */
+  recheckNodes(): void {
+    const nowMs = this.#options.wallMs();
+    let closedCount = 0;
+    for (const [socket, { presented, sinceMs }] of this.#connections) {
+      const period =
+        "cause" in presented ? undefined : begunBy(presented.finalPeriods ?? [], nowMs);
+      if (period === undefined || socket.destroyed) continue;
+      const lengthMs = period.expiryMs - period.startMs;
+      const everyMs = Math.min(RECHECK_MS_MAX, lengthMs / RECHECKS_PER_PERIOD);
+      if (sinceMs >= period.startMs && nowMs - sinceMs < everyMs) continue;
+      socket.destroy();
+      if (++closedCount === RECHECKS_PER_REFRESH) return;
+    }
   }
 
   /** Closes the connections whose permission has ended. */

@@ -3,6 +3,7 @@
 // page's requests for the status of the others.
 import type { VNode } from "preact";
 import { durationToText } from "../../common/base/text/duration-text.ts";
+import { isQuarantine } from "../../common/base/verdict.ts";
 import { type Polled, type Query, useAnswers, usePolledAll } from "./api.tsx";
 import { spanText } from "./model/bounds.tsx";
 import { type ServerFigures, serverFigures } from "./model/servers.tsx";
@@ -91,6 +92,7 @@ export function ServersPage({
       ({ kind, subject }) => SERVER_STATES.has(kind) && subject === String(id),
     );
     if (found === undefined && isReachable) return "reachable";
+    if (found !== undefined && isQuarantine(found)) return <span class="failure">quarantined</span>;
     return <span class="failure">{SERVER_STATES.get(found?.kind ?? "serverDown")}</span>;
   };
   return (

@@ -86,8 +86,9 @@ function sentence(text: string): string {
 }
 
 function detailsOf({ keyspaces: [keyspace], kind, subject }: ListedProblem): string {
-  const isNodeDisk = kind === "diskLow" && !subject.startsWith("server ");
-  if (kind.startsWith("node") || kind.startsWith("store") || isNodeDisk)
+  const isShared = kind === "diskLow" || kind === "certificateExpiring";
+  const isOfNode = isShared && !subject.startsWith("server ");
+  if (kind.startsWith("node") || kind.startsWith("store") || isOfNode)
     return linkTo({ page: "node", id: subject });
   if (kind === "moveStuck" || kind === "copiesMissing") return linkTo({ page: "moves" });
   return linkTo(keyspace === undefined ? { page: "servers" } : { page: "map", keyspace });

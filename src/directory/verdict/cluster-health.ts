@@ -3,12 +3,13 @@
 // too.
 import type { ServerId, Term } from "../../common/base/brands.ts";
 import { FIRST_VERSION, type VersionHold } from "../../common/base/cluster-version.ts";
-import { diskSpaceText, isDiskLow } from "../../common/base/room.ts";
 import { type Verdict, verdictOf } from "../../common/base/verdict.ts";
 import type { ClusterStatus, GroupStatus, Problem, ServerStatus } from "../../common/wire/api.ts";
 import type { ServerVitals } from "../../common/wire/rpcs/cluster/status.ts";
+import { forecasts } from "./forecasts.ts";
 import { abstentionOf, inactive, unanswered, withoutMembers } from "./no-members.ts";
-import { type Finding, problemsOf, SERVER_SUBJECT } from "./problems.ts";
+import { type Finding, problemsOf } from "./problems.ts";
+import { quarantineFinding, quarantineIn, RECOVERY_REMEDY } from "./quarantine.ts";
 import { listFindings } from "./server-list.ts";
 import { QUIET_MS, slowness } from "./slowness.ts";
 import { withTlsRemedy } from "./tls-steps.ts";
@@ -25,6 +26,8 @@ export interface ServerAnswer {
   readonly relay?: Relay;
   /** Whether another server's list of problems has it in service. It counts without a status. */
   readonly isVouchedFor?: boolean;
+  /** What the server has said when it rejected the caller, if that is one of its peers. */
+  readonly rejection?: string | undefined;
 }
 
 export interface Relay {
@@ -55,6 +58,8 @@ export interface ServerHealth {
   readonly error: string | undefined;
   /** Why it takes no part in any group, as it says itself. */
   readonly abstention: string | undefined;
+  /** The cause of its quarantine, if it has one. */
+  readonly quarantine?: string | undefined;
   /** Groups that it leads; undefined: it does not answer. */
   readonly leads: readonly number[] | undefined;
   readonly uptimeMs: number | undefined;
@@ -76,6 +81,8 @@ export interface ClusterHealth {
   /** Servers that may still be lost in the worst case. */
   readonly canLose: number;
   readonly serverCount: number;
+  /** The rows of `servers` that are members. While no member is known, all of them count. */
+  readonly members: readonly ServerHealth[];
   readonly answering: number;
   /** The highest that any server has applied. */
   readonly clusterVersion: number;
@@ -116,9 +123,9 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
   const spare = groups.map(({ aliveReplicas, quorum }) => aliveReplicas - quorum);
   const problems = problemsOf([
     ...listFindings(parts),
-    ...parts.flatMap(lowDiskFindings),
+    ...parts.flatMap(forecasts),
     ...findings.map((finding) => withTlsRemedy(finding, parts)),
-    ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups)),
+    ...(groups.length === 0 ? [withoutMembers(servers)] : groupFindings(groups, counted)),
     ...counted.flatMap((server) => serverFindings(server, counted)),
   ]);
   return {
@@ -126,18 +133,13 @@ export function clusterHealth(answers: readonly ServerAnswer[]): ClusterHealth {
     problems,
     canLose: Math.max(0, spare.length === 0 ? 0 : Math.min(...spare)),
     serverCount: Math.max(members.size, counted.length),
+    members: counted,
     answering,
     clusterVersion: Math.max(...statuses.map((one) => one.clusterVersion ?? 0), FIRST_VERSION),
     versionHolds: statuses.flatMap((one) => one.versionHolds ?? []),
     groups,
     servers,
   };
-}
-
-function lowDiskFindings({ disk, header }: ClusterStatus): Finding[] {
-  if (disk === undefined || !isDiskLow(disk)) return [];
-  const cause = `its data directory has ${diskSpaceText(disk)}`;
-  return [{ kind: "diskLow", subject: `${SERVER_SUBJECT}${header.serverId}`, cause }];
 }
 
 /** A server's own figures, or else the newest that another server has from it. */
@@ -171,12 +173,16 @@ export function groupText(group: number): string {
   return group === 0 ? "0 root" : `${group} shard`;
 }
 
-function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
+function* groupFindings(
+  groups: readonly GroupHealth[],
+  servers: readonly ServerHealth[],
+): Generator<Finding> {
+  const remedy = servers.some((one) => one.quarantine !== undefined) ? RECOVERY_REMEDY : undefined;
   for (const { aliveReplicas, group, leaderServerId, quorum, replicas } of groups) {
     const subject = String(group);
     if (aliveReplicas < quorum) {
       const cause = `it needs ${quorum} of its ${replicas} servers, and has ${aliveReplicas}`;
-      yield { kind: "noQuorum", subject, cause };
+      yield { kind: "noQuorum", subject, cause, remedy };
     } else if (leaderServerId === undefined) {
       yield { kind: "noLeader", subject, cause: "an election is in progress" };
     }
@@ -186,6 +192,7 @@ function* groupFindings(groups: readonly GroupHealth[]): Generator<Finding> {
 function serverFindings(server: ServerHealth, all: readonly ServerHealth[]): Finding[] {
   const { abstention, address, appliedLag = 0, isRunning, relay, serverId } = server;
   const subject = String(serverId ?? address);
+  if (server.quarantine !== undefined) return [quarantineFinding(subject, server.quarantine)];
   const findings: Finding[] = [];
   const error = relay?.dialError ?? server.error;
   if (error !== undefined) {
@@ -208,7 +215,8 @@ function serverFindings(server: ServerHealth, all: readonly ServerHealth[]): Fin
 
 function dialFailure(address: string, error: string): Pick<Finding, "cause" | "remedy"> {
   if (error.startsWith(OTHER_CLUSTER)) {
-    const remedy = "start it on its own data directory, or use `cluster replace` if that is lost";
+    const remedy =
+      "start it on its own data directory, or use `cadastre cluster replace` if that is lost";
     return { cause: `${OTHER_CLUSTER} (${address})`, remedy };
   }
   return tlsFailureIn(error, address) ?? { cause: `it does not answer (${address})` };
@@ -334,6 +342,7 @@ function serverRows(
       answerMs: elapsedMs,
       error: undefined,
       abstention: abstentionOf(status, statuses),
+      quarantine: quarantineIn(abstentionOf(status, statuses)),
       leads: groups.filter(({ role }) => role === "leader").map(({ group }) => group),
       uptimeMs: status.uptimeMs,
       appliedLag: Math.max(0, ...lags),
@@ -352,14 +361,15 @@ function serverRows(
     uptimeMs: undefined,
     appliedLag: undefined,
   };
-  for (const { address, status, error = "no answer", isVouchedFor } of answers) {
+  for (const { address, status, error = "no answer", isVouchedFor, rejection } of answers) {
     if (status !== undefined) continue;
     const member = [...members.values()].find(({ grpcAddress }) => grpcAddress === address);
     if (member !== undefined && seen.has(member.serverId)) continue;
     if (member !== undefined) seen.add(member.serverId);
     const heard = member && vitals.get(member.serverId);
     const isRunning = isVouchedFor ?? heard !== undefined;
-    rows.push({ serverId: member?.serverId, address, error, ...silent, isRunning, vitals: heard });
+    const known = { serverId: member?.serverId, quarantine: quarantineIn(rejection) };
+    rows.push({ ...known, address, error, ...silent, isRunning, vitals: heard });
   }
   return rows.toSorted((a, b) => (a.serverId ?? Infinity) - (b.serverId ?? Infinity));
 }

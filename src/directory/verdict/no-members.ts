@@ -45,8 +45,9 @@ export function abstentionOf(
 }
 
 export function unanswered(addresses: readonly string[]): Words {
+  const where = addresses.length === 1 ? addresses[0] : `${addresses.length} addresses`;
   return {
-    summary: `nothing answered at ${addresses.join(", ")} with a server's status`,
+    summary: `nothing answered at ${where} with a server's status`,
     remedy:
       "check that the address is a server's client port (not its peer or HTTP port or a router), " +
       "that the TLS options match, and that the server runs",
@@ -59,10 +60,8 @@ export function withoutMembers(servers: readonly Server[]): Finding {
   const running = servers.filter(({ isRunning }) => isRunning);
   if (running.length === 0) {
     const [tls] = servers.flatMap(({ address, error = "" }) => tlsFailureIn(error, address) ?? []);
-    const words =
-      tls === undefined
-        ? unanswered(servers.map(({ address }) => address))
-        : { summary: `the TLS connection failed: ${tls.cause}`, remedy: tls.remedy };
+    if (tls !== undefined) return { ...finding, summary: "the TLS connection failed", ...tls };
+    const words = unanswered(servers.map(({ address }) => address));
     return { ...finding, ...words, cause: "the state of the cluster is not known" };
   }
   if (running.every(isFounding)) {
@@ -80,8 +79,10 @@ export function withoutMembers(servers: readonly Server[]): Finding {
 
 export function inactive(server: Server, all: readonly Server[]): Words & Pick<Finding, "cause"> {
   if (!isFounding(server)) {
-    const remedy = "it runs, so look that reason up in docs/operate/runbook.md#troubleshoot";
-    return { cause: server.abstention ?? "", remedy };
+    // An inactive server's message is its reason, then a semicolon, and then its advice.
+    const [cause = "", ...advice] = (server.abstention ?? "").split("; ");
+    const lookUp = "it runs, so look its reason up in docs/operate/runbook.md#troubleshoot";
+    return { cause, remedy: advice.length === 0 ? lookUp : advice.join("; ") };
   }
   return {
     summary: `server ${server.serverId} runs, and waits for its peers`,

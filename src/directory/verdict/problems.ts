@@ -55,6 +55,10 @@ export type ProblemKind =
   | "diskHung"
   | "diskSlow"
   | "diskLow"
+  | "certificateExpiring"
+  | "descriptorsLow"
+  | "memoryLow"
+  | "nodeIdle"
   | "serverStalls"
   | "linkCut"
   | "linkSlow"
@@ -131,7 +135,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `node ${subject} has the data of another cluster`,
     "check the servers' volumes and the node's endpoints",
   ],
-  restoreWaits: () => ["critical", "after a restore", "see `cadastre backup status`"],
+  restoreWaits: () => ["critical", "grants wait after a restore", "see `cadastre backup status`"],
   releaseSuspect: () => [
     "warning",
     "most storage nodes keep crashing",
@@ -140,7 +144,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   rangeSuspect: ({ count, subject }) => [
     "warning",
     `keyspace ${subject}: ${counted(count, "range")} may be crashing nodes`,
-    "find the cause in those nodes' logs, and deploy the fix",
+    "find the cause in the nodes' logs, and deploy the fix",
   ],
   nodeCrashing: ({ subject }) => [
     "warning",
@@ -149,7 +153,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   ],
   diskLow: ({ subject }) => [
     "warning",
-    `the disk of ${subject.startsWith(SERVER_SUBJECT) ? "" : "node "}${subject} is nearly full`,
+    `the disk of ${processName(subject)} is nearly full`,
     "free or add disk space before writes fail",
   ],
   storeFails: ({ subject }) => [
@@ -185,7 +189,7 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
   nodeUnready: ({ count, keyspace, subject }) => [
     "warning",
     `node ${subject} is not ready for ${count ? `${counted(count, "range")} of ` : ""}${keyspace}`,
-    "fix that cause on the node, which is then used again without a restart",
+    "fix the cause on the node, which is then used again without a restart",
   ],
   nodeDown: ({ subject }) => [
     "notice",
@@ -224,6 +228,27 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "the registry of storage nodes is full, so new ones cannot join",
     "remove nodes that are gone with `cadastre node remove`, and check nodes.expireAfterMs",
   ],
+  certificateExpiring: ({ subject }) => [
+    "notice",
+    `the certificate of ${processName(subject)} is near its end`,
+    "replace its certificate and key files, which needs no restart" +
+      (subject.startsWith(SERVER_SUBJECT) ? "" : "; this notice then ends within an hour"),
+  ],
+  descriptorsLow: ({ subject }) => [
+    "notice",
+    `server ${subject} is running out of file descriptors`,
+    "look for a client that leaks connections, or restart it with a higher `ulimit -n`",
+  ],
+  memoryLow: ({ subject }) => [
+    "notice",
+    `server ${subject} is running out of memory`,
+    "raise the memory limit of its container or unit",
+  ],
+  nodeIdle: ({ subject }) => [
+    "notice",
+    `node ${subject} is drained and idle`,
+    `run \`${commandLine("node undrain", [subject])}\` if it should serve again`,
+  ],
   keyspaceIdle: ({ subject }) => [
     "notice",
     `keyspace ${subject} is not served`,
@@ -252,7 +277,7 @@ export const PROBLEM_KINDS = Object.keys(WORDS) as readonly ProblemKind[];
 const slowNode: Words = ({ subject }) => [
   "warning",
   `node ${subject} is much slower than its peers`,
-  "fix that cause on the node, which is then used again without a restart",
+  "fix the cause on the node, which is then used again without a restart",
 ];
 
 /** Adds up the findings of several shards. The first one's cause stands for all. */
@@ -315,6 +340,10 @@ export function causeOf(
   const at = WITH_REMEDY.has(why.reason) ? why.message.lastIndexOf("; ") : -1;
   if (at === -1) return { cause: why.message };
   return { cause: why.message.slice(0, at), remedy: why.message.slice(at + 2) };
+}
+
+function processName(subject: string): string {
+  return subject.startsWith(SERVER_SUBJECT) ? subject : `node ${subject}`;
 }
 
 function groupName(group: string): string {

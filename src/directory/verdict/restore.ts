@@ -20,7 +20,7 @@ export function restoreFindings(
       kind,
       subject: "leases",
       cause: `leases of the old cluster may run for another ${durationText(waitMs)}`,
-      remedy: "if none does, run `cadastre backup resume --owners-stopped`",
+      remedy: "wait, or run `cadastre backup resume --owners-stopped` if no old owner runs",
     });
   }
   if (awaitedNodeIds.length > 0) {
@@ -28,7 +28,8 @@ export function restoreFindings(
       kind,
       subject: "reports",
       cause: `ranges with local data wait for the epochs of ${awaitedNodeIds.join(", ")}`,
-      remedy: "start these nodes, or run `cadastre backup resume --accept-data-loss`",
+      remedy:
+        "start the nodes that are awaited, or run `cadastre backup resume --accept-data-loss`",
     });
   }
   return findings;

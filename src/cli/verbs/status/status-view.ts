@@ -26,7 +26,9 @@ import {
   groupText,
   type ServerHealth,
 } from "../../../directory/verdict/cluster-health.ts";
+import { feasiblePart } from "../../../directory/verdict/feasible-remedies.ts";
 import { isFounding } from "../../../directory/verdict/no-members.ts";
+import { headline } from "./headline.ts";
 import { tlsJson, tlsWarnings } from "./tls-warnings.ts";
 
 /** What the directory holds, or why that is not known. */
@@ -95,7 +97,8 @@ export function statusText(
   if (health.groups.length > 0) {
     blocks.push(tableLines(GROUP_COLUMNS, health.groups.map(groupRow), { color }));
   }
-  blocks.push(tableLines(SERVER_COLUMNS, health.servers.map(serverRow), { color }));
+  const serverRows = health.servers.map((server) => serverRow(server, health));
+  blocks.push(tableLines(SERVER_COLUMNS, serverRows, { color }));
   blocks.push(contentsLines(contents, color));
   return blocks.map((lines) => lines.join("\n")).join("\n\n");
 }
@@ -191,7 +194,7 @@ function headLines(
   cluster: ClusterStatus | undefined,
   color: boolean,
 ): string[] {
-  const { verdict, answering, serverCount } = health;
+  const { verdict } = health;
   const unknown = unknownCause(health);
   const running = health.servers.filter(({ isRunning }) => isRunning);
   const unknownWord = running.length > 0 && running.every(isFounding) ? "starting" : "unknown";
@@ -200,28 +203,38 @@ function headLines(
     ? styleText([VERDICT_COLOR[verdict], "bold"], word, { validateStream: false })
     : word;
   const cause = unknown?.summary ?? leadingCause(health.problems);
-  const lead = cause === undefined ? "" : `${printableLine(cause)}; `;
-  if (cluster === undefined) return [`${shown}: ${lead}${unknown?.remedy}`];
-  const verdictLine = `${shown}: ${lead}${answering} of ${countText(serverCount, "server")} ${
-    answering === 1 ? "answers" : "answer"
-  }; ${unknown?.remedy ?? consequence(health)}`;
+  const margin = unknown === undefined ? `; ${consequence(health)}` : "";
+  const servers = answeringText(health) + margin;
+  const lines = [headline(shown, cause ?? servers)];
+  if (cause !== undefined && cluster !== undefined) lines.push(servers);
+  if (unknown !== undefined) lines.push(...problemLines([unknown]));
+  if (cluster === undefined) return lines;
   const { clusterName, productVersion, header } = cluster;
+  // An inactive server does not know the cluster version.
+  const version = unknown === undefined ? `, ${versionText(health)}` : "";
   return [
-    verdictLine,
+    ...lines,
     ...problemLines(health.problems.filter((one) => one !== unknown)),
     ...tlsWarnings(health.servers).map((warning) => printableLine(`warning: ${warning}`)),
-    `cluster ${clusterName} (${header.clusterId}), version ${productVersion}, ` +
-      versionText(health),
+    `cluster ${clusterName} (${header.clusterId}), version ${productVersion}${version}`,
   ];
 }
 
+function answeringText({ answering, members, serverCount }: ClusterHealth): string {
+  const inactiveCount = members.filter(({ abstention }) => abstention !== undefined).length;
+  const inactive = inactiveCount === 0 ? "" : ` (${inactiveCount} inactive)`;
+  const verb = answering === 1 ? "answers" : "answer";
+  return `${answering} of ${countText(serverCount, "server")} ${verb}${inactive}`;
+}
+
+/** Each problem has one line with what to do, and one below it with the detail. */
 function problemLines(problems: readonly Problem[]): string[] {
-  const lines = problems
-    .slice(0, PROBLEMS_SHOWN)
-    .map(({ cause, remedy, severity, summary }) =>
-      printableLine(`${severity === "notice" ? "note: " : ""}${summary}: ${cause}; ${remedy}`),
-    );
-  const moreCount = problems.length - lines.length;
+  const shown = problems.slice(0, PROBLEMS_SHOWN);
+  const lines = shown.flatMap(({ cause, remedy, severity, summary }) => [
+    printableLine(`${severity === "notice" ? "note: " : ""}${summary}: ${remedy}`),
+    printableLine(`  cause: ${cause}`),
+  ]);
+  const moreCount = problems.length - shown.length;
   return moreCount === 0
     ? lines
     : [...lines, `${countText(moreCount, "more problem")}; see -o json`];
@@ -231,13 +244,13 @@ export function lacksCopies({ deleting, missingCopies = 0 }: KeyspaceRecord): bo
   return missingCopies > 0 && deleting !== true;
 }
 
-function versionText({ clusterVersion, servers, versionHolds }: ClusterHealth): string {
+function versionText({ clusterVersion, members, versionHolds }: ClusterHealth): string {
   const isAhead = ({ supportedVersion = 0 }: ServerHealth): boolean =>
     supportedVersion > clusterVersion;
-  const awaited = servers
+  const awaited = members
     .filter((server) => !isAhead(server))
     .map(({ address, serverId }) => serverId ?? address);
-  const waits = servers.some(isAhead) && awaited.length > 0;
+  const waits = members.some(isAhead) && awaited.length > 0;
   const holding = versionHolds.filter((one) => one.maxClusterVersion >= clusterVersion);
   const held = holdText(holding, clusterVersion + 1);
   const passed = holdText(versionHolds, clusterVersion);
@@ -278,7 +291,7 @@ function groupRow(group: GroupHealth): string[] {
   ];
 }
 
-function serverRow(server: ServerHealth): string[] {
+function serverRow(server: ServerHealth, health: ClusterHealth): string[] {
   const { serverId, address, appliedLag, uptimeMs, productVersion, supportedVersion } = server;
   return [
     serverId === undefined ? "?" : String(serverId),
@@ -287,7 +300,7 @@ function serverRow(server: ServerHealth): string[] {
     appliedLag === undefined ? "-" : groupDigits(appliedLag),
     uptimeMs === undefined ? "-" : durationToText(uptimeMs),
     productVersion === undefined ? "-" : `${productVersion} (${supportedVersion})`,
-    answerText(server),
+    feasiblePart(answerText(server, health.members.includes(server)), health.problems),
   ];
 }
 
@@ -297,10 +310,14 @@ function roleText({ leads, abstention }: ServerHealth): string {
   return leads.length === 0 ? "follower" : `leads ${leads.join(", ")}`;
 }
 
-function answerText(server: ServerHealth): string {
+function answerText(server: ServerHealth, isMember: boolean): string {
   const { abstention, address, answerMs, error, isRunning, relay } = server;
   // Its own advice is to start the peers that it has not met, which may be running.
   if (isFounding(server)) return "INACTIVE, notAdmitted: it waits for its peers";
+  // The list of problems has the cause and the remedy of a member's quarantine.
+  if (server.quarantine !== undefined && isMember) {
+    return `INACTIVE, quarantined (${server.quarantine.split(":")[0]})`;
+  }
   if (abstention !== undefined) return `INACTIVE, ${abstention}`;
   const through = relay === undefined ? "" : `, through server ${relay.serverId}`;
   if (error === undefined) return `ok, ${durationToText(answerMs ?? 0)}${through}`;

@@ -3,11 +3,11 @@
  * the server that handlers share.
  */
 
-import type { GroupId } from "../../../common/base/brands.ts";
+import type { GroupId, ServerId } from "../../../common/base/brands.ts";
 import type { Revocations } from "../../../common/tls/revocations.ts";
 import type { Logger } from "../../replica/ports.ts";
 import type { Served } from "../../../common/wire/api-services.ts";
-import type { ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
+import type { CertificateEnd, ListDifference } from "../../../common/wire/rpcs/cluster/status.ts";
 import type * as api from "../../../common/wire/api.ts";
 import type { Rpcs } from "../../../common/wire/methods.ts";
 import type { CallHost } from "../calls/call-host.ts";
@@ -46,6 +46,12 @@ export interface ClusterFacts {
   readonly tls?: (() => api.ClusterStatus["tls"]) | undefined;
   /** The space under this server's data directory, as it was last measured. */
   readonly disk?: (() => api.ClusterStatus["disk"]) | undefined;
+  /** How near this process is to its limits. */
+  readonly usage?: (() => api.ClusterStatus["usage"]) | undefined;
+  /** The certificates near their end that storage nodes have presented to this server. */
+  readonly nodeCertificates?: (() => ReadonlyMap<string, CertificateEnd> | undefined) | undefined;
+  /** What a peer has lately said of its own quarantine. */
+  readonly quarantineOf?: ((peer: ServerId) => string | undefined) | undefined;
 }
 
 /** The last stage of an RPC's pipeline. Its request and answer follow from the declaration. */

@@ -8,6 +8,7 @@ import { membersOf } from "../../raft/configuration.ts";
 import { serversOf } from "../../replica/host.ts";
 import type { OpenedDataStore } from "./data-store.ts";
 import type { ServerRecord } from "../../machine/root/types.ts";
+import type { PeerAddress } from "../../net/peer-network.ts";
 import type { Timers } from "../../replica/ports.ts";
 import type { ClusterServers } from "../groups/cluster-servers.ts";
 import type { ServerListFile } from "./server-list-file.ts";
@@ -61,4 +62,8 @@ export function followServers(options: FollowedServersOptions): () => void {
     servers.onChange(() => {});
     cancel();
   };
+}
+
+export function addressesOf(servers: readonly ServerRecord[]): PeerAddress[] {
+  return servers.map(({ serverId, peerAddress }) => ({ id: serverId, address: peerAddress }));
 }

@@ -11,7 +11,7 @@ import { type AdminServer, startAdminServer } from "../../admin/server.ts";
 import { defined, type InvariantError } from "../../../common/base/assert.ts";
 import type { ServerId } from "../../../common/base/brands.ts";
 import type { ServerRecord } from "../../machine/root/types.ts";
-import { createPeerNetwork, type PeerAddress, type PeerNetwork } from "../../net/peer-network.ts";
+import { createPeerNetwork, type PeerNetwork } from "../../net/peer-network.ts";
 import type { Lineage } from "../../net/connect/handshake.ts";
 import type { Standing } from "../../net/connect/standing.ts";
 import type { Logger, SnapshotStore } from "../../replica/ports.ts";
@@ -27,13 +27,15 @@ import { httpGuard } from "../transport/auth/http-guard.ts";
 import { Security } from "../transport/auth/security.ts";
 import { peerLineage } from "./peer-lineage.ts";
 import { backupPorts, backupSchedule } from "./backup-parts.ts";
+import { QuarantinedPeers } from "./quarantined-peers.ts";
+import { UsageGauge } from "./usage-gauge.ts";
 import { restartingServer } from "./restarting-server.ts";
 import type { BackupSchedule } from "../features/backups/schedule.ts";
 import { ClusterServers } from "../groups/cluster-servers.ts";
 import { type ServerConfig, splitAddress } from "../config/schema.ts";
 import { limitHttpConnections } from "../transport/connection-limit.ts";
 import { openDataStore, type OpenedDataStore, withStoredId } from "./data-store.ts";
-import { followServers, recallServers } from "./followed-servers.ts";
+import { addressesOf, followServers, recallServers } from "./followed-servers.ts";
 import { type GrpcServer, startGrpcServer } from "../transport/grpc/grpc-server.ts";
 import { jsonApi } from "../transport/http/json-api.ts";
 import { meteredStore } from "./metered-store.ts";
@@ -42,7 +44,13 @@ import type { RunningServer } from "./running-server.ts";
 import { clusterFactsOf, createServerCore } from "./server-core.ts";
 import { HealthService } from "../features/cluster/health.ts";
 import { Drain } from "../features/watch/news.ts";
-import { type Serving, servingGroups, servingNothing, standingOf } from "./serving.ts";
+import {
+  NO_SNAPSHOTS,
+  type Serving,
+  servingGroups,
+  servingNothing,
+  standingOf,
+} from "./serving.ts";
 import { ServerListFile } from "./server-list-file.ts";
 import { watchWrongStarts } from "./wrong-starts.ts";
 import { systemClock, systemTimers, within } from "../transport/system.ts";
@@ -79,6 +87,8 @@ class ServerProcess implements RunningServer {
   readonly #restart: () => void;
   readonly #drain = new AbortController();
   readonly #reachable = new Set<ServerId>();
+  readonly #quarantined = new QuarantinedPeers(systemClock);
+  readonly #usage = new UsageGauge(() => this.#grpc?.connections(), systemClock);
   readonly #closers: (() => Promise<void> | void)[] = [];
   readonly #facts: AdminFacts = { fatalError: undefined };
   readonly #servers: ClusterServers;
@@ -122,7 +132,7 @@ class ServerProcess implements RunningServer {
     this.#security?.checkMoveFrom(this.#servers.own?.peerAddress);
     const participation = this.#participationOf(store);
     const peers = await this.#startPeers(
-      standingOf(store, participation, this.#servers),
+      this.#quarantined.watch(standingOf(store, participation, this.#servers)),
       store instanceof StorageError ? NO_SNAPSHOTS : store.snapshots,
       await peerLineage(this.#config, participation, this.#logger),
     );
@@ -310,6 +320,9 @@ class ServerProcess implements RunningServer {
       timers: systemTimers,
       productVersion: productVersion(),
       tls: () => this.#security?.status(),
+      usage: () => this.#usage.read(),
+      nodeCertificates: () => this.#security?.trust.nodeCertificates(),
+      quarantineOf: (peer: ServerId) => this.#quarantined.messageOf(peer),
       isReachable: (server: ServerId) => this.#reachable.has(server),
       abstention: () => participation.abstention,
     };
@@ -383,12 +396,3 @@ class ServerProcess implements RunningServer {
     return admin;
   }
 }
-
-function addressesOf(servers: readonly ServerRecord[]): PeerAddress[] {
-  return servers.map(({ serverId, peerAddress }) => ({ id: serverId, address: peerAddress }));
-}
-
-/** What a server gives to others whose own store cannot be trusted. */
-const NO_SNAPSHOTS: Pick<SnapshotStore, "openFile"> = {
-  openFile: () => Promise.resolve(undefined),
-};

@@ -59,6 +59,9 @@ export interface ServerCoreOptions extends Omit<
   readonly productVersion: string;
   readonly tls?: ClusterFacts["tls"];
   readonly disk?: ClusterFacts["disk"];
+  readonly usage?: ClusterFacts["usage"];
+  readonly nodeCertificates?: ClusterFacts["nodeCertificates"];
+  readonly quarantineOf?: ClusterFacts["quarantineOf"];
   /** What one frame of a watch may weigh; simulations draw small ones. */
   readonly watchFrameBytesMax?: number;
   readonly heartbeatPartBytes?: Serving["heartbeatPartBytes"];
@@ -254,6 +257,9 @@ export function clusterFactsOf(
     | "storeUuid"
     | "tls"
     | "disk"
+    | "usage"
+    | "nodeCertificates"
+    | "quarantineOf"
   > & { readonly servers: ClusterServers },
 ): ClusterFacts {
   const { config, clock, isReachable, storeUuid = "" } = options;
@@ -272,6 +278,9 @@ export function clusterFactsOf(
     productVersion: options.productVersion,
     tls: options.tls,
     disk: options.disk,
+    usage: options.usage,
+    nodeCertificates: options.nodeCertificates,
+    quarantineOf: options.quarantineOf,
     uptimeMs: () => Math.round(clock.nowMs() - startedAtMs),
     servers,
     listDifferences: () => options.servers.differences,

@@ -10,7 +10,7 @@ import type { ServerList } from "../../machine/root/types.ts";
 import type { OpenedLog, Standing, ToldRefusal } from "../../net/connect/standing.ts";
 import type { Envelope } from "../../raft/messages.ts";
 import { serverOf } from "../../replica/host.ts";
-import type { ForwardAnswer, ForwardCall } from "../../replica/ports.ts";
+import type { ForwardAnswer, ForwardCall, SnapshotStore } from "../../replica/ports.ts";
 import type { Sleeper } from "../../replica/ticker.ts";
 import { StorageError } from "../../../common/disk/errors.ts";
 import type { OpenedLogStore } from "../../storage/log/log-store.ts";
@@ -70,6 +70,11 @@ export function servingGroups(
     stop: () => core.host.stop(),
   };
 }
+
+/** What a server gives to others whose own store cannot be trusted. */
+export const NO_SNAPSHOTS: Pick<SnapshotStore, "openFile"> = {
+  openFile: () => Promise.resolve(undefined),
+};
 
 /** Without a store that can be trusted there are no groups, only a server that says so. */
 export function servingNothing(

@@ -42,6 +42,10 @@ export class ConnectionLimit {
     this.#log = new LogLimit(options.logger, options.clock);
   }
 
+  get count(): number {
+    return this.#all.size;
+  }
+
   /** False: there was no room, and the socket has been closed. */
   admit(socket: Closable): boolean {
     const { connectionsMax: limit, port } = this.#options;

@@ -29,7 +29,7 @@ export function connectionCounts(
 }
 
 /** `ulimit -n` of this process; Infinity where there is none. */
-function descriptorLimit(): number {
+export function descriptorLimit(): number {
   const soft = Number(softLimit());
   return soft > 0 ? soft : Infinity;
 }

@@ -50,6 +50,23 @@ export interface ClusterStatus {
   readonly tls?: TlsStatus | undefined;
   /** Of the answering server's data directory. Absent if it could not be measured. */
   readonly disk?: DiskSpace | undefined;
+  /** Of the answering server's process. It lacks what could not be measured or has no limit. */
+  readonly usage?: readonly ResourceUsage[] | undefined;
+}
+
+/** The proto file lists the resources. */
+export interface ResourceUsage {
+  readonly resource: string;
+  readonly used: number;
+  readonly limit: number;
+}
+
+/** A certificate that should have been renewed by now. */
+export interface CertificateEnd {
+  /** It is 0 once the certificate has expired. */
+  readonly remainingMs: number;
+  /** Whether it is an intermediate or the CA that ends. */
+  readonly isIssuer: boolean;
 }
 
 /** How far a server has got in turning TLS on. */
@@ -64,6 +81,8 @@ export interface TlsStatus {
   }[];
   /** Why TLS callers will reject the server's certificate, or empty. */
   readonly certificateProblem: string;
+  /** Absent unless the server's certificate or one of its issuers is near its end. */
+  readonly certificateEnd?: CertificateEnd | undefined;
 }
 
 /** The proto file lists the kinds. */
@@ -176,6 +195,7 @@ const tlsStatus = message<TlsStatus>({
   ),
   // It names up to three hosts.
   certificateProblem: text({ max: 4 * ADDRESS_CHARS_MAX }),
+  certificateEnd: optional(message<CertificateEnd>({ remainingMs: uint64(), isIssuer: bool })),
 });
 
 const serverVitals: Codec<ServerVitals> = message({
@@ -193,6 +213,12 @@ const serverVitals: Codec<ServerVitals> = message({
       losingMs: uint64(),
     }),
   ),
+});
+
+const resourceUsage: Codec<ResourceUsage> = message({
+  resource: text({ max: NAME_CHARS_MAX }),
+  used: uint64(),
+  limit: uint64(),
 });
 
 const listDifference: Codec<ListDifference> = message({
@@ -227,6 +253,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       listDifferences: optional(list(listDifference)),
       tls: optional(tlsStatus),
       disk: optional(message<DiskSpace>({ freeBytes: uint64(), reserveBytes: uint64() })),
+      usage: optional(list(resourceUsage)),
     }),
   },
 );

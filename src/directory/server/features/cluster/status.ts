@@ -108,6 +108,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     storeUuid: facts.storeUuid,
     tls: facts.tls?.(),
     disk: facts.disk?.(),
+    usage: facts.usage?.(),
     clusterVersion: groups.rootState.version,
     supportedVersion: groups.supportedVersion,
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),

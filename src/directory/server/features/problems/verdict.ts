@@ -14,6 +14,7 @@ import {
   clusterHealth,
   type ServerAnswer,
 } from "../../../verdict/cluster-health.ts";
+import { withFeasibleRemedies } from "../../../verdict/feasible-remedies.ts";
 import { type Finding, inOrder, problemsOf } from "../../../verdict/problems.ts";
 import { worstDelayMs } from "../../../verdict/slowness.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -28,6 +29,8 @@ import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
+import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
+import { nodeCertificateFindings } from "./node-certificates.ts";
 import { NODE_STATES, nodeHealths } from "./node-findings.ts";
 import { FINDINGS, type ShardFindings } from "./shard-findings.ts";
 
@@ -37,12 +40,18 @@ const STEP_MS = 1_500;
 const DELAYS_PER_STEP = 4;
 /** With less room than this in the registry, a node with many labels is rejected. */
 const REGISTRATION_BYTES = 16 * 1024;
+/** The subject of these kinds can be a node too, although they leave its state alone. */
+const OTHER_NODE_KINDS = new Set(["diskLow", "certificateExpiring", "nodeIdle"]);
 
 export const getVerdict: Handler<"getVerdict"> = async (groups, _request, context) => {
   await groups.readSlices.turn(SLICE_COST);
   const stepMs = STEP_MS + DELAYS_PER_STEP * worstDelayMs(groups.vitals.all());
   const step = { timeoutMs: Math.min(stepMs, context.timeoutMs / 3) };
-  const health = clusterHealth(await askServers(groups, step));
+  const [servers, certificates] = await Promise.all([
+    askServers(groups, step),
+    nodeCertificateFindings(groups, step),
+  ]);
+  const health = clusterHealth(servers);
   const shardGroups = groups.rootState.cluster?.shardGroups ?? [];
   const rest = { timeoutMs: Math.min(stepMs, context.timeoutMs / 2) };
   const answers = await Promise.all(shardGroups.map((one) => askShard(groups, health, one, rest)));
@@ -54,16 +63,16 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   const isShut = findings.some((one) => one.kind === "restoreWaits" && one.subject !== "reports");
   const nodes = nodeHealths(root, { present, isWhole: parts.length === answers.length && !isShut });
   for (const answer of answers) if (!answer.ok) findings.push(...answer.error);
-  findings.push(...registryFindings(root));
+  findings.push(...registryFindings(root), ...certificates);
+  if (parts.length === answers.length) findings.push(...idleFindings(parts));
   for (const { nodeId: subject, state } of nodes) {
     const cause = "it has no session, and did not announce that it was leaving";
     if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
   }
   // The findings about its links already say why this server cannot ask one that runs.
   const ofServers = health.problems.filter(({ kind }) => kind !== "serverNotDialled");
-  const problems = inOrder([...ofServers, ...problemsOf(findings)]).filter((problem) =>
-    maySee(context, concerned(root, problem)),
-  );
+  const all = withFeasibleRemedies(inOrder([...ofServers, ...problemsOf(findings)]));
+  const problems = all.filter((problem) => maySee(context, concerned(root, problem)));
   return ok({
     header: headerOf(groups, ROOT_GROUP),
     verdict: verdictOf(problems),
@@ -87,7 +96,9 @@ function askServers(groups: Serving, step: CallContext): Promise<ServerAnswer[]>
   }: api.ServerStatus): Promise<ServerAnswer> => {
     const row = { address: grpcAddress, elapsedMs: 0, status: undefined, error: undefined };
     if (serverId === groups.self) return { ...row, status: own };
-    if (!reachable) return { ...row, error: "no connection" };
+    if (!reachable) {
+      return { ...row, error: "no connection", rejection: groups.facts.quarantineOf?.(serverId) };
+    }
     const call = { server: serverId, method: PEER_STATUS, request: {} };
     const answer = await callPeer(groups, call, step);
     if (answer.ok) return { ...row, status: answer.value };
@@ -106,7 +117,7 @@ async function askShard(
   health: ClusterHealth,
   group: GroupId,
   step: CallContext,
-): Promise<Result<ShardFindings, readonly Finding[]>> {
+): Promise<Result<ShardFindings & IdleNodes, readonly Finding[]>> {
   const subject = String(group);
   const needed = health.groups.filter((one) => one.group === group || one.group === ROOT_GROUP);
   if (needed.some((one) => one.leaderServerId === undefined || one.aliveReplicas < one.quorum)) {
@@ -130,10 +141,15 @@ async function askShard(
     server === groups.self
       ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
       : callPeer(groups, { group, server, method: query, request: {} }, step);
-  const [part, disks] = await Promise.all([ask(FINDINGS), ask(LOW_DISKS)]);
+  const [part, disks, idle] = await Promise.all([
+    ask(FINDINGS),
+    ask(LOW_DISKS),
+    hasDrainedNode(groups.rootState) ? ask(IDLE_NODES) : ok([]),
+  ]);
   if (part.ok) {
     const low = disks.ok ? disks.value.map((one): Finding => ({ kind: "diskLow", ...one })) : [];
-    return ok({ ...part.value, findings: [...part.value.findings, ...low] });
+    const idleIds = idle.ok ? idle.value : [];
+    return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds });
   }
   const cause = `server ${server} did not answer for it in time`;
   return failed([{ kind: "shardSilent", subject, cause }]);
@@ -166,7 +182,7 @@ function withTotals(root: RootState, parts: readonly ShardFindings[]): Finding[]
 
 /** A problem of a whole node concerns the keyspaces that the node serves. */
 function concerned(root: RootState, { keyspaces, kind, subject }: api.Problem): readonly string[] {
-  const isOfNode = NODE_STATES.has(kind) || kind === "diskLow";
+  const isOfNode = NODE_STATES.has(kind) || OTHER_NODE_KINDS.has(kind);
   if (!isOfNode || keyspaces.length > 0) return keyspaces;
   return nodeProfile(root, subject).keyspaces;
 }

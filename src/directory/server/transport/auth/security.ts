@@ -6,7 +6,15 @@
 
 import { LogLimit } from "../../../net/log-limit.ts";
 import type { Logger } from "../../../replica/ports.ts";
-import { isAnchored, issuerOf, periodOf } from "../../../../common/tls/chain.ts";
+import {
+  begunBy,
+  endOf,
+  type FinalPeriod,
+  finalPeriodsOf,
+  isAnchored,
+  issuerOf,
+  periodOf,
+} from "../../../../common/tls/chain.ts";
 import { identityText, type Role } from "../../../../common/tls/identity.ts";
 import { PLAIN_CALLER, type Presented } from "../../../../common/tls/presented.ts";
 import { readText, TlsError } from "../../../../common/tls/read-text.ts";
@@ -63,6 +71,8 @@ export class Security {
   #tokens: TokenVerifier | undefined;
   #problems: readonly string[] = [];
   #logged: TlsFiles["current"] | undefined;
+  /** Of the certificate that was logged last. */
+  #finalPeriods: readonly FinalPeriod[] = [];
   #isReloading = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -109,6 +119,8 @@ export class Security {
         effect: "a caller without TLS has every right until tls.mode is require",
       });
     }
+    // Only servers list the certificates of storage nodes, so a router need not ask for them.
+    if (own.role === "peer") security.onRefresh(() => security.trust.recheckNodes());
     security.#timer = setInterval(() => void security.#refresh(), REFRESH_EVERY_MS).unref();
     return security;
   }
@@ -171,7 +183,10 @@ export class Security {
   }
 
   status(): TlsStatus {
+    const nowMs = Date.now();
+    const period = begunBy(this.#finalPeriods, nowMs);
     return {
+      ...(period && { certificateEnd: endOf(period, nowMs) }),
       mode: modeOf(this.#settings.tls),
       plainConnections: Array.from(this.trust.plain, ([port, { open, total }]) => ({
         port,
@@ -267,6 +282,7 @@ export class Security {
     const { certificate, authorities } = this.#logged;
     const nowMs = Date.now();
     const path = ownPath(this.#logged, nowMs);
+    this.#finalPeriods = finalPeriodsOf(path);
     const { startMs, expiryMs } = periodOf(path);
     const fields = {
       serial: certificate?.serialNumber,

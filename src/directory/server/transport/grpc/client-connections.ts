@@ -122,6 +122,10 @@ export class ClientConnections {
     else gate.handshake(raw, inject);
   }
 
+  get count(): number {
+    return this.#limit.count;
+  }
+
   close(): void {
     clearInterval(this.#sweeper);
     clearInterval(this.#reviewer);

@@ -69,6 +69,8 @@ export interface GrpcServer {
   readonly address: string;
   /** Unary calls and watches under way, and the calls that admission has refused so far. */
   readonly load: () => Pick<Admission, "calls" | "watches" | "refusedCalls">;
+  /** The open connections of clients, and the most that are admitted. */
+  readonly connections: () => { readonly used: number; readonly limit: number };
   readonly crowding: Pick<Crowding, "patienceMs">;
   /**
    * Takes no new calls, ends watches, lets unary calls finish for up to graceMs and then cuts them.
@@ -132,6 +134,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
   return {
     address: listener.address,
     crowding: connections.crowding,
+    connections: () => ({ used: connections.count, limit: connectionsMax }),
     load: () => ({
       calls: admission.calls,
       watches: admission.watches,

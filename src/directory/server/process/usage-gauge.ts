@@ -1,0 +1,81 @@
+/**
+ * Measures how near this process is to the limits that would end it or shut its clients out. It
+ * measures only when a status is asked for, so it wakes no idle server.
+ */
+
+import { readdirSync } from "node:fs";
+import { getHeapStatistics } from "node:v8";
+import { MIB } from "../../../common/base/room.ts";
+import type { ResourceUsage } from "../../../common/wire/rpcs/cluster/status.ts";
+import type { Clock } from "../../replica/ports.ts";
+import { descriptorLimit } from "../transport/descriptor-limit.ts";
+import { cgroupMemory } from "./cgroup-memory.ts";
+
+type Share = Omit<ResourceUsage, "resource">;
+
+/** Clients ask for a status often, and counting 16,000 descriptors takes milliseconds. */
+const MEASURE_EVERY_MS = 5_000;
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g;
+
+export class UsageGauge {
+  readonly #connections: () => Share | undefined;
+  readonly #clock: Clock;
+  readonly #descriptorsMax = descriptorLimit();
+  readonly #heapBytesMax = heapLimit(
+    [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
+    getHeapStatistics().heap_size_limit,
+  );
+  /** Only a full collection finalizes an object, so the callback runs once after each of them. */
+  readonly #collections = new FinalizationRegistry<undefined>(() => {
+    this.#liveBytes = getHeapStatistics().used_heap_size;
+    this.#collections.register({}, undefined);
+  });
+  #liveBytes = 0;
+  #last: readonly ResourceUsage[] = [];
+  #measuredAtMs = -Infinity;
+
+  constructor(connections: () => Share | undefined, clock: Clock) {
+    this.#connections = connections;
+    this.#clock = clock;
+    this.#collections.register({}, undefined);
+  }
+
+  read(): readonly ResourceUsage[] {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#measuredAtMs < MEASURE_EVERY_MS) return this.#last;
+    const shares = {
+      connections: this.#connections(),
+      descriptors: this.#descriptors(),
+      heap: { used: this.#liveBytes, limit: this.#heapBytesMax },
+      cgroup: cgroupMemory(),
+    };
+    this.#measuredAtMs = nowMs;
+    this.#last = Object.entries(shares).flatMap(([resource, share]) =>
+      share === undefined ? [] : { resource, ...share },
+    );
+    return this.#last;
+  }
+
+  #descriptors(): Share | undefined {
+    const limit = this.#descriptorsMax;
+    if (!Number.isSafeInteger(limit)) return undefined;
+    try {
+      const folder = process.platform === "linux" ? "/proc/self/fd" : "/dev/fd";
+      return { used: readdirSync(folder).length, limit };
+    } catch (error) {
+      // Listing the descriptors takes one more.
+      return (error as NodeJS.ErrnoException).code === "EMFILE"
+        ? { used: limit, limit }
+        : undefined;
+    }
+  }
+}
+
+/**
+ * V8 ends the process when its old generation is full, but the limit that it reports includes the
+ * young one. That is a small share by default, and can be most of a heap that a flag has limited.
+ */
+export function heapLimit(flags: string, reportedBytes: number): number {
+  const mebibytes = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1]);
+  return mebibytes > 0 ? Math.min(reportedBytes, mebibytes * MIB) : reportedBytes;
+}
