@@ -112,11 +112,14 @@ groups:
   - name: cadastre-security
     rules:
       - alert: CadastreCertificateExpiring
-        expr: cadastre_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        # Storage nodes are not scraped, so their certificates come from the list of problems.
+        expr: >-
+          cadastre_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          or max by (job, subject) (cadastre_problems{kind="certificateExpiring", subject!~"server .*"})
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days."
+          summary: "The {{ with $labels.subject }}certificate of node {{ . }}{{ else }}{{ $labels.certificate }} certificate of {{ $labels.instance }}{{ end }} expires within 14 days."
           runbook: docs/operate/runbook.md#cadastrecertificateexpiring
       - alert: CadastreCredentialFilesBroken
         expr: cadastre_credential_files_ok == 0
@@ -260,6 +263,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.subject }} is nearly full."
           runbook: docs/operate/runbook.md#cadastredisklow
+      - alert: CadastreServerNearLimit
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"descriptorsLow|memoryLow"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.subject }} is running out of descriptors or memory ({{ $labels.kind }})."
+          runbook: docs/operate/runbook.md#cadastreservernearlimit
       - alert: CadastreStoreFails
         expr: max by (job, subject) (cadastre_problems{kind="storeFails"})
         for: 1m

@@ -183,14 +183,14 @@ test("a server whose certificate is rejected is not said to need a start", () =>
   expect(`${problem?.cause}; ${problem?.remedy}`).toMatch(/has expired.*check its certificate/);
 });
 
-test("if no server is reached because of its certificate, the headline names the host", () => {
+test("if no server is reached because of its certificate, the cause names the host", () => {
   const error =
     "TlsError: TLS handshake failed: Hostname/IP does not match certificate's altnames: IP: ...";
   const silent = { ...answer(1), status: undefined, error: "connect ECONNREFUSED" };
   const rejected = { ...silent, address: "10.0.0.2:7400", error };
   const { problems } = clusterHealth([silent, rejected]);
   const problem = problems.find(({ kind }) => kind === "noQuorum");
-  expect(problem?.summary).toContain("certificate of 10.0.0.2:7400 does not name 10.0.0.2");
+  expect(problem?.cause).toContain("certificate of 10.0.0.2:7400 does not name 10.0.0.2");
   expect(problem?.remedy).toContain("--host 10.0.0.2");
 });
 
@@ -209,12 +209,13 @@ test("a learner that no member reaches is not told to be added, and its peer por
       })),
     },
   });
-  const causeWith = (learners: ServerId[]): string | undefined =>
+  const problemWith = (learners: ServerId[]) =>
     clusterHealth([leaderWith(learners), answer(4, { abstains: "notAdded" })]).problems.find(
       ({ subject }) => subject === "4",
-    )?.cause;
-  expect(causeWith([added.serverId])).toMatch(/^notAdded: it was added.*peer port, s4:2$/);
-  expect(causeWith([])).toBe("notAdded: why");
+    );
+  expect(problemWith([added.serverId])?.cause).toMatch(/^notAdded: it was added/);
+  expect(problemWith([added.serverId])?.remedy).toMatch(/^check that .*peer port, s4:2$/);
+  expect(problemWith([])?.cause).toBe("notAdded: why");
 });
 
 test.each([

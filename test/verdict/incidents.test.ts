@@ -45,7 +45,7 @@ test("a dead node leads the list, and the map's summary counts the refused write
   await movers.kill("b");
   await operator.wait(20_000);
   expect(await operator.must("status")).toMatch(
-    /^degraded: node b is down; .*\nnote: node b is down.*\nkeyspace kv: writes are refused/,
+    /^degraded: node b is down\n.*\nnote: node b is down.*\n.*\nkeyspace kv: writes are refused/,
   );
   expect(await owners()).toEqual([{ nodeId: "a", rangeCount: 1, refusingCount: 1 }]);
 });
@@ -72,9 +72,11 @@ test("a slow move is no problem, and a stalled one is, also between its attempts
   expect(await status(operator)).toEqual(["healthy"]);
   movers.slow = () => ({ event: "copying", progress });
   await operator.wait(20_000);
-  expect(await operator.must("status")).toMatch(/1 move stuck: move \d+ has waited \d+s for b/);
+  expect(await operator.must("status")).toMatch(
+    /1 move stuck: .*\n {2}cause: move \d+ has waited \d+s for b/,
+  );
   await operator.wait(48_000);
-  expect(await operator.must("status")).toMatch(/1 move stuck: .* keep failing, the last to b/);
+  expect(await operator.must("status")).toMatch(/1 move stuck: .*\n.* keep failing, the last to b/);
   movers.slow = undefined;
   await operator.wait(5_000);
   expect(await status(operator)).toEqual(["healthy"]);

@@ -99,7 +99,7 @@ test.each(["leader", "follower"] as const)("the hung disk of an idle %s is named
   }
   expect(cluster.readyIds).toEqual(cluster.ids.filter((one) => one !== id));
   expect((await cluster.statusThrough(cluster.core(ONE).services)).out).toContain(
-    `degraded: the disk of server ${id} hangs; 3 of 3 servers answer; it cannot lose another`,
+    `degraded: the disk of server ${id} hangs\n3 of 3 servers answer; it cannot lose another`,
   );
   cluster.setSyncMs(id, 1);
   await cluster.clock.advance(65_000);

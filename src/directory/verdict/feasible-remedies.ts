@@ -18,6 +18,7 @@ const NEXT_ALTERNATIVE = /; |, or,? /g;
 const MAJORITY_FIRST = "first bring a majority of the servers back";
 
 export function withFeasibleRemedies(problems: readonly Problem[]): Problem[] {
+  // The list can be long, and only these problems decide.
   const lost = problems.filter(({ kind }) => kind === "noQuorum");
   return problems.map((problem) => ({ ...problem, remedy: feasiblePart(problem.remedy, lost) }));
 }

@@ -135,7 +135,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `node ${subject} has the data of another cluster`,
     "check the servers' volumes and the node's endpoints",
   ],
-  restoreWaits: () => ["critical", "grants wait after a restore", "see `cadastre backup status`"],
+  restoreWaits: ({ subject }) => [
+    "critical",
+    `grants wait ${subject === "reports" ? "for storage nodes " : ""}after a restore`,
+    "see `cadastre backup status`",
+  ],
   releaseSuspect: () => [
     "warning",
     "most storage nodes keep crashing",

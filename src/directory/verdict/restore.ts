@@ -28,8 +28,7 @@ export function restoreFindings(
       kind,
       subject: "reports",
       cause: `ranges with local data wait for the epochs of ${awaitedNodeIds.join(", ")}`,
-      remedy:
-        "start the nodes that are awaited, or run `cadastre backup resume --accept-data-loss`",
+      remedy: "start these nodes, or run `cadastre backup resume --accept-data-loss`",
     });
   }
   return findings;

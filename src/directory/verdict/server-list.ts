@@ -17,20 +17,20 @@ export function differenceWords({ address, kind, serverId }: ListDifference): {
     return {
       cause: `names ${server}, which is not a member`,
       remedy:
-        `start it with cluster.join and run \`cadastre cluster add ${address} --voter\`, ` +
-        "or take it off the list",
+        `start ${server} with cluster.join and run ` +
+        `\`cadastre cluster add ${address} --voter\`, or take it off the list`,
     };
   }
   if (kind === "unlisted") {
     return {
       cause: `lacks ${server}, which is a member`,
       remedy:
-        "list it before the next restart, or, if it is to leave for good, run " +
+        `list ${server} before the next restart, or, if it is to leave for good, run ` +
         `\`cadastre cluster remove ${serverId}\``,
     };
   }
   if (kind === "removed") {
-    const remedy = "take it off the list before the next restart";
+    const remedy = `take ${server} off the list before the next restart`;
     return { cause: `names ${server}, which was removed`, remedy };
   }
   return {

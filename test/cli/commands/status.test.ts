@@ -56,7 +56,7 @@ test("dead servers are rows with their error, and without a quorum the exit is 7
   const run = await runVerb(fake, ["status"]);
   expect(run.exit).toBe(7);
   expect(run.out).toContain(
-    "no quorum: server 2 is out of service (and 1 more); 1 of 3 servers answers; only local reads",
+    "no quorum: server 2 is out of service (and 1 more)\n1 of 3 servers answers; only local reads",
   );
   expect(run.out).toContain(
     "2       s2:1     -           -      -  -          ERROR s2:1 refuses connections",
@@ -84,7 +84,7 @@ test("a server that takes no part says why on its row (law 30)", async () => {
 test("when nobody answers, the screen says why, with exit 7", async () => {
   const run = await runVerb(demo(), ["status"], { servers: {}, endpoints: ["s8:1", "s9:1"] });
   expect(run.exit).toBe(7);
-  expect(run.out).toMatch(/^unknown: nothing answered at s8:1, s9:1 .*peer or HTTP port/);
+  expect(run.out).toMatch(/^unknown: nothing answered at 2 addresses .*\n.*peer or HTTP port/);
   expect(run.out).toContain("s9:1 refuses connections");
   const json = await runVerb(demo(), ["status", "-o", "json"], {
     servers: {},
@@ -95,8 +95,8 @@ test("when nobody answers, the screen says why, with exit 7", async () => {
 });
 
 test.each([
-  ["notAdmitted", [1, 2], /^starting: .*; 2 of 3 servers answer; start server 3\n/],
-  ["notAdmitted", [1, 2, 3], /^starting: .*; 3 of 3 servers answer; .*peer ports\n/],
+  ["notAdmitted", [1, 2], /^starting: .*\n2 of 3 servers answer .*\n.*: start server 3\n/],
+  ["notAdmitted", [1, 2, 3], /^starting: .*\n3 of 3 servers answer .*\n.*peer ports\n/],
   ["removed", [1], /^unknown: only inactive servers answer/],
 ])("servers that are %s (%j) give no verdict, and need no start", async (reason, ids, head) => {
   const listed = [1, 2, 3].map((id) => listedServer(id, false));
@@ -170,6 +170,6 @@ test.each([3, 4])("without a list at version %i, keyspaces show the problems", a
     });
   };
   const { out } = await runVerb(fake, ["status"]);
-  expect(out).toMatch(/^degraded.*\n(server 1 .*\n)?keyspace demo: 1 of 4 copies missing/);
+  expect(out).toMatch(/^degraded.*\n.*\n(server 1 .*\n.*\n)?keyspace demo: 1 of 4 copies missing/);
   expect(out.includes("did not list the cluster's problems")).toBe(version === 4);
 });

@@ -10,9 +10,10 @@ describe("a keyspace without an eligible node", () => {
     await operator.must("keyspace create manual");
     expect(await operator.must("status")).toMatch(/^healthy/);
     await operator.must(`${KV} --data none`);
-    const [verdict, cause] = (await operator.must("status")).split("\n");
+    const [verdict, , remedy, cause] = (await operator.must("status")).split("\n");
     expect(verdict).toMatch(/^degraded/);
-    expect(cause).toMatch(/^keyspace kv: no owner for 2 of 2 ranges: no node is eligible.*start a/);
+    expect(remedy).toMatch(/^keyspace kv: no owner for 2 of 2 ranges: start a/);
+    expect(cause).toMatch(/^ {2}cause: no node is eligible/);
     expect(await operator.json("status")).toMatchObject({
       verdict: "degraded",
       clusterVersion: 7,

@@ -24,7 +24,9 @@ test("dev --restore runs a backup under a new id, and --fresh spares the data if
   const json = async (words: string, ...more: string[]): Promise<unknown> =>
     JSON.parse(await verbs.must(words, ...more, "-o", "json"));
   expect(await verbs.must("backup status")).toMatch(/another 9m.*\n.*the epochs of a, b;/);
-  expect(await verbs.must("status")).toMatch(/^degraded.*\nafter a restore: leases of the old/);
+  expect(await verbs.must("status")).toMatch(
+    /^degraded.*\n.*\ngrants wait after a restore: wait, or .*\n {2}cause: leases of the old/,
+  );
   expect(await json("backup resume --owners-stopped")).toEqual({
     generation: 5,
     waitMs: 0,

@@ -1,5 +1,6 @@
 // The console in a real browser, against three real servers. The tests share one cluster and one
 // page, and run in order.
+import { rm } from "node:fs/promises";
 import path from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -285,6 +286,13 @@ test("the verdict follows the loss of another server", async () => {
   await page.getByText("no server can be lost").waitFor();
   await page.getByRole("link", { name: "Server 3 is out of service" }).waitFor();
   await page.getByRole("button", { name: /\d warning/ }).click();
+});
+
+test("a server that returns without its volume is quarantined, and not unreachable", async () => {
+  await rm(cluster.dataDir(3), { recursive: true });
+  await cluster.startServer(3);
+  await page.getByRole("row", { name: /^s3 quarantined – – – / }).waitFor();
+  await page.getByRole("heading", { name: /Degraded.*server 3 is quarantined/ }).waitFor();
 });
 
 test("the loss of the quorum is evident while the problems are folded", async () => {

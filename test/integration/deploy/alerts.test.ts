@@ -80,6 +80,11 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["RangesMisplaced", problem("rangesMisplaced")],
   ["DiskLow", problem("diskLow")],
   ["DiskLow", problem("diskLow", "server 1")],
+  ["ServerNearLimit", problem("descriptorsLow")],
+  ["ServerNearLimit", problem("memoryLow")],
+  ["CertificateExpiring", problem("certificateExpiring")],
+  // A server's own metric raises the alert for its certificate, and an idle node raises none.
+  ["", { ...problem("certificateExpiring", "server 1"), ...problem("nodeIdle") }],
   ["StoreFails", problem("storeFails")],
   ["CopiesMissing", problem("copiesMissing")],
   ["WritesRefused", problem("writesRefused")],

@@ -31,8 +31,9 @@ test("a server that the quorum needs moves, and status names the lists that are 
   await site.ready(old[1]);
   await until(async () => (await statusAt(old[1])).verdict === "healthy");
   expect(await verbsAt(old[1]).must("status")).toContain(
-    "note: cluster.servers differs from the membership: on servers 1, 2 it has another address " +
-      `for server 3, which is at ${next[2].grpc}; correct the list`,
+    "note: cluster.servers differs from the membership: correct the list before the next " +
+      "restart, or restart server 3 with its new addresses\n" +
+      `  cause: on servers 1, 2 it has another address for server 3, which is at ${next[2].grpc}`,
   );
 }, 180_000);
 

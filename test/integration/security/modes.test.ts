@@ -176,7 +176,7 @@ test("a server that skips a step names the remedy, and running clients go on", S
   const status = (...flags: string[]) => cluster.inProcessVerbs.run("status", ...flags);
   const logs = (line: RegExp) => until(() => line.test(cluster.output.join("")), WAIT_MS);
   const plain = await status(...flagsOf(admin));
-  expect(plain.stdout).toMatch(/^unknown: the TLS .*does not use TLS.*tls\.mode accept/);
+  expect(plain.stdout).toMatch(/^unknown: the TLS .*\n.*tls\.mode accept.*\n.*does not use TLS/);
   expect((await status("--tls-mode=on")).stderr).toContain("accept, prefer, require");
   for (const [who, line] of [
     ["router/r", "router"],

@@ -5,6 +5,7 @@
 
 import { workerData } from "node:worker_threads";
 import { defined } from "../../../common/base/assert.ts";
+import { tlsFilesOf } from "../../../common/tls/tls-files.ts";
 import { connect, processTimers as timers } from "../../client/grpc/process-client.ts";
 import { freshNonce } from "../process/fresh-nonce.ts";
 import { DirectSender } from "../renewal/renewal-sender.ts";
@@ -18,6 +19,8 @@ interface OpenSession {
 }
 
 const { endpoints, tls, port } = workerData as ThreadStart;
+// The main thread has the same files and the application's logger, so it reports their expiry.
+if (tls !== undefined) tlsFilesOf(tls).onExpired = () => {};
 const client = connect(endpoints, { tls });
 const sessions = new Map<number, OpenSession>();
 

@@ -4,7 +4,7 @@
  */
 
 import type { ServerId } from "../../../common/base/brands.ts";
-import type { Standing, ToldRefusal } from "../../net/connect/standing.ts";
+import type { Standing, ToldRefusal } from "./standing.ts";
 import type { Clock } from "../../replica/ports.ts";
 
 /** A peer is dialled several times in this period, so one that has said nothing has stopped. */

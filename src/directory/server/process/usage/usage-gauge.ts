@@ -5,10 +5,10 @@
 
 import { readdirSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
-import { MIB } from "../../../common/base/room.ts";
-import type { ResourceUsage } from "../../../common/wire/rpcs/cluster/status.ts";
-import type { Clock } from "../../replica/ports.ts";
-import { descriptorLimit } from "../transport/descriptor-limit.ts";
+import { MIB } from "../../../../common/base/room.ts";
+import type { ResourceUsage } from "../../../../common/wire/rpcs/cluster/status.ts";
+import type { Clock } from "../../../replica/ports.ts";
+import { descriptorLimit } from "../../transport/descriptor-limit.ts";
 import { cgroupMemory } from "./cgroup-memory.ts";
 
 type Share = Omit<ResourceUsage, "resource">;
@@ -27,10 +27,10 @@ export class UsageGauge {
   );
   /** Only a full collection finalizes an object, so the callback runs once after each of them. */
   readonly #collections = new FinalizationRegistry<undefined>(() => {
-    this.#liveBytes = getHeapStatistics().used_heap_size;
+    this.#heap = { used: getHeapStatistics().used_heap_size, limit: this.#heapBytesMax };
     this.#collections.register({}, undefined);
   });
-  #liveBytes = 0;
+  #heap: Share | undefined;
   #last: readonly ResourceUsage[] = [];
   #measuredAtMs = -Infinity;
 
@@ -46,7 +46,7 @@ export class UsageGauge {
     const shares = {
       connections: this.#connections(),
       descriptors: this.#descriptors(),
-      heap: { used: this.#liveBytes, limit: this.#heapBytesMax },
+      heap: this.#heap,
       cgroup: cgroupMemory(),
     };
     this.#measuredAtMs = nowMs;
