@@ -94,6 +94,8 @@ export interface ClusterHealth {
 
 /** How the error of an answer begins that came from outside the cluster. */
 export const OTHER_CLUSTER = "it answers for another cluster";
+/** How the cause begins if nothing more is known of a server that is down. */
+export const NO_ANSWER = "it does not answer";
 
 /** More entries than a healthy follower is ever behind for longer than a moment. */
 const LAG_MAX = 1_000;
@@ -219,7 +221,7 @@ function dialFailure(address: string, error: string): Pick<Finding, "cause" | "r
       "start it on its own data directory, or use `cadastre cluster replace` if that is lost";
     return { cause: `${OTHER_CLUSTER} (${address})`, remedy };
   }
-  return tlsFailureIn(error, address) ?? { cause: `it does not answer (${address})` };
+  return tlsFailureIn(error, address) ?? { cause: `${NO_ANSWER} (${address})` };
 }
 
 /** The members by id, as the newest answer names them. */

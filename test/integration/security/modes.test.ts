@@ -200,5 +200,5 @@ test("a server that skips a step names the remedy, and running clients go on", S
   await cadastre.ensureKeyspace("before", { data: "none" });
   await restart(there(await cluster.leaderOf(0)), "require", "/livez");
   await cadastre.ensureKeyspace("after", { data: "none" });
-  expect((await status()).stdout).toMatch(/^server.*requires TLS.*tls\.mode accept/m);
+  expect((await status()).stdout).toMatch(/^server.*tls\.mode accept.*\n.*requires TLS/m);
 });

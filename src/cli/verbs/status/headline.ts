@@ -10,14 +10,19 @@ const KEPT_MIN = 6;
 
 /** `verdict` may be coloured. */
 export function headline(verdict: string, cause: string): string {
-  const words = `${verdict}: ${printableLine(cause)}`.split(" ");
-  const excess = (): number => textWidth(words.join(" ")) - COLUMNS;
+  const lead = `${verdict}: `;
+  const columns = COLUMNS - textWidth(lead);
+  const words = printableLine(cause).split(" ");
+  let excess = textWidth(words.join(" ")) - columns;
   const widestFirst = [...words.entries()].toSorted(([, a], [, b]) => textWidth(b) - textWidth(a));
   for (const [at, word] of widestFirst) {
-    if (at > 0 && excess() > 0) words[at] = withoutMiddle(word, textWidth(word) - excess());
+    if (excess <= 0) break;
+    const shortened = withoutMiddle(word, textWidth(word) - excess);
+    excess -= textWidth(word) - textWidth(shortened);
+    words[at] = shortened;
   }
-  const line = words.join(" ");
-  return excess() > 0 ? firstColumns(line, COLUMNS - GAP.length) + GAP : line;
+  const text = words.join(" ");
+  return lead + (excess > 0 ? firstColumns(text, columns - GAP.length) + GAP : text);
 }
 
 /** Names of one fleet often differ only at their ends, so both ends stay. */
@@ -28,9 +33,14 @@ function withoutMiddle(word: string, columns: number): string {
 }
 
 function firstColumns(text: string, columns: number): string {
-  const characters = Array.from(text);
-  while (textWidth(characters.join("")) > columns) characters.pop();
-  return characters.join("");
+  let kept = "";
+  let width = 0;
+  for (const character of text) {
+    width += textWidth(character);
+    if (width > columns) break;
+    kept += character;
+  }
+  return kept;
 }
 
 function reversed(text: string): string {

@@ -4,7 +4,11 @@ import { ROOT_GROUP } from "../../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../../common/base/cluster-version.ts";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import { isQuarantine } from "../../../common/base/verdict.ts";
-import type { ClusterHealth, ServerAnswer } from "../../../directory/verdict/cluster-health.ts";
+import {
+  type ClusterHealth,
+  NO_ANSWER,
+  type ServerAnswer,
+} from "../../../directory/verdict/cluster-health.ts";
 import { withFeasibleRemedies } from "../../../directory/verdict/feasible-remedies.ts";
 import { causeOf, type Finding, inOrder, problemsOf } from "../../../directory/verdict/problems.ts";
 import { restoreFindings } from "../../../directory/verdict/restore.ts";
@@ -62,11 +66,11 @@ export function allProblems(
   const told = listed.ok ? listed.value : problemsOf([...listed.error, ...findingsIn(contents)]);
   // The server may be cut off from a group that works, so the group's own replicas decide.
   const seen = new Set(health.groups.map(({ group }) => String(group)));
-  // A quarantined server that cannot be dialled from here has told its peers why it is out.
+  // A quarantined server that does not answer here has told its peers why it is out.
+  const quarantines = new Map(told.filter(isQuarantine).map((one) => [one.subject, one]));
   const own = health.problems.map((problem) => {
-    const isAlike = ({ kind, subject }: Problem): boolean =>
-      kind === problem.kind && subject === problem.subject;
-    return isQuarantine(problem) ? problem : (told.filter(isQuarantine).find(isAlike) ?? problem);
+    const isSilent = problem.kind === "serverDown" && problem.cause.startsWith(NO_ANSWER);
+    return (isSilent ? quarantines.get(problem.subject) : undefined) ?? problem;
   });
   const more = told.filter(
     ({ kind, subject }) =>
