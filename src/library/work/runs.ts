@@ -176,6 +176,8 @@ export class Runs implements RangeParticipant {
     const calls = this.#ending.overlapping(range);
     if (calls.length === 0) return;
     const earlier = Promise.all(calls);
+    // The range counts as loading meanwhile, or a trial would be passed before this wait fails.
+    onFailure(range, { why: undefined });
     if ((await limited(earlier, timers, releaseMs, stopping)).kind === "timedOut") {
       onFailure(range, { why: "an earlier call of its worker has not returned" });
     }

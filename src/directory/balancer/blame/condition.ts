@@ -52,6 +52,7 @@ export class Condition {
   #failedAtMs = -Infinity;
   /** When the first of the trials that have failed in a row was planned. */
   #trialsSinceMs = -Infinity;
+  #lastTrialAtMs = -Infinity;
   #steadyAtMs = -Infinity;
 
   /** Whether nothing changes here by time alone, once the node's ranges have been counted. */
@@ -261,7 +262,8 @@ export class Condition {
     if (this.sickness === undefined) return;
     const agoMs = nowMs - this.#failedAtMs;
     const hasBeenWell = this.sickness.sinceMs > this.#failedAtMs;
-    if (hasBeenWell) this.#trialsSinceMs = nowMs;
+    // A node that fails again soon after it has passed a trial goes on where it stopped.
+    if (this.sickness.sinceMs - this.#lastTrialAtMs > TUNING.memoryMs) this.#trialsSinceMs = nowMs;
     // Ranges that leave in several batches are one failure, and do not double the delay.
     if (hasBeenWell && agoMs > TUNING.memoryMs) this.#delayMs = TUNING.trialMs;
     else if (agoMs >= this.#delayMs) this.#delayMs = Math.min(TUNING.trialMsMax, 2 * this.#delayMs);
@@ -271,6 +273,7 @@ export class Condition {
     const forCostMs = Math.min(Math.max(TUNING.memoryMs, ageMs), TUNING.trialCostFactor * costMs);
     this.sickness.trialAtMs =
       nowMs + Math.max(this.#delayMs, forCostMs, TUNING.trialAgeShare * ageMs);
+    this.#lastTrialAtMs = this.sickness.trialAtMs;
     this.sickness.trial = undefined;
   }
 }
