@@ -12,6 +12,7 @@ import {
   allowsBalance,
   eligibleNodes,
   forNewRanges,
+  hasRefused,
   isMassLoss,
   mayTakeForBalance,
   type Obstacle,
@@ -156,8 +157,12 @@ function explainUnowned(
     case "anywhere": {
       const rules = forNewRanges(keyspace);
       const eligible = eligibleNodes(cluster, rules);
-      if (eligible.some(({ nodeId }) => nodeId !== range.untrustedNodeId)) {
+      if (eligible.some((node) => !hasRefused(range, node))) {
         return say("assigning", `it is about to be assigned${turn}`);
+      }
+      if (eligible.length > 1) {
+        const why = "every eligible node has refused or failed it, and is asked again within 30s";
+        return say("noEligibleNode", `${why}; read the log of ${range.untrustedNodeId}`);
       }
       const only = eligible[0]?.nodeId;
       if (only === undefined) return say("noEligibleNode", noEligibleNodeText(cluster, rules));

@@ -3,7 +3,8 @@
  */
 
 import { SLOW_NODE } from "../../common/base/cluster-version.ts";
-import { fitnessOf, fittest } from "./readiness/rules.ts";
+import { fittest } from "./readiness/rules.ts";
+import { READINESS_TUNING } from "./readiness/types.ts";
 import {
   type ClusterView,
   type KeyspaceView,
@@ -99,16 +100,17 @@ export function bestTargets(
   const usual = fittest(keyspace, eligible);
   return (range) => {
     if (suitsAnyNode(range)) return usual;
-    // Nodes that refuse a range in turn would otherwise pass it back and forth without a pause.
-    const mustWait = (node: NodeView): boolean =>
-      range.untrustedNodeId !== undefined &&
-      range.failedOn?.has(node.nodeId) === true &&
-      fitnessOf(keyspace, node).trialInMs !== undefined;
-    const trusted = eligible.filter(
-      (node) => node.nodeId !== range.untrustedNodeId && !mustWait(node),
-    );
+    const trusted = eligible.filter((node) => !hasRefused(range, node));
     return fittest(keyspace, trusted, range);
   };
+}
+
+/** Nodes that refuse a range in turn must not pass it back and forth without a pause. */
+export function hasRefused(range: RangeView, { nodeId }: NodeView): boolean {
+  const { ageMs, failedOn, untrustedNodeId } = range;
+  if (untrustedNodeId === undefined) return false;
+  const hasFailed = failedOn?.has(nodeId) === true && ageMs < READINESS_TUNING.refusedMs;
+  return hasFailed || nodeId === untrustedNodeId;
 }
 
 export function suitsAnyNode({ failedOn, untrustedNodeId }: RangeView): boolean {

@@ -222,7 +222,73 @@ test("nodes that all refuse their grants are not offered them without a pause", 
   for (const id of "ab") await scene.start(id, fault);
   await scene.pass(MINUTE);
   expect(fault.hitCount).toBeLessThan(8 * KEYS.length);
+  await scene.pass(20 * MINUTE);
+  expect(await causes(scene)).toMatch(
+    /no owner for 9 of 9 ranges: every eligible node has refused/,
+  );
   fault.isOn = false;
-  await scene.pass(2 * MINUTE);
+  await scene.pass(34_000);
   expect(scene.open.size).toBe(0);
+});
+
+describe("a slow program loses no time", () => {
+  async function coldStart(kind: Kind, ids: string, hasEmpty: boolean): Promise<Scene> {
+    const scene = new Scene(kind);
+    scene.fleet.loadMs = (_id, key) => (hasEmpty && key.length === 0 ? 0 : 10 * MINUTE);
+    for (const id of ids) await scene.start(id);
+    await scene.cluster.clock.advance(4_000);
+    await scene.create();
+    await scene.pass(10 * MINUTE + 10_000);
+    return scene;
+  }
+
+  test("although one node has only an empty range", SLOW, async () => {
+    expect((await coldStart("node", "abcdefghi", true)).open.size).toBe(0);
+  });
+
+  test("although one Heartbeat node has no range, nor in a drain an hour later", SLOW, async () => {
+    const scene = await coldStart("heartbeat", "abcdefghij", false);
+    expect(scene.open.size).toBe(0);
+    await scene.pass(60 * MINUTE);
+    await scene.drain(there(scene.ownerOf("m")));
+    await scene.pass(10 * MINUTE + 10_000);
+    expect(scene.open.size).toBe(0);
+  });
+});
+
+test("a slow load of a process that has left does not lengthen later waits", SLOW, async () => {
+  const scene = new Scene("node");
+  await scene.create();
+  const slow = await scene.run(
+    scene.fleet.connect().join({ id: "s", address: "s:1", dataDir: "s" }),
+  );
+  // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
+  slow.on("acquired", () => new Promise<void>((end) => scene.cluster.clock.after(4 * MINUTE, end)));
+  await scene.pass(5 * MINUTE);
+  await scene.start("a");
+  await scene.run(slow.leave());
+  await scene.pass(20_000);
+  scene.outages.length = 0;
+  await addFaulty(scene, "NodeEvents.acquired");
+  await scene.pass(5 * MINUTE + 14_000);
+  expect([scene.outages.length, scene.open.size]).toEqual([1, 0]);
+});
+
+test("loops of which one has ended are no problem", SLOW, async () => {
+  const scene = new Scene("node");
+  scene.isAsking = false;
+  const ends: (() => void)[] = [];
+  for (const id of "abc") {
+    const node = await scene.run(
+      scene.fleet.connect().join({ id, address: `${id}:1`, dataDir: id }),
+    );
+    // oxlint-disable-next-line typescript/no-misused-promises -- A node awaits its listeners.
+    node.on("warning", () => {}).on("acquired", () => new Promise<void>((end) => ends.push(end)));
+  }
+  await scene.create();
+  await scene.pass(MINUTE);
+  ends[0]?.();
+  const epochs = epochsOf(scene);
+  await scene.pass(10 * MINUTE);
+  expect([epochsOf(scene), await causes(scene)]).toEqual([epochs, ""]);
 });

@@ -144,7 +144,10 @@ export class HeartbeatNodes {
     const isReplaced = latest !== seat?.incarnation;
     if (this.#lines.noise === undefined) {
       // An older process that renews keeps the next one waiting for as long as it runs.
-      if (seat && latest && latest > seat.incarnation) node.kill();
+      const isAwaited = this.processes.some(
+        (one) => one.machine === machine && one.seat === undefined && !one.isDead,
+      );
+      if (seat && ((latest && latest > seat.incarnation) || isAwaited)) node.kill();
       // The cluster must end one of two clones. The other one need not have a whole table.
       const hasTwin = this.processes.some((one) => one !== process && sameOwner(one.seat, seat));
       if (isTwofold && !hasTwin) node.kill();

@@ -5,6 +5,7 @@
  */
 
 import type { Incarnation, Revision } from "../../../common/base/brands.ts";
+import { keyspaceProfile } from "../../machine/root/state.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { RangeSet } from "../../machine/shard/ranges/store/range-set.ts";
 import type { Session } from "../../machine/shard/state.ts";
@@ -32,6 +33,8 @@ interface Node {
   hasAccepted: boolean;
   /** Since when it has had grants and accepted none, in log time, which an outage stops. */
   quietSinceMs: number | undefined;
+  /** By keyspace id: its longest acceptance. After `untilMs`, the next one takes its place. */
+  slowest?: Map<number, { readonly tookMs: number; readonly untilMs: number }>;
   /** By keyspace id. */
   open: ReadonlyMap<number, OpenOrders>;
 }
@@ -42,8 +45,11 @@ export class Acceptances {
   readonly #nodes = new Map<string, Node>();
   /** By node id, earliest first: when its ranges are to be read. */
   readonly #readAtMs = new Map<string, number>();
-  /** By keyspace id: a grant was accepted after so long, and others may be as slow until then. */
-  readonly #slowest = new Map<number, { readonly tookMs: number; readonly untilMs: number }>();
+  /** The nodes with something open in a manual keyspace, which wait for a change of the root. */
+  readonly #skippedIds = new Set<string>();
+  #rootRevision = 0;
+  /** By keyspace id, for one review: the longest acceptance of any running process. */
+  readonly #slowestMs = new Map<number, number>();
 
   of(nodeId: string, keyspaceId: number): OpenOrders | undefined {
     return this.#nodes.get(nodeId)?.open.get(keyspaceId);
@@ -90,14 +96,25 @@ export class Acceptances {
     node.quietSinceMs = undefined;
     const tookMs = observations.ageMs(epoch as number as Revision, nowMs);
     const longMs = TUNING.overdueFactor * tookMs;
-    if (longMs > Math.max(TUNING.acceptMs, this.#slowLimitMs(keyspaceId)))
-      this.#slowest.set(keyspaceId, { tookMs, untilMs: nowMs + longMs });
+    const known = node.slowest?.get(keyspaceId);
+    if (known !== undefined && tookMs < known.tookMs && nowMs < known.untilMs) return;
+    if (longMs <= TUNING.acceptMs) node.slowest?.delete(keyspaceId);
+    else (node.slowest ??= new Map()).set(keyspaceId, { tookMs, untilMs: nowMs + longMs });
   }
 
   /** Reads the nodes that are due, and returns those that have or had something open. */
   review(source: Source): Session[] {
-    const { nowMs, shard } = source;
-    for (const [id, { untilMs }] of this.#slowest) if (nowMs > untilMs) this.#slowest.delete(id);
+    const { nowMs, root, shard } = source;
+    this.#slowestMs.clear();
+    // A keyspace may have become automatic.
+    if (root.revision !== this.#rootRevision) {
+      this.#rootRevision = root.revision;
+      for (const nodeId of this.#skippedIds) {
+        const session = shard.sessions.get(nodeId);
+        if (session !== undefined) this.doubt(session, nowMs);
+      }
+      this.#skippedIds.clear();
+    }
     if (this.#nodes.size > 2 * shard.sessions.size)
       for (const id of this.#nodes.keys()) if (!shard.sessions.has(id)) this.#nodes.delete(id);
     const changed: Session[] = [];
@@ -115,14 +132,18 @@ export class Acceptances {
     return changed;
   }
 
-  #read(source: Source, { held }: Session, node: Node): Node["open"] {
-    const { nowMs, observations, shard } = source;
+  #read(source: Source, { held, nodeId }: Session, node: Node): Node["open"] {
+    const { nowMs, observations, root, shard } = source;
     const open = new Map<number, OpenOrders>();
     let hasGrants = false;
     for (const [keyspaceId, ranges] of held.entries()) {
       const { grants, handOvers } = tally(ranges);
       node.hasAccepted ||= grants.count < ranges.size;
       if (grants.count + handOvers.count === 0) continue;
+      if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") {
+        this.#skippedIds.add(nodeId);
+        continue;
+      }
       const ageOf = ({ count, oldest }: Tally): number =>
         count === 0 ? 0 : observations.ageMs(oldest as Revision, nowMs);
       const grantMs = ageOf(grants);
@@ -141,11 +162,13 @@ export class Acceptances {
     return open.size === 0 ? NOTHING_OPEN : open;
   }
 
-  #overdue({ nowMs, observations, shard }: Source, ranges: RangeSet, quietMs: number): Unready[] {
+  #overdue(source: Source, ranges: RangeSet, quietMs: number): Unready[] {
+    const { nowMs, observations, shard } = source;
     const { keyspaceId } = ranges.rows;
     const leaseMs = shard.keyspaces.get(keyspaceId)?.terms.leaseDurationMs ?? Infinity;
     const usualMs = Math.max(TUNING.acceptMs, TUNING.acceptLeases * leaseMs);
-    const limitMs = Math.max(usualMs, this.#slowLimitMs(keyspaceId));
+    if (quietMs < usualMs) return [];
+    const limitMs = Math.max(usualMs, this.#slowLimitMs(source, keyspaceId));
     const overdue: Unready[] = [];
     for (const slot of quietMs < limitMs ? [] : ranges.values()) {
       if (isAccepted(slot.status)) continue;
@@ -158,8 +181,18 @@ export class Acceptances {
     return overdue;
   }
 
-  #slowLimitMs(keyspaceId: number): number {
-    return TUNING.overdueFactor * (this.#slowest.get(keyspaceId)?.tookMs ?? 0);
+  #slowLimitMs({ shard }: Source, keyspaceId: number): number {
+    let slowestMs = this.#slowestMs.get(keyspaceId);
+    if (slowestMs === undefined) {
+      slowestMs = 0;
+      for (const [nodeId, { incarnation, slowest }] of this.#nodes) {
+        if (slowest === undefined || shard.sessions.get(nodeId)?.incarnation !== incarnation)
+          continue;
+        slowestMs = Math.max(slowestMs, slowest.get(keyspaceId)?.tookMs ?? 0);
+      }
+      this.#slowestMs.set(keyspaceId, slowestMs);
+    }
+    return TUNING.overdueFactor * slowestMs;
   }
 }
 

@@ -6,7 +6,7 @@
 
 import type { Incarnation } from "../../../common/base/brands.ts";
 import { balancingOf, pausedUntilMs } from "../../machine/root/balancing.ts";
-import { keyspaceProfile, nodeProfile, reportsReadiness } from "../../machine/root/state.ts";
+import { nodeProfile, reportsReadiness } from "../../machine/root/state.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { Keyspace, Session, ShardState } from "../../machine/shard/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
@@ -58,7 +58,7 @@ export class Readiness {
   /** The resting nodes that are wanted, and that no entry has summoned yet. */
   readonly toSummon: Set<string> = new Set();
   readonly #onNews: (hasAnswers: boolean) => void;
-  readonly #waits = new ReportedWaits();
+  readonly #waits = new ReportedWaits((nodeId) => this.processes.get(nodeId)?.lastReport?.counts);
   #term: number | undefined;
   #ledSinceMs = 0;
   /** A range has begun to fail, and only later reports show who could take it. */
@@ -179,7 +179,8 @@ export class Readiness {
         record?.keyspaceId === keyspaceId ? one : [],
       );
       const own = counts.get(terms.name) ?? NO_RANGES;
-      named.push(...this.#waits.judge(source, { session, terms, counts: own, condition }));
+      const reported = { session, terms, counts: own, condition, named };
+      named.push(...this.#waits.judge(source, reported));
       named.push(
         ...(condition.orders?.overdue.filter((one) => ownedRecord(shard, session, one)) ?? []),
       );
@@ -236,14 +237,12 @@ export class Readiness {
   }
 
   #noteOrders(source: Source, session: Session): void {
-    const { nowMs, root } = source;
+    const { nowMs } = source;
     const process = this.#process(session);
     process.calmAt = undefined;
     this.#follow(source, session);
     for (const [keyspaceId, condition] of process.conditions) {
-      const isAutomatic = keyspaceProfile(root, keyspaceId).policy.placement === "auto";
-      const orders = isAutomatic ? this.acceptances.of(session.nodeId, keyspaceId) : undefined;
-      condition.noteOrders(orders, nowMs);
+      condition.noteOrders(this.acceptances.of(session.nodeId, keyspaceId), nowMs);
       this.#alert(condition, nowMs);
       if (!condition.isCalm) process.calmAt = undefined;
     }
@@ -292,7 +291,12 @@ export class Readiness {
     for (const { costMs, isRefusal, range, session, why } of lossesIn(source, event)) {
       if (!isRefusal && this.isReporter(source, session.nodeId)) continue;
       const count = heldCount(session, event.keyspaceId);
-      this.#condition(session, event.keyspaceId).noteLoss({ why, costMs }, count, nowMs);
+      const failedIds = observations.blame.failures.failedOn(range.rangeId, nowMs)?.keys() ?? [];
+      // A range that others fail too says nothing against a node that has other ranges.
+      const isExcused =
+        isRefusal && count > 0 && [...failedIds].some((id) => id !== session.nodeId);
+      if (!isExcused)
+        this.#condition(session, event.keyspaceId).noteLoss({ why, costMs }, count, nowMs);
       const node = { nodeId: session.nodeId, wasServing: count > 0 };
       const failed = { ...range, sinceMs: nowMs, nextEpoch: range.epoch };
       observations.blame.failures.note(failed, node, nowMs);

@@ -9,7 +9,7 @@ import { nodeProfile } from "../../machine/root/state.ts";
 import type { Session } from "../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../machine/shard/types.ts";
 import type { Condition } from "../blame/condition.ts";
-import { forTerminals, ownedRecord, type Source } from "./source.ts";
+import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
 import {
   type Counts,
   type LongWait,
@@ -28,20 +28,30 @@ export interface Reported {
   readonly terms: KeyspaceTerms;
   readonly counts: Omit<Counts, "keyspace">;
   readonly condition: Condition;
+  /** The unready ranges, which include those that requests wait for. */
+  readonly named: readonly Unready[];
 }
 
+/** By keyspace name, from the node's last report. */
+type CountsOf = (nodeId: string) => ReadonlyMap<string, Counts> | undefined;
+
 export class ReportedWaits {
-  /** By keyspace id: the longest finished load, and when a process that had one last reported. */
+  readonly #countsOf: CountsOf;
+  /** By keyspace id: the last report of a finished load. It outlasts the process that made it. */
   readonly #loads = new Map<number, { readonly longestMs: number; readonly revision: Revision }>();
 
+  constructor(countsOf: CountsOf) {
+    this.#countsOf = countsOf;
+  }
+
   noteLoads({ root, shard }: Source, keyspaces: readonly Counts[]): void {
-    for (const { keyspace, longestLoadMs } of keyspaces) {
-      const keyspaceId = longestLoadMs === undefined ? undefined : root.keyspaceIds.get(keyspace);
-      if (keyspaceId === undefined || !shard.keyspaces.has(keyspaceId)) continue;
-      const known = this.#loads.get(keyspaceId);
-      const longestMs = Math.max(longestLoadMs ?? 0, known?.longestMs ?? 0);
+    for (const { keyspace, longestLoadMs: longestMs } of keyspaces) {
+      const keyspaceId = longestMs === undefined ? undefined : root.keyspaceIds.get(keyspace);
+      if (longestMs === undefined || keyspaceId === undefined || !shard.keyspaces.has(keyspaceId))
+        continue;
+      const isKnown = this.#loads.has(keyspaceId);
       this.#loads.set(keyspaceId, { longestMs, revision: shard.revision });
-      if (known !== undefined) continue;
+      if (isKnown) continue;
       for (const id of this.#loads.keys()) if (!shard.keyspaces.has(id)) this.#loads.delete(id);
     }
   }
@@ -55,9 +65,13 @@ export class ReportedWaits {
     if (nowMs - (condition.deafSinceMs ?? nowMs) >= 1.5 * terms.leaseDurationMs)
       return deafRanges(reported);
     if (counts.waits === undefined || counts.waits.length === 0) return [];
-    const usualMs = TUNING.overdueFactor * this.#longestMs(source, terms);
+    const { isCommon, longestMs } = this.#survey(source, reported);
+    const usualMs = TUNING.overdueFactor * longestMs;
     const limitMs = Math.max(TUNING.loadMs, usualMs);
+    // Listeners that run on most nodes, and that no request waits for, are taken to be loops.
+    const wantedIds = new Set(reported.named.map(({ rangeId }) => rangeId));
     const waits = counts.waits
+      .filter(({ isHandOver, rangeId }) => isHandOver || !isCommon || wantedIds.has(rangeId))
       .filter((one) => ownedRecord(shard, session, one)?.keyspaceId === terms.keyspaceId)
       .filter(({ forMs, isHandOver }) =>
         isHandOver ? forMs >= TUNING.closedNamedMs : forMs >= TUNING.namedMs && limitMs < Infinity,
@@ -73,16 +87,35 @@ export class ReportedWaits {
     });
   }
 
-  /** Infinity: no load counts. Those from before all nodes restarted say nothing about now. */
-  #longestMs({ root, shard }: Source, { keyspaceId, name }: KeyspaceTerms): number {
-    const loads = this.#loads.get(keyspaceId);
-    if (loads === undefined) return Infinity;
-    for (const { nodeId, openedRevision } of shard.sessions.values()) {
-      const { keyspaces } = nodeProfile(root, nodeId);
-      if (openedRevision <= loads.revision && (keyspaces.length === 0 || keyspaces.includes(name)))
-        return loads.longestMs;
+  /**
+   * `longestMs` is Infinity if no load counts. Those from before all nodes restarted say nothing
+   * about now. `isCommon`: most owners have long loads, or most ranges of the only one do.
+   */
+  #survey(
+    { root, shard }: Source,
+    { counts, session, terms }: Reported,
+  ): { readonly longestMs: number; readonly isCommon: boolean } {
+    const last = this.#loads.get(terms.keyspaceId);
+    if (last === undefined) return { longestMs: Infinity, isCommon: false };
+    let longestMs = last.longestMs;
+    let hasWitness = false;
+    let otherCount = 0;
+    let waitingCount = 0;
+    for (const other of shard.sessions.values()) {
+      const { keyspaces } = nodeProfile(root, other.nodeId);
+      if (keyspaces.length > 0 && !keyspaces.includes(terms.name)) continue;
+      hasWitness ||= other.openedRevision <= last.revision;
+      const { longestLoadMs = 0, waitCount } = this.#countsOf(other.nodeId)?.get(terms.name) ?? {};
+      longestMs = Math.max(longestMs, longestLoadMs);
+      if (other === session || heldCount(other, terms.keyspaceId) === 0) continue;
+      otherCount++;
+      if (waitCount) waitingCount++;
     }
-    return Infinity;
+    const isCommon =
+      otherCount > 0
+        ? 2 * waitingCount > otherCount
+        : 2 * (counts.waitCount ?? 0) > heldCount(session, terms.keyspaceId);
+    return { longestMs: hasWitness ? longestMs : Infinity, isCommon };
   }
 }
 

@@ -83,6 +83,7 @@ export function rescueInMs({ earlierCount, forMs, isSlow, isTrial }: Failure): n
 /** The ranges that one plan gives to each node, against the room that the node has. */
 export class Intake {
   readonly #taken = new Map<string, Map<string, number>>();
+  readonly #common = new Map<string, boolean>();
 
   take(keyspace: Keyspace, { nodeId }: Node): void {
     const taken = this.#taken.get(keyspace.name) ?? new Map<string, number>();
@@ -111,9 +112,15 @@ export class Intake {
    * Those of the nodes that may take a failing range now. Waiting would not serve the range, so a
    * node that is known to work takes any number.
    */
-  rescuers(keyspace: Keyspace, range: RangeView, nodes: readonly NodeView[]): readonly NodeView[] {
+  rescuers(
+    keyspace: KeyspaceView,
+    range: RangeView,
+    nodes: readonly NodeView[],
+  ): readonly NodeView[] {
     const { failure, ownerId } = range;
     if (failure === undefined || rescueInMs(failure) > 0) return [];
+    if (failure.overdue && failure.forMs < TUNING.commonWaitMs && this.#isCommon(keyspace))
+      return [];
     const able = nodes.filter((node) => {
       const { isServing, reportAgeMs, state, waits } = fitnessOf(keyspace, node);
       // Where loads are slow on every node, a move would only start this one again.
@@ -133,5 +140,17 @@ export class Intake {
       best.some(({ nodeId }) => nodeId === id),
     );
     return best.filter(({ nodeId }) => nodeId === oldestId);
+  }
+
+  /** Whether most other owners wait too. The few that do not may only have had empty ranges. */
+  #isCommon(keyspace: KeyspaceView): boolean {
+    const known = this.#common.get(keyspace.name);
+    if (known !== undefined) return known;
+    const owners = [...keyspace.counts].filter(([, count]) => count > 0);
+    const waiting = owners.filter(([nodeId]) => fitnessOf(keyspace, { nodeId }).waits);
+    // The owner of the overdue range is in both lists.
+    const isCommon = 2 * (waiting.length - 1) > owners.length - 1;
+    this.#common.set(keyspace.name, isCommon);
+    return isCommon;
   }
 }

@@ -158,6 +158,10 @@ export const READINESS_TUNING = {
   loadMs: 300_000,
   /** Neither is overdue before it has taken so many times as long as one that has finished. */
   overdueFactor: 4,
+  /** While most owners have long waits, an overdue range stays for so much longer. */
+  commonWaitMs: 1_800_000,
+  /** A range that was refused is offered to the same node again after this time. */
+  refusedMs: 30_000,
   /** A range may wait for its acceptance and then for its load, so each is named after 30 s. */
   namedMs: 30_000,
   /** A range that is closed for a hand-over is named only shortly before a minute is over. */

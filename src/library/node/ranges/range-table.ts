@@ -277,8 +277,11 @@ export class RangeTable extends RangeIndex implements RangeEntries {
 
   /** `range` is the entry's, or the part of it that no new range continues. */
   #lose(entry: RangeEntry, range: LeasedRange): void {
-    const { failure, preparation } = entry.status;
-    const loadingSinceMs = preparation && !failure ? this.unsettled.get(range.rangeId) : undefined;
+    const { failure, isWanted, preparation } = entry.status;
+    // A listener that may be a loop has not hung for as long as it has run.
+    const isLoad =
+      preparation && !failure && (isWanted || this.loads.longestMs.has(range.keyspace));
+    const loadingSinceMs = isLoad ? this.unsettled.get(range.rangeId) : undefined;
     this.unsettled.delete(range.rangeId);
     this.#abortSignals(entry);
     const call = async (): Promise<void> => {

@@ -66,7 +66,8 @@ export const getVerdict: Handler<"getVerdict"> = async (groups, _request, contex
   findings.push(...registryFindings(root), ...certificates);
   if (parts.length === answers.length) findings.push(...idleFindings(parts));
   for (const { nodeId: subject, state } of nodes) {
-    const cause = "it has no session, and did not announce that it was leaving";
+    const cause =
+      "it has no session, and did not announce that it was leaving, or it hears no answers";
     if (state === "down") findings.push({ kind: "nodeDown", subject, cause });
   }
   // The findings about its links already say why this server cannot ask one that runs.
