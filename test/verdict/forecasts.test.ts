@@ -72,10 +72,11 @@ test("the certificates that one server knows of are listed by all, within scope"
   expect(stdout).toMatch(/certificate of server 2 .*: renew or replace its CA.*\n.*has expired\n/);
 });
 
-test("a drained node is listed while it runs without ranges, until it is undrained", async () => {
+test("a drained node is listed once it has returned, until it is undrained", async () => {
   const world = await VirtualNodes.with(["a", "b"]);
   expect(await noticesOf(world)).toEqual([]);
   await world.cli("node drain a --wait");
+  expect(await noticesOf(world)).toEqual([]);
   await world.run(world.nodes.get("a")?.leave() ?? Promise.reject(new Error("a has joined")));
   await world.pass(1_000);
   expect(await noticesOf(world)).toEqual([]);

@@ -79,7 +79,7 @@ test("a slow move is no problem, and a stalled one is, also between its attempts
   expect(await operator.must("status")).toMatch(/1 move stuck: .*\n.* keep failing, the last to b/);
   movers.slow = undefined;
   await operator.wait(5_000);
-  expect(await status(operator)).toEqual(["healthy", "nodeIdle a"]);
+  expect(await status(operator)).toEqual(["healthy"]);
 });
 
 test("a node to which balancing cannot copy anything is listed", async () => {

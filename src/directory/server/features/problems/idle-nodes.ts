@@ -11,16 +11,21 @@ import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import type { ShardFindings } from "./shard-findings.ts";
 
 export interface IdleNodes {
-  /** The drained nodes that have a session in the shard, and own no range there. */
+  /** The drained nodes that have a session in the shard, and have had no range there in it. */
   readonly idleIds: readonly string[];
 }
 
 /** A server before 0.6.0 fails on a finding of a new kind, so this is a question of its own. */
 export const IDLE_NODES: ShardQuery<object, readonly string[]> = {
   ...shardQuery<object, readonly string[]>("IdleNodes", struct({}), list(text), (source) => {
+    const { runs } = source.observations.processes;
     const idle = source.shard.sessions.toValues().filter(({ held, nodeId }) => {
       const { isDrained, isLeaving } = nodeProfile(source.root, nodeId);
-      return isDrained && !isLeaving && held.toValues().every(({ size }) => size === 0);
+      // A process that has had ranges has only just been drained, and may be about to stop.
+      const hasServed = runs.get(nodeId)?.servingSinceMs !== undefined;
+      return (
+        isDrained && !isLeaving && !hasServed && held.toValues().every(({ size }) => size === 0)
+      );
     });
     return idle.slice(0, ITEMS_MAX).map(({ nodeId }) => nodeId);
   }),
