@@ -57,6 +57,8 @@ export interface Run {
   renewedAtMs: number;
   /** It has announced its shutdown. The registry forgets that at the next registration. */
   isLeaving: boolean;
+  /** Its node has been drained since before the run began. */
+  hasReturnedDrained: boolean;
   /** When it last gave any sign of shutting down, or was being drained. */
   farewellAtMs: number;
   /** The log time at which a newer process of its node was found registered. */
@@ -232,6 +234,7 @@ function newRun(moment: Moment, session: Session): Run {
     aliveAtMs: moment.nowMs,
     renewedAtMs: 0,
     isLeaving: false,
+    hasReturnedDrained: true,
     farewellAtMs: -Infinity,
     replacedAtMs: undefined,
     downUntilMs: undefined,
@@ -247,6 +250,7 @@ function readRegistry(run: Run, root: RootState, now: Pick<Moment, "logTimeMs" |
   if (registered > run.incarnation) run.replacedAtMs ??= now.logTimeMs;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(root, run.nodeId);
   if (isDrained) run.farewellAtMs = now.nowMs;
+  else run.hasReturnedDrained = false;
   if (registered !== run.incarnation) return;
   run.member = root.nodeMembers.get(run.nodeId);
   run.keyspaces = keyspaces;

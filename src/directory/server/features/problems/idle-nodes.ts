@@ -11,7 +11,7 @@ import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 import type { ShardFindings } from "./shard-findings.ts";
 
 export interface IdleNodes {
-  /** The drained nodes that have a session in the shard, and have had no range there in it. */
+  /** The drained nodes that have returned to the shard, and own no range there. */
   readonly idleIds: readonly string[];
 }
 
@@ -21,10 +21,10 @@ export const IDLE_NODES: ShardQuery<object, readonly string[]> = {
     const { runs } = source.observations.processes;
     const idle = source.shard.sessions.toValues().filter(({ held, nodeId }) => {
       const { isDrained, isLeaving } = nodeProfile(source.root, nodeId);
-      // A process that has had ranges has only just been drained, and may be about to stop.
-      const hasServed = runs.get(nodeId)?.servingSinceMs !== undefined;
+      // A process that was drained while it ran may be about to stop.
+      const hasReturned = runs.get(nodeId)?.hasReturnedDrained === true;
       return (
-        isDrained && !isLeaving && !hasServed && held.toValues().every(({ size }) => size === 0)
+        isDrained && !isLeaving && hasReturned && held.toValues().every(({ size }) => size === 0)
       );
     });
     return idle.slice(0, ITEMS_MAX).map(({ nodeId }) => nodeId);
