@@ -9,7 +9,7 @@ import { keyspaceProfile } from "../../machine/root/state.ts";
 import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { RangeSet } from "../../machine/shard/ranges/store/range-set.ts";
 import type { Session } from "../../machine/shard/state.ts";
-import type { RangeStatus } from "../../machine/shard/types.ts";
+import type { RangeRecord, RangeStatus } from "../../machine/shard/types.ts";
 import type { Source } from "./source.ts";
 import { type LongWait, READINESS_TUNING as TUNING, type Unready } from "./types.ts";
 
@@ -83,12 +83,20 @@ export class Acceptances {
     }
   }
 
-  #noteAccepted({ nowMs, observations, shard }: Source, { changes, keyspaceId }: ShardEvent): void {
-    const [first] = changes;
-    // A change of a range's copies has the same cause.
-    if (!first?.before || !first.after || isAccepted(first.before) || !isAccepted(first.after))
-      return;
-    const { epoch, owner } = first.after;
+  /** One event can hold the acceptances of several nodes. The first of each stands for the rest. */
+  #noteAccepted(source: Source, { changes }: ShardEvent): void {
+    const ownerCount = changes.ownerIds ? new Set(changes.ownerIds()).size : Infinity;
+    const seenIds = new Set<string | undefined>();
+    for (const { after, before } of changes) {
+      // A change of a range's copies has the same cause.
+      if (!before || !after || isAccepted(before) || !isAccepted(after)) continue;
+      if (!seenIds.has(after.owner?.nodeId)) this.#noteAcceptance(source, after);
+      if (seenIds.add(after.owner?.nodeId).size === ownerCount) return;
+    }
+  }
+
+  #noteAcceptance({ nowMs, observations, shard }: Source, record: RangeRecord): void {
+    const { epoch, keyspaceId, owner } = record;
     const session = owner && shard.sessions.get(owner.nodeId);
     if (session === undefined || session.incarnation !== owner?.incarnation) return;
     const node = this.doubt(session, nowMs);

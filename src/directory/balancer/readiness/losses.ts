@@ -37,8 +37,7 @@ export function* lossesIn({ root, shard }: Source, event: ShardEvent): Generator
         yield { session, range, isRefusal: false, why: LAPSED, costMs };
       continue;
     }
-    // One entry releases all its ranges for the same reason.
-    if (shard.untrusted.get(range.rangeId)?.epoch !== range.epoch) return;
+    if (shard.untrusted.get(range.rangeId)?.epoch !== range.epoch) continue;
     // A node that lacks a range's local data is right to refuse it, and can serve other ranges.
     if (terms.dataKind !== "local" || range.acceptedEpoch === 0)
       yield { session, range, isRefusal: true, why: REFUSED, costMs: 0 };
