@@ -246,6 +246,18 @@ describe("a slow program loses no time", () => {
     expect((await coldStart("node", "abcdefghi", true)).open.size).toBe(0);
   });
 
+  test("and explain says why its overdue ranges stay", SLOW, async () => {
+    const scene = new Scene("heartbeat");
+    scene.fleet.loadMs = () => 10 * MINUTE;
+    for (const id of "abcdefghij") await scene.start(id);
+    await scene.cluster.clock.advance(4_000);
+    await scene.create();
+    await scene.pass(2 * MINUTE);
+    const { rangeId } = scene.rangeOf("m");
+    const why = await scene.run(scene.operator.client.ownership.explainRange({ rangeId }));
+    expect(why.message).toMatch(/other nodes have long waits too$/);
+  });
+
   test("although one Heartbeat node has no range, nor in a drain an hour later", SLOW, async () => {
     const scene = await coldStart("heartbeat", "abcdefghij", false);
     expect(scene.open.size).toBe(0);

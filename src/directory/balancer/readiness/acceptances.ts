@@ -61,7 +61,7 @@ export class Acceptances {
     return node?.incarnation === incarnation && node.hasAccepted;
   }
 
-  /** Has the session's ranges read soon. All must be, once events have been missed. */
+  /** Schedules a read of the session's ranges. After missed events, every session needs one. */
   doubt({ incarnation, nodeId }: Session, nowMs: number): Node {
     let node = this.#nodes.get(nodeId);
     if (node?.incarnation !== incarnation) {

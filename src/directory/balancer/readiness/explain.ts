@@ -87,6 +87,8 @@ export function explainReadiness(
   }
   const [other] = others;
   if (other === undefined) return say("it stays, because no other node can take it");
+  if (failure.overdue && others.some((node) => fitnessOf(keyspace, node).waits !== undefined))
+    return say("it stays for now, because other nodes have long waits too");
   const hasFailed = range.failedOn?.get(other.nodeId) === true;
   const doubt = `${other.nodeId} ${hasFailed ? "has failed it too" : "has not reported since"}`;
   return say(
