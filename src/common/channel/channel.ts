@@ -56,6 +56,8 @@ export interface OpenChannel<Stub extends Client> {
   readonly client: Stub;
   /** What its connections have received so far, with handshakes and the answers to pings. */
   readonly bytesRead: () => number;
+  /** Whether a listener has accepted a connection that is still open. */
+  readonly hasSocket: () => boolean;
   /** Closes the channel. Calls that were already sent may finish. */
   close(): void;
   /** Closes the channel and destroys its connections, whatever state they are in. Idempotent. */
@@ -79,6 +81,7 @@ export function openChannel<Stub extends Client>(
   return {
     client,
     bytesRead: () => sockets.bytesRead,
+    hasSocket: () => sockets.count > 0,
     close: () => {
       end((socket) => socket.bytesRead === 0);
       // Node waits for the other side to close too, which on a forgotten connection it never does.
@@ -103,6 +106,10 @@ class Sockets {
   constructor() {
     // Each address of a host name is dialled with the same signal.
     setMaxListeners(0, this.signal);
+  }
+
+  get count(): number {
+    return this.#open.size;
   }
 
   get bytesRead(): number {

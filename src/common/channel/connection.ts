@@ -19,6 +19,8 @@ export class Connection {
   #watchdog: NodeJS.Timeout | undefined;
   #endTrial: (() => void) | undefined;
   #isClosed = false;
+  /** Handshakes in a row that a listener has accepted and not finished in time. */
+  #abandoned = 0;
 
   constructor(target: ChannelTarget, connectTimeoutMs: number) {
     this.target = target;
@@ -93,16 +95,22 @@ export class Connection {
     this.close();
   }
 
-  /** The peer is not blamed for a time in which it sent something, or this process was paused. */
+  /**
+   * The peer is not blamed for a time in which it sent something, or this process was paused. After
+   * a handshake that was abandoned, the next gets longer, because a new one adds work (law 51).
+   */
   #watch(round = 1): void {
     const [bytesRead, startMs] = [this.bytesRead, performance.now()];
     this.#watchdog = setTimeout(() => {
       this.#watchdog = undefined;
-      if (this.isReady) return;
+      if (this.isReady) return void (this.#abandoned = 0);
       const wasPaused = performance.now() - startMs > 1.1 * this.#connectTimeoutMs + 50;
-      const isExcused = wasPaused || this.bytesRead > bytesRead;
-      if (isExcused && round < CONNECT_ROUNDS_MAX) this.#watch(round + 1);
-      else this.#discard();
+      const isAccepted = this.#channel?.hasSocket() === true;
+      const isAwaited = isAccepted && round <= this.#abandoned;
+      const isExcused = wasPaused || isAwaited || this.bytesRead > bytesRead;
+      if (isExcused && round < CONNECT_ROUNDS_MAX) return this.#watch(round + 1);
+      this.#abandoned = isAccepted ? this.#abandoned + 1 : 0;
+      this.#discard();
     }, this.#connectTimeoutMs);
     this.#watchdog.unref();
   }

@@ -20,6 +20,11 @@ export interface ServerChannel {
   readonly bytesRead?: number;
   /** Whether the address takes connections. It is asked before a call in the background. */
   isListening?(): Promise<boolean>;
+  /**
+   * Begins to connect without a call, so that a later call needs no handshake. Returns false, and
+   * does nothing, if the channel is connected.
+   */
+  standBy?(): boolean;
   /** Fails the calls in flight, as if the connection were lost. May be called more than once. */
   close(): void;
 }

@@ -100,7 +100,7 @@ export class Client {
     this.#options = options;
     this.#servers = new Servers({
       ...options,
-      onLost: () => this.#search.askAll(),
+      onLost: (isRemoved) => this.#search.askAll(isRemoved),
       onAnswer: (address, header) => this.#search.noteAnswer(address, header),
     });
     SERVERS.set(this, this.#servers);
@@ -167,7 +167,7 @@ export class Client {
 
   /**
    * How long crowded servers have asked this client to wait before it adds a call because an answer
-   * is late. It is 0 while none has. The client's own hedges and probes obey it.
+   * is late. It is 0 while none has. The hedges of the client's ordinary calls obey it.
    */
   get patienceMs(): number {
     return this.#servers.patience.ms;

@@ -8,7 +8,8 @@
  *   3. The spare answers and the first still does not: the spare takes over. What waited ends as
  *      if the connection had been lost, and its caller tries again.
  *
- * Anything that arrives on the first connection ends the check and closes the spare.
+ * Anything that arrives on the first connection ends the check and closes the spare. Checks have a
+ * budget, so that slow servers are not kept busy with them.
  */
 
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
@@ -19,7 +20,7 @@ import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
 import { LeaderSearch } from "./calls/leader-search.ts";
-import { type AskedPatience, patienceWithin } from "../../common/wire/asked-patience.ts";
+import type { CheckBudget, CheckEnd } from "./calls/check-budget.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 
@@ -31,6 +32,8 @@ const QUIET_MS = 2_500;
 /** A probe may take half as long as the silence has lasted, so dials become rare. */
 const PROBE_MS_MIN = 2_500;
 const PROBE_MS_MAX = 8_000;
+/** A storage node's call starts a check only after this share of its timeout. */
+const NODE_CALL_SHARE = 1 / 4;
 /** For so long after a replacement, patience is at its maximum. */
 const SETTLING_MS = 10_000;
 /** A timer that is later than this shows that this process was paused. */
@@ -52,8 +55,8 @@ export interface RedialingOptions {
   readonly channels: ChannelFactory;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** A crowded server is probed only after this time, unless a short lease is waiting. */
-  readonly crowd: Pick<AskedPatience, "ms">;
+  readonly budget: CheckBudget;
+  readonly onRenewed: (tookMs: number) => void;
   readonly onReplaced: () => void;
 }
 
@@ -75,14 +78,15 @@ export class RedialingChannel implements ServerChannel {
   #wasHeard = false;
   /** When the first request was sent since anything arrived. */
   #askedAtMs = Infinity;
-  /** The shortest lease that has been renewed since then. It is the timeout of its renewal. */
-  #leaseMs = Infinity;
+  /** How long the most urgent of the requests since then can wait for a check. */
+  #mayWaitMs = Infinity;
   #quietSinceMs = 0;
   #replacedAtMs = -Infinity;
   #roundTripMs = 0;
   #lookAtMs = Infinity;
   #cancelLook: (() => void) | undefined;
   #check: AbortController | undefined;
+  #settle: ((end: CheckEnd) => void) | undefined;
   #isClosed = false;
   #renewalCount = 0;
 
@@ -114,6 +118,11 @@ export class RedialingChannel implements ServerChannel {
     if (this.#wasHeard && this.#nowMs - this.#replacedAtMs >= SETTLING_MS) this.#startCheck(0);
   }
 
+  /** See {@link ServerChannel.standBy}. */
+  standBy(): boolean {
+    return this.#current.standBy?.() ?? false;
+  }
+
   /** A call has failed, and the address may be a load balancer's, with better servers behind it. */
   seekLeader(): void {
     this.#leaderSearch.begin();
@@ -142,8 +151,10 @@ export class RedialingChannel implements ServerChannel {
       return Promise.resolve(failed(localRefusal("INVALID", text)));
     }
     const answer = methodOf(channel.services, named)(request, context);
-    this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
-    if (named.row.path === METHODS.ownership.renew.path) this.#noteRenewal(answer, context);
+    const { admission, path, role } = named.row;
+    const isOfNode = role === "node" || admission === "keepsRanges";
+    this.#noteAsked(isOfNode ? NODE_CALL_SHARE * context.timeoutMs : 0);
+    if (path === METHODS.ownership.renew.path) this.#noteRenewal(answer, sentMs);
     return this.#wait(
       new Waiter(),
       answer,
@@ -156,11 +167,21 @@ export class RedialingChannel implements ServerChannel {
     );
   }
 
-  #noteRenewal(answer: Promise<Outcome>, { timeoutMs }: CallContext): void {
-    this.#leaseMs = Math.min(this.#leaseMs, timeoutMs);
+  #noteAsked(mayWaitMs: number): void {
+    this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
+    this.#mayWaitMs = Math.min(this.#mayWaitMs, mayWaitMs);
+  }
+
+  #noteRenewal(answer: Promise<Outcome>, sentMs: number): void {
     this.#renewalCount++;
-    const end = (): void => void this.#renewalCount--;
-    answer.then(end, end);
+    const end = (isRenewed: boolean): void => {
+      this.#renewalCount--;
+      if (isRenewed && !this.#isClosed) this.#with.onRenewed(this.#nowMs - sentMs);
+    };
+    answer.then(
+      ({ ok }) => end(ok),
+      () => end(false),
+    );
   }
 
   #stream(named: NamedRow, request: unknown, context: CallContext): AsyncIterable<Outcome> {
@@ -170,7 +191,7 @@ export class RedialingChannel implements ServerChannel {
     return {
       [Symbol.asyncIterator]: () => {
         const inner = (frames as AsyncIterable<Outcome>)[Symbol.asyncIterator]();
-        this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
+        this.#noteAsked(0);
         const reader = new Waiter();
         const isHeard = (next: IteratorResult<Outcome>): boolean => {
           if (next.done === true) return false;
@@ -219,14 +240,15 @@ export class RedialingChannel implements ServerChannel {
     });
   }
 
-  #noteHeard(): void {
+  #noteHeard(end: CheckEnd = "unclear"): void {
     // A check that was needless shows how long this server may take.
     const silentMs = this.#nowMs - this.#askedAtMs;
     if (this.#check !== undefined) this.#roundTripMs = Math.max(this.#roundTripMs, silentMs);
     this.#wasHeard = true;
-    this.#askedAtMs = this.#leaseMs = Infinity;
+    this.#askedAtMs = this.#mayWaitMs = Infinity;
     this.#quietSinceMs = this.#nowMs;
-    this.#endCheck();
+    this.#with.budget.noteHeard();
+    this.#endCheck(this.#spare === undefined ? end : "slow");
   }
 
   /** One timer serves all calls, and none is left while nothing waits. */
@@ -250,13 +272,15 @@ export class RedialingChannel implements ServerChannel {
   #startCheck(patienceMs: number): void {
     if (this.#check !== undefined || this.#isClosed) return;
     const check = (this.#check = new AbortController());
+    this.#settle = this.#with.budget.spend();
     void this.#compare(patienceMs, check.signal).then(() => {
       if (this.#check === check) this.#endCheck();
       this.#planLook();
     });
   }
 
-  #endCheck(): void {
+  #endCheck(end: CheckEnd = "unclear"): void {
+    if (this.#check !== undefined) this.#settle?.(end);
     this.#check?.abort();
     this.#spare?.close();
     this.#check = this.#spare = undefined;
@@ -274,7 +298,7 @@ export class RedialingChannel implements ServerChannel {
     };
     void this.#probe(channel, patienceMs + limitMs, ended).then((outcome) => {
       if (outcome === undefined || ended.aborted) return;
-      this.#noteHeard();
+      this.#noteHeard("prompt");
       this.#planLook();
     });
     await this.#listen(patienceMs, ended);
@@ -318,7 +342,7 @@ export class RedialingChannel implements ServerChannel {
     if (this.#spare === spare) this.#spare = undefined;
     this.#replacedAtMs = this.#nowMs;
     waiting.forEach(leave);
-    this.#endCheck();
+    this.#endCheck("replaced");
     this.#noteHeard();
     for (const { end } of waiting) end?.();
     silent.close();
@@ -334,10 +358,13 @@ export class RedialingChannel implements ServerChannel {
   /** When the next check begins, unless something arrives. */
   get #dueMs(): number {
     if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
-    const crowdMs = this.#with.crowd.ms;
-    const ownMs = this.#wasHeard ? this.#patienceMs : QUIET_MS;
-    const patienceMs = Math.max(ownMs, patienceWithin(this.#leaseMs, crowdMs));
-    return Math.min(this.#askedAtMs + patienceMs, this.#quietSinceMs + QUIET_MS + crowdMs);
+    const ownMs = Math.max(this.#wasHeard ? this.#patienceMs : QUIET_MS, this.#mayWaitMs);
+    const dueMs = Math.min(this.#askedAtMs + ownMs, this.#quietSinceMs + QUIET_MS);
+    return Math.max(dueMs, this.#with.budget.nextAtMs(this.#silentSinceMs));
+  }
+
+  get #silentSinceMs(): number {
+    return this.#askedAtMs < Infinity ? this.#askedAtMs : this.#quietSinceMs;
   }
 
   get #patienceMs(): number {

@@ -15,10 +15,12 @@ import type { Timers } from "./ports.ts";
 const BACKGROUND_STATUS_MS = 2_000;
 /** How often an unknown leader's address is asked for. */
 const STATUS_INTERVAL_MS = 10_000;
-/** How often it is asked who is there while the known servers are of no use. */
+/** How often it is asked who is there while the known servers are of no use, at first. */
 const SEARCH_INTERVAL_MS = 1_000;
-/** Servers that were crowded a moment ago are more likely slow than gone. */
-const PATIENCES_PER_SEARCH = 5;
+/** The interval doubles up to this, so that slow servers are not kept busy with searches. */
+const SEARCH_INTERVAL_MS_MAX = 10_000;
+/** After so long without a search, the next one belongs to another outage. */
+const FORGET_MS = 30_000;
 /** Polls are up to this much early, so that the clients of a fleet do not keep step. */
 const JITTER_MS = 750;
 /** A router denies the status to all. A server may grant it later, when the caller gets a role. */
@@ -40,6 +42,8 @@ export class ServerSearch {
   #confirmedAtMs = -Infinity;
   #state: "unused" | "waiting" | "hurrying" | "polling" | "resting" = "unused";
   #plannedAtMs = -Infinity;
+  #searchIntervalMs = SEARCH_INTERVAL_MS;
+  #searchedAtMs = -Infinity;
   #cancelPoll: (() => void) | undefined;
 
   constructor(context: Context, readStatus: GetStatus) {
@@ -59,9 +63,16 @@ export class ServerSearch {
    * Every known server is asked, not the first that answers: each that has left the cluster knows
    * only those of its own time, and the way to today's leads through the one that left last.
    */
-  askAll(): void {
-    const { servers } = this.#with;
-    if (!this.#takeTurn(SEARCH_INTERVAL_MS + PATIENCES_PER_SEARCH * servers.patience.ms)) return;
+  askAll(isRemoved: boolean): void {
+    const { clock, servers } = this.#with;
+    const nowMs = clock.nowMs();
+    if (isRemoved || nowMs - this.#searchedAtMs > FORGET_MS) this.#searchIntervalMs = 0;
+    // Servers that have just confirmed the list are slow or without a leader, and not gone.
+    if (!isRemoved && nowMs - this.#confirmedAtMs < MEMBERSHIP_POLL_MS) return;
+    const intervalMs = Math.max(SEARCH_INTERVAL_MS, this.#searchIntervalMs);
+    if (!this.#takeTurn(intervalMs)) return;
+    this.#searchIntervalMs = Math.min(SEARCH_INTERVAL_MS_MAX, 2 * intervalMs);
+    this.#searchedAtMs = nowMs;
     for (const address of servers.members.searched) void this.#ask(address, { isPoll: false });
   }
 
@@ -90,13 +101,12 @@ export class ServerSearch {
   }
 
   #plan(state: "waiting" | "hurrying" | "resting", delayMs: number): void {
-    const { clock, closed, prng, servers, timers } = this.#with;
+    const { clock, closed, prng, timers } = this.#with;
     if (closed.aborted) return;
     this.#state = state;
     this.#plannedAtMs = clock.nowMs();
     this.#cancelPoll?.();
-    const spreadMs = Math.ceil(JITTER_MS + PATIENCES_PER_SEARCH * servers.patience.ms);
-    const inMs = Math.max(1, delayMs - JITTER_MS + prng.nextInteger(0, spreadMs));
+    const inMs = Math.max(1, delayMs - JITTER_MS + prng.nextInteger(0, JITTER_MS));
     this.#cancelPoll = ServerSearch.#pollLater(new WeakRef(this), timers, inMs);
   }
 
@@ -117,8 +127,8 @@ export class ServerSearch {
     const leftMs = this.#confirmedAtMs + MEMBERSHIP_POLL_MS - clock.nowMs();
     if (leftMs > JITTER_MS) return this.#plan("waiting", leftMs);
     // A late renewal will bring the digest, or fail and start a search. A poll would delay it.
-    const wasConfirmed = this.#state === "waiting" && this.#confirmedAtMs > -Infinity;
-    if (wasConfirmed && servers.isRenewing) return this.#plan("waiting", MEMBERSHIP_POLL_MS);
+    if (this.#state === "waiting" && servers.isRenewing)
+      return this.#plan("waiting", MEMBERSHIP_POLL_MS);
     this.#state = "polling";
     const source = servers.addresses.find((address) => address === this.#source);
     const asked = source === undefined ? servers.members.searched : [source];
@@ -134,7 +144,7 @@ export class ServerSearch {
     const { closed, seen, servers } = this.#with;
     const channel = servers.channel(address);
     const answer = await (isPoll
-      ? channel.pollStatus(BACKGROUND_STATUS_MS + servers.patience.ms)
+      ? channel.pollStatus(BACKGROUND_STATUS_MS)
       : channel.services.cluster.getStatus({}, { timeoutMs: BACKGROUND_STATUS_MS }));
     if (closed.aborted) return "lost";
     if (!answer.ok) {

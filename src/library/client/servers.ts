@@ -13,6 +13,8 @@ import type { Prng } from "../../common/base/prng.ts";
 import type { ClusterStatus, Header, Refusal, ShardServers } from "../../common/wire/api.ts";
 import type { ChannelFactory } from "./channel.ts";
 import { AskedPatience } from "../../common/wire/asked-patience.ts";
+import { CheckBudget } from "./calls/check-budget.ts";
+import { Standby } from "./calls/standby.ts";
 import { Members } from "./members.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { isRedialled, RedialingChannel } from "./redialing-channel.ts";
@@ -33,7 +35,9 @@ export class Servers {
   readonly #makeChannel: ChannelFactory;
   readonly #clock: Clock;
   readonly #timers: Timers;
-  readonly #onLost: () => void;
+  readonly #onLost: (isRemoved: boolean) => void;
+  readonly #checks: CheckBudget;
+  readonly #standby: Standby;
   readonly #onAnswer: ((address: string, header: Header) => void) | undefined;
   readonly #channels = new Map<string, RedialingChannel>();
   readonly #failedAt = new Map<string, MonotonicMs>();
@@ -62,7 +66,7 @@ export class Servers {
     readonly timers: Timers;
     readonly prng: Prng;
     /** The cluster may have other servers by now: one was removed, or none had an answer. */
-    readonly onLost: () => void;
+    readonly onLost: (isRemoved: boolean) => void;
     readonly onAnswer?: (address: string, header: Header) => void;
   }) {
     assert(options.endpoints.length > 0, "a client needs at least one endpoint");
@@ -73,6 +77,9 @@ export class Servers {
     this.#timers = options.timers;
     this.patience = new AskedPatience(options.clock);
     this.#onLost = options.onLost;
+    this.#checks = new CheckBudget(options.clock);
+    const standBy = (address: string): boolean => this.channel(address).standBy();
+    this.#standby = new Standby({ clock: options.clock, prng: options.prng, standBy });
     this.#turn = options.prng.nextInteger(0, this.addresses.length - 1);
   }
 
@@ -100,7 +107,8 @@ export class Servers {
         channels: this.#makeChannel,
         clock: this.#clock,
         timers: this.#timers,
-        crowd: this.patience,
+        budget: this.#checks,
+        onRenewed: (tookMs) => this.#standby.onRenewed(tookMs, this.addresses),
         onReplaced: () => this.#noteReplaced(address),
       });
       this.#channels.set(address, channel);
@@ -187,15 +195,17 @@ export class Servers {
     else this.#leaders.set(header.group, header.leaderServerId);
   }
 
-  /** It did not answer, or can't at present: others are asked first for a while. */
-  noteFailure(address: string, refusal: Refusal, isPoll = false): void {
+  /**
+   * It did not answer, or can't at present: others are asked first for a while. `isQuiet`: nothing
+   * may be sent for it, because a renewal is only late, or a poll must keep no process alive.
+   */
+  noteFailure(address: string, refusal: Refusal, isQuiet = false): void {
     if (isRedialled(refusal)) return;
-    if (isRemoved(refusal)) this.#onLost();
+    if (isRemoved(refusal)) this.#onLost(true);
     this.#failedFor.set(address, refusal.metadata["group"]);
     this.#failedAt.set(address, this.#clock.nowMs());
     if (this.#lastGood === address) this.#lastGood = undefined;
-    // A poll must leave nothing behind that keeps the process alive.
-    if (isPoll) return;
+    if (isQuiet) return;
     const stated = [...this.members.stated.values()];
     if (stated.length > 1 && !stated.includes(address)) this.#channels.get(address)?.seekLeader();
   }
@@ -210,7 +220,7 @@ export class Servers {
   }
 
   noteNoneAnswers(): void {
-    this.#onLost();
+    this.#onLost(false);
   }
 
   /** Takes the list of servers from a status, and closes the channels to those that have left. */

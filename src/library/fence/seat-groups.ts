@@ -8,9 +8,10 @@ import type { GroupId } from "../../common/base/brands.ts";
 import { linkAborts } from "../client/wait.ts";
 import type { WatchFrame } from "../../common/wire/api.ts";
 import { GroupSeat, type GroupSeatContext } from "./group/group-seat.ts";
+import { Lateness } from "./renewal/lateness.ts";
 import { SeatWatch } from "./seat-watch.ts";
 
-type Context = Omit<GroupSeatContext, "group" | "restartWatch">;
+type Context = Omit<GroupSeatContext, "group" | "lateness" | "restartWatch">;
 
 interface Part {
   readonly parent: GroupSeat | undefined;
@@ -71,10 +72,9 @@ export class SeatGroups {
     const restartWatch = (): void => this.#watch.restart(group);
     const links = [linkAborts(this.#with.stopped), linkAborts(this.#with.ended)] as const;
     const [{ signal: stopped }, { signal: ended }] = links;
-    const seat = new GroupSeat(
-      { ...this.#with, prng: this.#with.prng.clone(), group, restartWatch, stopped, ended },
-      parent,
-    );
+    const own = { prng: this.#with.prng.clone(), lateness: new Lateness(this.#with.clock) };
+    const context = { ...this.#with, ...own, group, restartWatch, stopped, ended };
+    const seat = new GroupSeat(context, parent);
     this.all.push(seat);
     this.#parts.set(seat, {
       parent,

@@ -73,7 +73,6 @@ export async function openNode<Node>(
     participants: new Participants({ ...hooks, observe: observer.change.bind(observer) }),
     keyspaces,
     stopped,
-    patienceMs: () => host.client.patienceMs,
     onHealth: ({ range, status }) => observer.onHealth(range, status.sickness),
   });
   const measures = (options.reportLoad ?? true) ? new OwnMeasures() : undefined;

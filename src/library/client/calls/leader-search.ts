@@ -16,6 +16,8 @@ const WAIT_MS_MIN = 500;
 const WAIT_MS_MAX = 8_000;
 /** A balancer may give the spare the same server again, until its health check fails. */
 const QUICK_TRIES = 6;
+/** From this try on, the wait is at its maximum. */
+const SLOW_TRIES = QUICK_TRIES + Math.log2(WAIT_MS_MAX / WAIT_MS_MIN);
 /** After so long without a failed call, the next one belongs to another outage. */
 const FORGET_MS = 15_000;
 const STATUS_MS = 2_000;
@@ -64,6 +66,8 @@ export class LeaderSearch {
     await sleep(timers, Math.min(waitMs, WAIT_MS_MAX), this.#closed.signal);
     const channel = current();
     const missing = await this.#missingLeaders(channel);
+    // A server that is too slow for the status must not be asked again and again.
+    if (missing === undefined) this.#missCount = Math.max(this.#missCount, SLOW_TRIES);
     if (missing === undefined || missing === 0) return missing === 0;
     const spare = dial();
     const missingThere = await this.#missingLeaders(spare).catch(() => undefined);

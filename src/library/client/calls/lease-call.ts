@@ -1,10 +1,8 @@
 /**
- * How the node library marks the calls that leases depend on. Their attempts stay open until the
- * deadline, and they are hedged again and again, also at a server that answers other calls.
+ * How the node library marks the calls that leases depend on. They are hedged at each server in
+ * turn, also at one that answers other calls. An attempt stays open until the deadline, and no
+ * second one joins it at its server (law 51).
  */
-
-import type { Result } from "../../../common/base/result.ts";
-import type { Refusal } from "../../../common/wire/api.ts";
 
 /** A symbol, because it is no option for users. */
 export const LEASE_CALL: unique symbol = Symbol("lease call");
@@ -12,13 +10,8 @@ export const LEASE_CALL: unique symbol = Symbol("lease call");
 export interface LeaseCall {
   /** Hedges this soon while answers are fast, if that is sooner than usual. */
   readonly hedgeMs?: number;
-  /** Leaves the attempts open when the call fails. */
-  readonly late?: {
-    /** For how long after the call's start an answer is of use. */
-    readonly withinMs: number;
-    /** Hears each answer or final refusal that comes after the call, unless its signal aborts. */
-    readonly onAnswer: (answer: Result<unknown, Refusal>) => void;
-  };
+  /** While an attempt is open, the call outlasts its deadline until this long after its start. */
+  readonly usefulMs?: number;
 }
 
 export interface LeaseCallOptions {

@@ -3,14 +3,14 @@
  *
  * A call is hedged once: when a server has answered no call for a while, its attempt stays open
  * and the next attempts begin. A server that answers other calls is only busy, and is waited for.
- * Calls that leases depend on are hedged more (lease-call.ts).
+ * Calls that leases depend on are hedged at every server (lease-call.ts).
  *
  * The deadline and a given `attemptMs` run by the clock. The waits that the library chooses follow
  * measured answers, and leave out this process's pauses.
  */
 
 import { defined } from "../../../common/base/assert.ts";
-import { failed, type Result } from "../../../common/base/result.ts";
+import { failed } from "../../../common/base/result.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import { CallScope } from "../../../common/wire/call-scope.ts";
 import { reasonRow } from "../../../common/wire/errors.ts";
@@ -27,7 +27,6 @@ import type { CallDependencies, CallOptions, CallSpec } from "./call.ts";
 import { DELAYS, Retry } from "../retry.ts";
 import { onAbort } from "../wait.ts";
 import { type AnswerTimes, ATTEMPT_MS, type CallKind, HEDGE_MS } from "./answer-times.ts";
-import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { type Headed, isFinal, judged, noAnswer, Sent } from "./attempt.ts";
 import { LEASE_CALL, type LeaseCall, type LeaseCallOptions } from "./lease-call.ts";
 import { afterListening, LOOK_MS, OwnTime } from "./own-time.ts";
@@ -51,8 +50,9 @@ export class RunningCall<Answer extends Headed> {
   readonly #kind: CallKind;
   readonly #history: History;
   readonly #time: OwnTime;
-  readonly #startMs: number;
-  readonly #endMs: number;
+  readonly #deadlineAtMs: number;
+  /** Until then, an open attempt is waited for. It is never before the deadline. */
+  readonly #usefulUntilMs: number;
   readonly #retry: Retry;
   readonly #triedInRound = new Set<string>();
   /** Oldest first. */
@@ -90,8 +90,9 @@ export class RunningCall<Answer extends Headed> {
     const kind = (this.#kind = lease ? "lease" : spec.effect);
     this.#history = spec.history ?? newHistory(spec, deadlineMs);
     this.#time = new OwnTime(dependencies.clock);
-    this.#startMs = dependencies.clock.nowMs();
-    this.#endMs = this.#startMs + deadlineMs;
+    const startMs = dependencies.clock.nowMs();
+    this.#deadlineAtMs = startMs + deadlineMs;
+    this.#usefulUntilMs = startMs + Math.max(deadlineMs, lease?.usefulMs ?? 0);
     this.#retry = new Retry(DELAYS.directory, dependencies);
     const isMeasured = spec.mayHedge && hedgeMs === undefined && attemptMs === undefined;
     const compareMs = isMeasured ? times.takeComparison(kind) : undefined;
@@ -101,8 +102,8 @@ export class RunningCall<Answer extends Headed> {
     const measuredMs = compareMs === undefined ? patientMs : Math.min(leastMs, compareMs);
     const givenMs = spec.mayHedge && hedgeMs !== undefined && hedgeMs > 0 ? hedgeMs : Infinity;
     const askedMs = Math.min(dependencies.servers.patience.ms, (2 * deadlineMs) / 3);
-    const crowdMs = patienceWithin(lease?.late?.withinMs ?? Infinity, askedMs);
-    this.#hedgeMs = isMeasured ? Math.max(measuredMs, crowdMs) : givenMs;
+    const chosenMs = lease ? Math.min(measuredMs, deadlineMs) : Math.max(measuredMs, askedMs);
+    this.#hedgeMs = isMeasured ? chosenMs : givenMs;
     this.#hedgesIfBusy = compareMs !== undefined || lease !== undefined;
   }
 
@@ -126,6 +127,10 @@ export class RunningCall<Answer extends Headed> {
       for (const forget of forgets) forget?.();
       for (const { context } of this.#open) context.cancel();
     }
+  }
+
+  get #endMs(): number {
+    return this.#open.length > 0 ? this.#usefulUntilMs : this.#deadlineAtMs;
   }
 
   #pause(waitMs: number): Promise<void> {
@@ -168,7 +173,7 @@ export class RunningCall<Answer extends Headed> {
     const restMs = this.#endMs - nowMs;
     // Negated, so that a deadline of NaN ends the call too.
     if (!(restMs >= ATTEMPT_MS_MIN)) this.#ending ??= deadlineEnded;
-    const isOpenEnded = this.#lease?.late !== undefined;
+    const isOpenEnded = this.#lease?.usefulMs !== undefined;
     let waitMs = isOpenEnded ? restMs : Infinity;
     if (this.#ending === undefined) {
       if (this.#front !== undefined) this.#hedgeIfDue(this.#front);
@@ -190,7 +195,7 @@ export class RunningCall<Answer extends Headed> {
   #leftMs({ limitMs, sentMs, sentOwnMs }: Sent<Answer>): number {
     const nowMs = this.#with.clock.nowMs();
     const byClockMs = limitMs + OVERDUE_MS - (nowMs - sentMs);
-    if (this.#options.attemptMs !== undefined || this.#lease?.late !== undefined) return byClockMs;
+    if ((this.#options.attemptMs ?? this.#lease?.usefulMs) !== undefined) return byClockMs;
     const isRefused = this.#lease && this.#ending !== undefined && this.#ending !== deadlineEnded;
     const ownLimitMs = isRefused ? Math.min(limitMs, ATTEMPT_MS) : limitMs;
     const byOwnMs = ownLimitMs + OVERDUE_MS - (this.#time.read() - sentOwnMs);
@@ -208,9 +213,7 @@ export class RunningCall<Answer extends Headed> {
     const sent = new Sent({ address, sentMs, sentOwnMs, limitMs, floors, context, answer });
     this.#open.push(sent);
     this.#front = sent;
-    // A server is asked a second time only after twice as long.
-    const isRepeat = this.#lease !== undefined && (!this.#isFirstRound || this.#isRoundOver());
-    this.#planHedge(sent, isRepeat ? 2 * this.#hedgeMs : this.#hedgeMs);
+    this.#planHedge(sent);
     answer.then(
       (answered) => {
         sent.result = answered;
@@ -224,13 +227,11 @@ export class RunningCall<Answer extends Headed> {
   }
 
   #limitMs(nowMs: number): number {
-    const restMs = this.#endMs - nowMs;
-    if (this.#lease === undefined) {
-      const crowdMs = Math.min(3 * this.#with.servers.patience.ms, restMs / 2);
-      const measuredMs = Math.max(this.#times.attemptMs(this.#kind), crowdMs);
-      return Math.min(restMs, this.#options.attemptMs ?? measuredMs);
-    }
-    return Math.max(restMs, this.#startMs + (this.#lease.late?.withinMs ?? 0) - nowMs);
+    const restMs = this.#usefulUntilMs - nowMs;
+    if (this.#lease !== undefined) return restMs;
+    const crowdMs = Math.min(3 * this.#with.servers.patience.ms, restMs / 2);
+    const measuredMs = Math.max(this.#times.attemptMs(this.#kind), crowdMs);
+    return Math.min(restMs, this.#options.attemptMs ?? measuredMs);
   }
 
   #nextServer(): string {
@@ -246,8 +247,8 @@ export class RunningCall<Answer extends Headed> {
     return address;
   }
 
-  #planHedge({ limitMs, sentOwnMs }: Sent<Answer>, afterMs: number): void {
-    const atMs = this.#time.read() + afterMs;
+  #planHedge({ limitMs, sentOwnMs }: Sent<Answer>): void {
+    const atMs = this.#time.read() + this.#hedgeMs;
     this.#hedgeAtMs = atMs < sentOwnMs + limitMs ? atMs : Infinity;
   }
 
@@ -255,11 +256,10 @@ export class RunningCall<Answer extends Headed> {
     if (this.#hedgeAtMs - this.#time.read() > NOW_MS) return;
     const { servers } = this.#with;
     const isSilent = this.#hedgesIfBusy || servers.isSilent(front.address, this.#hedgeMs);
-    if (this.#lease === undefined) {
-      if (!isSilent || this.#isRoundOver()) return this.#planHedge(front, this.#hedgeMs);
-      this.#hedgeMs = Infinity;
-    } else if (this.#isRoundOver()) this.#beginRound();
-    servers.noteFailure(front.address, noAnswer(front, "timedOut"));
+    if (this.#lease !== undefined && this.#isRoundOver()) this.#beginRound();
+    if (!isSilent || this.#isRoundOver()) return this.#planHedge(front);
+    if (this.#lease === undefined) this.#hedgeMs = Infinity;
+    servers.noteFailure(front.address, noAnswer(front, "timedOut"), this.#lease !== undefined);
     this.#front = undefined;
   }
 
@@ -270,10 +270,7 @@ export class RunningCall<Answer extends Headed> {
   #beginRound(): void {
     this.#triedInRound.clear();
     this.#isFirstRound = false;
-    for (const { address, sentOwnMs } of this.#open) {
-      const mayBeLost = this.#lease && this.#time.read() - sentOwnMs + NOW_MS >= 2 * this.#hedgeMs;
-      if (!mayBeLost) this.#triedInRound.add(address);
-    }
+    for (const { address } of this.#open) this.#triedInRound.add(address);
   }
 
   /** Notes the time of a good answer, and the servers that have needed much longer. */
@@ -321,7 +318,7 @@ export class RunningCall<Answer extends Headed> {
     servers.noteFailure(sent.address, refusal);
     if (this.#isRoundOver()) {
       this.#beginRound();
-      servers.noteNoneAnswers();
+      if (this.#open.length === 0) servers.noteNoneAnswers();
     }
     if (!this.#isFirstRound) this.#backOff(refusal);
   }
@@ -350,36 +347,12 @@ export class RunningCall<Answer extends Headed> {
 
   #fail(isAborted: boolean): Error {
     for (const sent of this.#open) this.#record(sent, noAnswer(sent, "left"));
-    const late = isAborted ? undefined : this.#lease?.late;
-    if (late !== undefined && this.#open.length > 0) {
+    if (this.#lease !== undefined && this.#ending === deadlineEnded && !isAborted) {
       const { servers } = this.#with;
-      if (this.#ending === deadlineEnded) {
-        for (const sent of this.#open) servers.noteFailure(sent.address, noAnswer(sent, "left"));
-        servers.noteNoneAnswers();
-      }
-      for (const sent of this.#open.splice(0)) void this.#listenOn(sent, late.onAnswer);
+      for (const sent of this.#open) servers.noteFailure(sent.address, noAnswer(sent, "left"));
+      servers.noteNoneAnswers();
     }
     return (isAborted ? cancelled : (this.#ending ?? deadlineEnded))(this.#history);
-  }
-
-  async #listenOn(
-    sent: Sent<Answer>,
-    onAnswer: (answer: Result<Answer, Refusal>) => void,
-  ): Promise<void> {
-    const { clock } = this.#with;
-    const { signal } = this.#options;
-    const forget = signal && onAbort(signal, () => sent.context.cancel());
-    const [leftAtMs, ownBeforeMs] = [clock.nowMs(), this.#time.read() - sent.sentOwnMs];
-    const given = await sent.answer;
-    forget?.();
-    if (signal?.aborted === true) return;
-    const result = judged(this.#with, this.#spec, sent, given);
-    if (result.ok) {
-      const ownMs = ownBeforeMs + Math.min(ownBeforeMs, clock.nowMs() - leftAtMs);
-      const elapsedMs = clock.nowMs() - sent.sentMs;
-      this.#times.noteAnswer(this.#kind, sent.address, { ownMs, elapsedMs });
-    }
-    if (result.ok || isFinal(result.error)) onAnswer(result);
   }
 }
 

@@ -150,6 +150,12 @@ export class GrpcChannel implements ServerChannel {
     return this.#connection.isListening();
   }
 
+  standBy(): boolean {
+    if (this.#connection.isReady) return false;
+    this.#connection.client()?.getChannel().getConnectivityState(true);
+    return true;
+  }
+
   close(): void {
     this.#connection.close();
     for (const call of this.#openCalls) call.cancel();

@@ -14,6 +14,7 @@ import type { Reason } from "../../../common/wire/errors.ts";
 import type { EpochMemory } from "../epochs/epochs.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
 import type { NodeLineage } from "../lineage/node-lineage.ts";
+import type { Lateness } from "../renewal/lateness.ts";
 import type { TimelessSeatEvent } from "../seat-events.ts";
 
 export interface GroupContext {
@@ -35,6 +36,7 @@ export interface GroupContext {
   readonly lineage?: NodeLineage | undefined;
   /** How long what was admitted may take to end when a range is handed over. */
   readonly drainMs: number;
+  readonly lateness: Lateness;
   /** Begins the watch anew, at another server. */
   readonly restartWatch: () => void;
   readonly emit: (event: TimelessSeatEvent) => void;

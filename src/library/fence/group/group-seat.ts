@@ -16,6 +16,7 @@ import type { Descriptor, HandedOn, WatchFrame } from "../../../common/wire/api.
 import type { EndCause, Hold, Reshaping } from "../leases/hold.ts";
 import { LeaseKeeper } from "../leases/lease.ts";
 import type { LeaseEvent, TimelessLeaseInput } from "../leases/lease-steps.ts";
+import type { Lateness } from "../renewal/lateness.ts";
 import { GroupSession, type SessionContext } from "../renewal/session.ts";
 import type { EventRange } from "../seat-events.ts";
 import { GivingUp } from "./giving-up.ts";
@@ -36,6 +37,7 @@ export class GroupSeat {
   readonly session: GroupSession;
   readonly repair: WatchRepair;
   readonly summons: Summons;
+  readonly lateness: Lateness;
   readonly #with: GroupSeatContext;
   readonly #steps: GroupSteps = {
     step: (input, heardMs) => this.#step(input, heardMs),
@@ -58,6 +60,7 @@ export class GroupSeat {
   constructor(context: GroupSeatContext, parent?: GroupSeat) {
     this.#parent = parent;
     this.#with = context;
+    this.lateness = context.lateness;
     this.keeper = new LeaseKeeper(context.owner, context.group, parent?.keeper);
     this.keeper.family.newEntry = context.users?.ranges.newEntry;
     this.repair = new WatchRepair(context, this.keeper);

@@ -1,7 +1,7 @@
 /**
  * The last request of the shard's leader for a report (decision 0090). The watch brings it at once,
- * and the answer to each renewal repeats it in case the watch is stuck (decision 0090). A node may
- * rest from its reports only while its watch sends progress as often as it has announced.
+ * and the answer to each renewal repeats it in case the watch is stuck (decision 0090). A node's
+ * rest from its reports is short unless its watch sends progress as often as it has announced.
  */
 
 import type { Revision } from "../../../common/base/brands.ts";

@@ -3,9 +3,9 @@
  * that ends a stream is longer than most leases, so ranges granted meanwhile would lapse. The next
  * server may be as silent, or slow: each gets twice the time of the one before, up to a limit.
  * A watch that is delivering a large change is left alone, because a restart would begin it anew.
+ * While renewals are late too, the watch is probably only slow, and gets more time (law 51).
  */
 
-import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { afterListening } from "../../client/calls/own-time.ts";
 import type { RenewAnswer, WatchFrame } from "../../../common/wire/api.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
@@ -41,8 +41,7 @@ export class WatchRepair {
   expect(revision: number): void {
     this.#wanted = Math.max(this.#wanted, revision);
     if (this.#cancel !== undefined || (this.#keeper.asOf ?? 0) >= this.#wanted) return;
-    const lagMs = WATCH_LAG_MS_MAX + this.#patienceMs();
-    this.#arm(Math.min(lagMs, this.#shortestLeaseMs() * WATCH_LAG_OF_LEASE));
+    this.#arm(Math.min(WATCH_LAG_MS_MAX, this.#shortestLeaseMs() * WATCH_LAG_OF_LEASE));
   }
 
   /** A watch with ordinary progress may skip an Accept for 2 s, and must not be blamed for that. */
@@ -70,16 +69,15 @@ export class WatchRepair {
     this.#cancel = undefined;
   }
 
-  #arm(withinMs: number): void {
+  #arm(withinMs: number, waitedMs = 0): void {
+    const { lateness, stopped } = this.#with;
     this.#cancel = afterListening(this.#with, withinMs, () => {
-      if (this.#with.stopped.aborted) return;
+      if (stopped.aborted) return;
+      const leftMs = lateness.isLate ? lateness.shareMs - waitedMs - withinMs : 0;
+      if (leftMs > 0) return this.#arm(Math.min(leftMs, WATCH_LAG_MS_MAX), waitedMs + withinMs);
       this.restart();
-      this.#arm(Math.min(2 * withinMs, WATCH_REFRESH_MS_MAX + this.#patienceMs()));
+      this.#arm(Math.min(2 * (waitedMs + withinMs), lateness.shareMs));
     });
-  }
-
-  #patienceMs(): number {
-    return patienceWithin(this.#shortestLeaseMs(), this.#with.client.patienceMs);
   }
 
   #shortestLeaseMs(): number {

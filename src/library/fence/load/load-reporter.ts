@@ -13,7 +13,8 @@ import type { GuardedGroup } from "../guard/admission.ts";
 import type { SeatOptions } from "../seat-options.ts";
 import type { LoadMeter } from "./load-meter.ts";
 
-const DEADLINE_MS = 2_000;
+/** A report is not hedged or repeated at a silent server, and is over before the next one. */
+const LIMITS = { deadlineMs: REPORT_EVERY_MS, attemptMs: REPORT_EVERY_MS };
 /** So many empty reports fill the leader's window of a minute. */
 const EMPTY_REPORTS = 12;
 /** The leader forgets a node after that minute, so one of these reports may be lost. */
@@ -34,7 +35,7 @@ interface Line {
 
 interface Parts {
   readonly meter: LoadMeter;
-  readonly groups: readonly (GuardedGroup & Pick<GroupSeat, "session" | "summons">)[];
+  readonly groups: readonly (GuardedGroup & Pick<GroupSeat, "lateness" | "session" | "summons">)[];
   readonly owner: Owner;
   readonly stopped: AbortSignal;
   /** Woken by the answer to each renewal. */
@@ -48,7 +49,7 @@ export async function reportLoads(
   const { groups, meter, owner, stopped: signal } = parts;
   const lines = new WeakMap<object, Line>();
   const send = async (line: Line, report: ReportLoadRequest, emptyCount: number): Promise<void> => {
-    const options = { deadlineMs: DEADLINE_MS + 2 * client.patienceMs, signal };
+    const options = { ...LIMITS, signal };
     line.emptyCount = 0;
     let answer = await client.ownership.reportLoad(report, options);
     // A follower's answer has told the client who leads.
@@ -79,7 +80,7 @@ export async function reportLoads(
     const measuresBytes = measures && true;
     const common = { owner, sequence, nodeRequests, maxRequestsPerSecond, measuresBytes };
     restsUntilMs = Infinity;
-    const sent = groups.flatMap(({ keeper: { group }, session, summons }) => {
+    const sent = groups.flatMap(({ keeper: { group }, lateness, session, summons }) => {
       const line = lines.get(summons) ?? { ...first, summoned: undefined };
       lines.set(summons, line);
       const listing = measured.listing(group, line.rangesWanted);
@@ -88,8 +89,8 @@ export async function reportLoads(
       const elapsedMs = Math.round(nowMs - line.sinceMs);
       const isSameLeader = summons.revision !== undefined && summons.revision === line.summoned;
       const isKnown = isSameLeader && line.emptyCount >= (line.hadLoad ? EMPTY_REPORTS : 1);
-      // A crowded leader can do without the news that a node is idle, even if it has missed it.
-      const mayWait = isKnown || client.patienceMs > 0;
+      // A late leader can do without the news that a node is idle, even if it has missed it.
+      const mayWait = isKnown || lateness.isLate;
       const restMs = isEmpty && mayWait ? RESTING_EVERY_MS : -Infinity;
       const isDue = elapsedMs >= restMs;
       if (isDue) [line.sinceMs, line.summoned] = [nowMs, summons.revision];

@@ -1,7 +1,8 @@
 /**
  * The core of the thread that sends renewals. It sends what the holder asks for, and stands in for
  * a holder that is late: then it sends the last one anew, as the next in the line. A holder that
- * says nothing for longer than its patience hangs, and is renewed no more.
+ * says nothing for longer than its patience hangs, and is renewed no more. One renewal is open at a
+ * time, whoever has wanted it (law 51).
  *
  *   asked at 0; not asked again by 1.1 intervals -> renews by itself, once an interval, and a last
  *   time when the patience is over
@@ -70,6 +71,7 @@ export class RenewalStandIn {
   readonly #world: StandInWorld;
   readonly #sender: ReturnType<StandInWorld["openSender"]>;
   #cancelNext: (() => void) | undefined;
+  #open: Promise<unknown> | undefined;
 
   constructor(world: StandInWorld) {
     this.#world = world;
@@ -82,6 +84,7 @@ export class RenewalStandIn {
   async onAsk(ask: RenewalAsk): Promise<void> {
     const heardMs = this.#world.clock.nowMs();
     this.#standIn(ask, { heardMs, dueMs: heardMs + LATE * ask.limits.intervalMs });
+    while (this.#open !== undefined) await this.#open;
     const failed = await this.#send(ask);
     const askedNumber = ask.number;
     this.#world.post({ kind: "done", askedNumber, failed: failed && toWord(failed) });
@@ -93,7 +96,8 @@ export class RenewalStandIn {
   }
 
   #send(ask: RenewalAsk): Promise<FailedRenewal<StandInRenewal> | undefined> {
-    return this.#sender.send({ ...ask, sentMs: this.#world.clock.nowMs() }, ask.limits);
+    const sending = this.#sender.send({ ...ask, sentMs: this.#world.clock.nowMs() }, ask.limits);
+    return (this.#open = sending.finally(() => (this.#open = undefined)));
   }
 
   /** Renews when it is due, unless the holder asks before. */
@@ -110,7 +114,7 @@ export class RenewalStandIn {
       if (nowMs >= overMs + intervalMs) return;
       if (nowMs < overMs) this.#standIn(ask, { heardMs, dueMs: nowMs + intervalMs });
       // What it can't learn by itself, the holder learns when it asks again.
-      void this.#send(ask);
+      if (this.#open === undefined) void this.#send(ask);
     });
   }
 }

@@ -3,17 +3,16 @@
  * group has closed it because two processes are this incarnation (law 13). Waits for nothing but
  * the directory's answers and its own clock.
  *
- * A renewal that takes long leaves little of the lease for the next one. So while the cluster or
- * this process is slow, renewals go out three times as often, and do not wait for each other.
+ * One renewal is open at a time, and it is awaited for as long as its answer is of use (law 51).
  */
 
 import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
-import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
+import { afterListening } from "../../client/calls/own-time.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
-import { limited, Waker } from "../../client/wait.ts";
+import { Waker } from "../../client/wait.ts";
 import type { LeaseDuration, RenewAnswer } from "../../../common/wire/api.ts";
 import type { Reason } from "../../../common/wire/errors.ts";
 import { SessionOpener } from "./session-opener.ts";
@@ -85,10 +84,6 @@ export class GroupSession {
   #isClusterAway = false;
   /** The process has asked for a renewal that has not begun yet: others who ask share it. */
   #isAskedFor = false;
-  /** How long the last renewal took; 0 after one has failed. */
-  #answerMs = 0;
-  /** Of a renewal that was not waited for. */
-  #failedMeanwhile: FailedRenewal | undefined;
   /** The last renewal succeeded, and nothing has asked for the next one. */
   #isRoutine = false;
   /** Another process is this incarnation, the group has said in these words. */
@@ -200,7 +195,7 @@ export class GroupSession {
    */
   #lookForPause(waitMs: number): (() => void) | undefined {
     const { clock, timers } = this.#with;
-    const shortMs = this.#shortIntervalMs();
+    const shortMs = this.#intervalMs() / 3;
     if (waitMs <= 1.5 * shortMs) return undefined;
     const lookMs = Math.max(shortMs, (waitMs - shortMs / 2) / 2);
     const lateAtMs = clock.nowMs() + lookMs + shortMs / 2;
@@ -209,13 +204,14 @@ export class GroupSession {
 
   /** One attempt. Answers when to renew; undefined: it has failed, and waited for the next. */
   async #open(): Promise<number | undefined> {
-    const { group, stopped, emit, fail } = this.#with;
+    const { group, lateness, stopped, emit, fail } = this.#with;
+    lateness.onSent({ intervalMs: this.#intervalMs(), leaseMs: SESSION_DURATION_MS });
     try {
       const answer = await this.#opener.open(
         leaseCall({ deadlineMs: CALL_DEADLINE_MS, signal: stopped }),
       );
+      lateness.onEnded();
       if (stopped.aborted) return undefined;
-      this.#failedMeanwhile = undefined;
       this.#retry.reset();
       this.#isClusterAway = false;
       const { alreadyOpen, durations, header } = answer;
@@ -224,6 +220,7 @@ export class GroupSession {
       this.#on.step({ kind: "sessionOpened", durations });
       return this.#with.clock.nowMs();
     } catch (error) {
+      lateness.onEnded();
       const failure = asCoordinationError(error);
       if (stopped.aborted) return undefined;
       emit(refusedEvent("openSession", failure, group));
@@ -239,7 +236,6 @@ export class GroupSession {
   /** One renewal. Answers when to send the next; undefined: the session is over. */
   async #renew(): Promise<number | undefined> {
     const { clock, prng, stopped } = this.#with;
-    if (this.#failedMeanwhile !== undefined) return this.#onRenewalFailed(this.#failedMeanwhile);
     const intervalMs = this.#intervalMs();
     this.#isAskedFor = false;
     const startMs = clock.nowMs();
@@ -252,40 +248,45 @@ export class GroupSession {
     if (stopped.aborted) return undefined;
     if (failed !== undefined) return this.#onRenewalFailed(failed);
     const jitter = 0.9 + prng.nextFraction() / 10;
-    return startMs + (this.#hurriedMs() ?? this.#intervalMs()) * jitter;
+    return startMs + this.#intervalMs() * jitter;
   }
 
-  /** Waits for its end, or until the next one is due in a hurry. */
   async #send(sent: SentRenewal, intervalMs: number): Promise<FailedRenewal | undefined> {
-    const { stopped, timers } = this.#with;
+    const { lateness } = this.#with;
     const mayWaitMs = this.#isRoutine ? Math.floor(intervalMs * RENEWAL_WAIT_SHARE) : undefined;
     this.#isRoutine = true;
     const leaseMs = this.shortestLeaseMs();
-    const limits = { deadlineMs: intervalMs, attemptMs: intervalMs / 3, intervalMs, mayWaitMs };
+    const attemptMs = intervalMs / 3;
+    const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, leaseMs, mayWaitMs };
+    lateness.onSent(limits);
+    const stopTelling = this.#tellWhileOverdue(intervalMs);
     // A process that hangs for longer than half a lease is renewed by nobody.
-    const sending = this.#sender.send(sent, { ...limits, leaseMs, patienceMs: leaseMs / 2 });
-    const hurriedMs = this.#hurriedMs();
-    if (hurriedMs === undefined) return sending;
-    const ended = await limited(sending, timers, hurriedMs, stopped);
-    if (ended.kind === "answered") return ended.value;
-    void sending.then((failed) => {
-      if (failed === undefined) return;
-      this.#failedMeanwhile = failed;
-      this.#waker.wake();
-    });
-    return undefined;
+    const failed = await this.#sender.send(sent, { ...limits, patienceMs: leaseMs / 2 });
+    stopTelling();
+    lateness.onEnded();
+    return failed;
   }
 
-  /** The interval while the cluster or this process is slow; undefined: neither is. */
-  #hurriedMs(): number | undefined {
-    return this.#answerMs > this.#intervalMs() / 3 ? this.#shortIntervalMs() : undefined;
+  /** After each interval without an answer, the directory counts as away (law 14). */
+  #tellWhileOverdue(intervalMs: number): () => void {
+    let cancel: (() => void) | undefined;
+    const plan = (count: number): void => {
+      cancel = afterListening(this.#with, intervalMs + 1, () => {
+        if (this.#sender.catchUp() || this.#with.stopped.aborted) return;
+        plan(count + 1);
+        const what = `no server has answered the renewal within ${Math.round(count * intervalMs)} ms`;
+        this.#noteNotRenewed("UNCERTAIN", `${what}; check the servers and the network`);
+      });
+    };
+    plan(1);
+    return () => cancel?.();
   }
 
-  /** More renewals would only make a crowded server slower. */
-  #shortIntervalMs(): number {
-    const intervalMs = this.#intervalMs();
-    const patienceMs = patienceWithin(this.shortestLeaseMs(), this.#with.client.patienceMs);
-    return Math.max(intervalMs / 3, Math.min(intervalMs, patienceMs));
+  #noteNotRenewed(reason: Reason, message: string): void {
+    const { emit, group } = this.#with;
+    emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
+    this.#isClusterAway = AWAY.has(reason);
+    this.#on.step({ kind: "notRenewed", isAway: this.#isClusterAway });
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
@@ -293,8 +294,7 @@ export class GroupSession {
     if (stopped.aborted) return;
     this.#isRenewed = true;
     this.#isClusterAway = false;
-    this.#answerMs = (heardMs ?? clock.nowMs()) - sent.firstSentMs;
-    this.#failedMeanwhile = undefined;
+    const tookMs = Math.round((heardMs ?? clock.nowMs()) - sent.firstSentMs);
     this.#retry.reset();
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
     this.#repair.onRenewed(answer);
@@ -306,21 +306,16 @@ export class GroupSession {
       revision: answer.header.revision,
       rangeCount: leases.reduce((sum, { rangeIds }) => sum + rangeIds.size, 0),
       remainingMs: this.remainingMs(),
-      tookMs: Math.round(this.#answerMs),
+      tookMs,
     });
   }
 
   #onRenewalFailed({ failure, isCopied, sent }: FailedRenewal): number | undefined {
-    const { client, clock, emit, fail, group, lineage } = this.#with;
+    const { clock, fail, lateness, lineage } = this.#with;
     const { reason, message } = failure;
     lineage?.onRefused(failure.refusal);
-    this.#failedMeanwhile = undefined;
     this.#isRoutine = false;
-    // A directory that is away gets one renewal at a time, which its servers keep for a leader.
-    this.#answerMs = 0;
-    emit({ kind: "renewalFailed", group, reason, message, remainingMs: this.remainingMs() });
-    this.#isClusterAway = AWAY.has(reason);
-    this.#on.step({ kind: "notRenewed", isAway: this.#isClusterAway });
+    this.#noteNotRenewed(reason, message);
     if (reason === "NO_SESSION") {
       // Other servers cannot end the session. It may live on when the node's own are back.
       const isOwn = lineage?.isOwnRefusal(failure.refusal, sent.asOf) ?? true;
@@ -334,10 +329,9 @@ export class GroupSession {
     if (isCopied) this.#copied = message;
     if (reason === "VIEW_TOO_OLD") {
       this.#tooOldAsOf = sent.asOf;
-      // A watch that has moved on meanwhile works, and the next server may not. At a crowded
-      // server, its next frame comes sooner than a new snapshot would.
-      const mayWait = patienceWithin(this.remainingMs() ?? Infinity, client.patienceMs) > 0;
-      if (this.#keeper.asOf === sent.asOf && !mayWait) this.#repair.restart();
+      // A watch that has moved on meanwhile works, and the next server may not. From a server
+      // that is behind, its next frame comes sooner than a new snapshot would.
+      if (this.#keeper.asOf === sent.asOf && !lateness.isLate) this.#repair.restart();
       return clock.nowMs();
     }
     return clock.nowMs() + this.#retry.nextMs();

@@ -5,13 +5,14 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
-import { patienceWithin } from "../../../common/wire/asked-patience.ts";
 import type { SeatEvent } from "../../fence/seat-events.ts";
 
 /** A lease must outlast three answers, so one that takes this share of it is late. */
 const LATE_SHARE = 1 / 3;
 /** Answers must be late for this share of a lease. Those after an outage come all at once. */
 const RUN_SHARE = 1 / 2;
+/** Two renewals have had no answer by then. */
+const UNHEARD_SHARE = 3 / 4;
 /** A run of late answers ends after so many leases without one. */
 const GAP_LEASES = 4;
 /** A lapse is remembered for so long, so that a trial fails without waiting for another. */
@@ -30,14 +31,11 @@ interface Lapse {
 
 export class Lapses {
   readonly #leaseMsOf: (keyspace: string) => number | undefined;
-  readonly #patienceMs: () => number;
   readonly #lapses = new Map<string, Lapse>();
   readonly #renewedAtMs = new Map<GroupId, number>();
 
-  /** The patience that a crowded server asks for is its own delay, and not this node's. */
-  constructor(leaseMsOf: (keyspace: string) => number | undefined, patienceMs: () => number) {
+  constructor(leaseMsOf: (keyspace: string) => number | undefined) {
     this.#leaseMsOf = leaseMsOf;
-    this.#patienceMs = patienceMs;
   }
 
   onEvent(event: SeatEvent): void {
@@ -58,7 +56,7 @@ export class Lapses {
     const leaseMs = this.#leaseMsOf(keyspace) ?? Infinity;
     const renewedAtMs = this.#renewedAtMs.get(group) ?? nowMs;
     this.#renewedAtMs.set(group, renewedAtMs);
-    return nowMs - renewedAtMs >= leaseMs / 2 + Math.max(leaseMs / 4, this.#patienceMs());
+    return nowMs - renewedAtMs >= UNHEARD_SHARE * leaseMs;
   }
 
   /** Whether late answers have followed a lapse, so that the node is or may soon be lapsing. */
@@ -72,8 +70,7 @@ export class Lapses {
       if (nowMs - lapse.atMs > MEMORY_MS) this.#lapses.delete(key);
       if (lapse.group !== group) continue;
       if (nowMs - (lapse.late?.toMs ?? nowMs) > GAP_LEASES * lapse.leaseMs) lapse.late = undefined;
-      const crowdMs = patienceWithin(lapse.leaseMs, this.#patienceMs());
-      if (tookMs <= LATE_SHARE * lapse.leaseMs + crowdMs) continue;
+      if (tookMs <= LATE_SHARE * lapse.leaseMs) continue;
       lapse.late = { fromMs: lapse.late?.fromMs ?? nowMs, toMs: nowMs };
     }
   }

@@ -37,7 +37,7 @@ const HAND_OVERS_PER_TURN = 2_000;
 type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
-  Pick<HealthParts, "keyspaces" | "onHealth"> & { readonly patienceMs: () => number };
+  Pick<HealthParts, "keyspaces" | "onHealth">;
 
 export class RangeLife implements RangeUsers {
   readonly ranges: RangeTable;
@@ -55,10 +55,7 @@ export class RangeLife implements RangeUsers {
     const { isHealthy, warn } = parts;
     this.#parts = parts;
     this.participants = parts.participants;
-    this.#lapses = new Lapses(
-      (name) => parts.keyspaces.get(name)?.leaseDurationMs,
-      parts.patienceMs,
-    );
+    this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
     this.ranges = new RangeTable({
       ...parts,
       probe: (entry) => this.health?.probe(entry),

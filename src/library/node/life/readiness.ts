@@ -21,9 +21,10 @@ import type { RestartTurns } from "./restart-turns.ts";
 import type { ServiceFaults } from "./service-faults.ts";
 import type { StopTime } from "./stop-time.ts";
 
-const DEADLINE_MS = 2_000;
-/** A node that is lapsing may need this long for a round trip. */
-const LAPSING_LIMITS = { deadlineMs: 12_000, attemptMs: 12_000 };
+/** A hand-over or a stop is waiting, so the report soon goes to another server. */
+const URGENT_LIMITS = { deadlineMs: 2_000 };
+/** Any other is awaited, also over the very slow links of a node that is lapsing (law 51). */
+const LIMITS = { deadlineMs: 12_000, attemptMs: 12_000, hedgeMs: 2_000 };
 /** Applies once a leader has answered. The longer delays are for a cluster that is too old. */
 const HEARD_RETRY_MS_MAX = 500;
 /** Changes that come together share a report. */
@@ -64,6 +65,7 @@ export class ReadinessReports {
   /** The ranges of those asks. */
   #askedIds: readonly string[] = [];
   #sequence = 0;
+  #sentAtMs = -Infinity;
   /** Something urgent has happened since the last report was made. */
   #isWoken = false;
   /** When anything first happened since then. */
@@ -110,6 +112,7 @@ export class ReadinessReports {
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
+      await this.#untilTurn();
       // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
       if (answer?.isLeader === false) answer = await this.#send();
@@ -118,8 +121,7 @@ export class ReadinessReports {
           this.#follow([]);
           this.#turns.onOffer(group, undefined);
         }
-        const patienceMs = this.#patienceMs();
-        await retry.wait(patienceMs, this.isHeard ? HEARD_RETRY_MS_MAX + patienceMs : undefined);
+        await retry.wait(0, this.isHeard ? HEARD_RETRY_MS_MAX : undefined);
         continue;
       }
       [this.isHeard, heardMs] = [true, clock.nowMs()];
@@ -135,8 +137,18 @@ export class ReadinessReports {
     this.#turns.onOffer(group, undefined);
   }
 
+  /** While renewals are late, reports keep to their share. */
+  async #untilTurn(): Promise<void> {
+    const { clock, lateness, stopped, timers } = this.#with;
+    while (lateness.isLate && !this.#isUrgent && !stopped.aborted) {
+      const leftMs = this.#sentAtMs + lateness.shareMs - clock.nowMs();
+      if (leftMs < 1) return;
+      await this.#waker.pause(timers, Math.min(leftMs, CHANGE_MS), stopped);
+    }
+  }
+
   async #untilDue({ header, nextReportMs, restMs = 0 }: ReportReadinessAnswer): Promise<void> {
-    const { clock, prng, stopped, timers } = this.#with;
+    const { clock, lateness, prng, stopped, timers } = this.#with;
     const [startMs, summons] = [clock.nowMs(), this.#summons];
     const routineMs = startMs + (this.isLeaving ? LEAVING_MS : nextReportMs);
     // A new leader summons all nodes at once. Those of a large fleet renew first, and then spread.
@@ -149,7 +161,8 @@ export class ReadinessReports {
         if (crowdMs === 0 || summons.term <= header.term) return;
         turnMs ??= summons.sinceMs + crowdMs * (1 + prng.nextFraction());
       }
-      const knownMs = summons.knownUntilMs + crowdMs;
+      // A quiet watch may miss a summons, and may also be a sign that the servers are behind.
+      const knownMs = Math.max(summons.knownUntilMs + crowdMs, startMs + lateness.shareMs);
       const ends = [startMs + restMs, knownMs, this.#changedAtMs + CHANGE_MS];
       const dueMs = turnMs ?? Math.max(routineMs, isSummoned ? 0 : Math.min(...ends));
       const leftMs = dueMs - clock.nowMs();
@@ -159,7 +172,8 @@ export class ReadinessReports {
   }
 
   async #send(): Promise<ReportReadinessAnswer | undefined> {
-    const { client, group, owner, stopped: signal } = this.#with;
+    const { client, clock, group, owner, stopped: signal } = this.#with;
+    this.#sentAtMs = clock.nowMs();
     this.#waker.clear();
     [this.#isWoken, this.#changedAtMs, this.#obeyed] = [false, Infinity, this.#summons.revision];
     const handOvers = [...this.#asks]
@@ -175,9 +189,7 @@ export class ReadinessReports {
     const mayRest = this.#mayRest(state) || undefined;
     const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
-    const limits = isLapsing
-      ? LAPSING_LIMITS
-      : { deadlineMs: DEADLINE_MS + 2 * this.#patienceMs() };
+    const limits = this.#isUrgent && !isLapsing ? URGENT_LIMITS : LIMITS;
     try {
       const answer = await client.ownership.reportReadiness(report, { ...limits, signal });
       if (answer.isLeader) this.#faults.onHeard(this.keeper, fault);
@@ -189,17 +201,14 @@ export class ReadinessReports {
   }
 
   #mayRest(state: Census & Pick<ReportReadinessRequest, "handOvers" | "serviceFault">): boolean {
-    const knownMs = this.#summons.knownUntilMs + (this.#fleetMs ?? 0);
-    if (this.isLeaving || this.#with.clock.nowMs() >= knownMs) return false;
+    if (this.isLeaving || this.#summons.revision === undefined) return false;
     if (state.handOvers.length > 0 || state.serviceFault !== undefined) return false;
     if (this.#faults.isReleasing(this.keeper) || this.#turns.isQueued) return false;
     return state.keyspaces.every((one) => one.preparing + one.unready === 0 && !one.hearsNoRenewal);
   }
 
-  /** A hand-over never waits, and the leader waits for reports only as its fleet is large. */
-  #patienceMs(): number {
-    if (this.isLeaving || this.#asks.size > 0) return 0;
-    return Math.min(this.#with.client.patienceMs, this.#fleetMs ?? Infinity);
+  get #isUrgent(): boolean {
+    return this.isLeaving || this.#asks.size > 0;
   }
 
   #isLapsing(keyspace: string): boolean {

@@ -1,0 +1,51 @@
+/**
+ * How often a client may check a silent connection (law 51). A check costs a slow server a status
+ * read and perhaps a handshake, so all channels of a client share one budget: two checks at once,
+ * and then one in 10 s. A check that finds a forgotten connection, or a server with time for the
+ * probe, is free.
+ */
+
+import type { Clock } from "../ports.ts";
+
+const CHECK_EVERY_MS = 10_000;
+
+/** What a check has cost, in checks, by how it ended. */
+const COSTS = {
+  /** The probe was answered in time, so the server has CPU to spare. */
+  prompt: 0,
+  replaced: 0,
+  /** Nothing has arrived, or something has before the dial. */
+  unclear: 1,
+  /** The old connection answered after the dial, so the server is slow and needs no handshakes. */
+  slow: 3,
+} as const;
+
+export type CheckEnd = keyof typeof COSTS;
+
+export class CheckBudget {
+  readonly #clock: Clock;
+  #fullAtMs = -Infinity;
+  #heardAtMs = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  noteHeard(): void {
+    this.#heardAtMs = this.#clock.nowMs();
+  }
+
+  /**
+   * The earliest time for a check. The second of the two is kept for a client that hears no server
+   * at all, so that a frozen server cannot use it up.
+   */
+  nextAtMs(silentSinceMs: number): number {
+    return this.#fullAtMs - (this.#heardAtMs > silentSinceMs ? 0 : CHECK_EVERY_MS);
+  }
+
+  /** Pays for a check. The result settles the difference when the check has ended. */
+  spend(): (end: CheckEnd) => void {
+    this.#fullAtMs = Math.max(this.#fullAtMs, this.#clock.nowMs()) + CHECK_EVERY_MS;
+    return (end) => void (this.#fullAtMs += (COSTS[end] - 1) * CHECK_EVERY_MS);
+  }
+}

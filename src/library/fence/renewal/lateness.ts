@@ -1,0 +1,44 @@
+/**
+ * Whether a shard answers this node's renewals late, which the node measures by itself (law 51).
+ * While it does, renewals go first: reports and watch restarts each keep to one in `shareMs`.
+ */
+
+import type { Clock } from "../../client/ports.ts";
+
+/** A third of the renewal interval is late, within these bounds. */
+const LATE_MS = { min: 500, max: 1_100 };
+/** Half of a lease, within these bounds. The upper one is half of a session. */
+const SHARE_MS = { min: 2_000, max: 5_000 };
+
+export class Lateness {
+  /** While renewals are late, each other kind of message is sent at most this often. */
+  shareMs: number = SHARE_MS.max;
+  readonly #clock: Clock;
+  /** When the open call becomes late. Infinity: none is open. */
+  #lateAtMs = Infinity;
+  #wasLate = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The open renewal is late, or else the last one was. */
+  get isLate(): boolean {
+    return this.#wasLate || this.#clock.nowMs() >= this.#lateAtMs;
+  }
+
+  /** A renewal leaves, or the call that opens the session. */
+  onSent({ intervalMs, leaseMs }: { readonly intervalMs: number; readonly leaseMs: number }): void {
+    this.#lateAtMs = this.#clock.nowMs() + within(LATE_MS, intervalMs / 3);
+    this.shareMs = within(SHARE_MS, leaseMs / 2);
+  }
+
+  onEnded(): void {
+    this.#wasLate = this.#clock.nowMs() >= this.#lateAtMs;
+    this.#lateAtMs = Infinity;
+  }
+}
+
+function within({ max, min }: typeof LATE_MS, ms: number): number {
+  return Math.min(max, Math.max(min, ms));
+}
