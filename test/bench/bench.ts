@@ -42,6 +42,10 @@ export interface Sizes {
   readonly deployedNodes: number;
   /** The real nodes of the larger fleet. The smaller has a tenth. */
   readonly fleetNodes: number;
+  /** The most nodes in a fleet of `fleet-limited`. */
+  readonly limitedNodesMax: number;
+  /** The CPU limit of its servers, in percent of what the idle leader uses. */
+  readonly roomPercent: number;
   readonly idleNodes: number;
   /** Of the idle cluster that has many. A multiple of five. */
   readonly keyspaces: number;

@@ -36,7 +36,16 @@ test("sizes can be given one by one", () => {
   expect(sizes).toMatchObject({ rounds: 7, measureMs: 2_000, kills: 3 });
 });
 
+test("a limited fleet has only the rows that its faults can fill", () => {
+  const rowsWith = (fault: string) =>
+    parseOptions(["fleet-limited", "--fault", fault]).scenarios[0]?.rows.map(({ name }) => name);
+  const always = ["fleet-limited-moved", "fleet-limited-messages"];
+  expect(rowsWith("frozen")).toEqual(["fleet-limited", ...always]);
+  expect(rowsWith("paused")).toEqual(["fleet-limited-recovery", ...always]);
+});
+
 test.each([
+  [["--fault", "burnt"], "--fault burnt: give killed, frozen"],
   [["no-such-scenario"], "there is no scenario no-such-scenario"],
   [["--vs", "zookeeper"], "--vs zookeeper: give one of etcd, 0.1.0"],
   [["--rounds", "0"], "--rounds 0: must be a whole number from 1"],

@@ -8,6 +8,8 @@ import { balance } from "./balance/scenario.ts";
 import type { Scenario, Sizes } from "./bench.ts";
 import { heartbeatFleet } from "./fleet/heartbeats.ts";
 import { idle } from "./fleet/idle.ts";
+import { limitedFleets, limitedIdle } from "./fleet/limited/scenario.ts";
+import { type Fault, FAULTS } from "./fleet/limited/trials.ts";
 import { fleet } from "./fleet/scenario.ts";
 import { deploy } from "./outages/deploy.ts";
 import { failover } from "./outages/failover.ts";
@@ -49,6 +51,8 @@ export const SCENARIOS: readonly Scenario[] = [
   shards,
   largeNode,
   fleet,
+  ...limitedFleets(FAULTS),
+  limitedIdle,
   heartbeatFleet,
   idle,
   watchFanout,
@@ -97,6 +101,8 @@ const FULL: Sizes = {
   replicatedRanges: 64,
   deployedNodes: 6,
   fleetNodes: 1_000,
+  limitedNodesMax: Infinity,
+  roomPercent: 200,
   idleNodes: 20,
   keyspaces: 500,
 };
@@ -137,6 +143,8 @@ const SHORT: Sizes = {
   replicatedRanges: 5,
   deployedNodes: 2,
   fleetNodes: 10,
+  limitedNodesMax: 3,
+  roomPercent: 200,
   idleNodes: 2,
   keyspaces: 10,
 };
@@ -149,6 +157,7 @@ export const USAGE: string = [
   "usage: npm run bench -- [SCENARIO ...] [--vs etcd] [--json FILE] [--results FILE]",
   "                        [--rounds N] [--seconds N] [--kills N] [--nodes N] [--ranges N]",
   "                        [--large N] [--quick | --short] [--profile FOLDER] [--timeout N]",
+  "                        [--fault NAME] [--room N]",
   "       npm run bench -- --page FILE",
   "",
   `scenarios: ${SCENARIOS.map(({ name }) => name).join(" ")} (all of them if none is named)`,
@@ -163,6 +172,8 @@ export const USAGE: string = [
   "--nodes N       storage nodes that renew or join, watchers, and clients that route (1000)",
   "--ranges N      of each storage node that renews (100)",
   "--large N       ranges of the scenarios with a million (1000000)",
+  `--fault NAME    of fleet-limited, only ${FAULTS.join(", ")}; may be repeated`,
+  "--room N        CPU limit of its servers, in percent of what the idle leader uses (200)",
   `--timeout N     seconds after which a scenario counts as failed (${TIMEOUT_S})`,
   "--quick         smaller and shorter, for tuning: about 20 s a scenario",
   "--profile DIR   CPU profiles of servers and nodes in the last round, which they slow down",
@@ -197,8 +208,9 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     const choices = `one of etcd, ${RELEASES.join(", ")}, or the folder of a built checkout`;
     throw new UsageError(`--vs ${unknown}: give ${choices}`);
   }
+  const narrowed = values.fault === undefined ? [] : limitedFleets(values.fault.map(toFault));
   const scenarios = positionals.map((name) => {
-    const found = SCENARIOS.find((scenario) => scenario.name === name);
+    const found = [...narrowed, ...SCENARIOS].find((scenario) => scenario.name === name);
     if (found === undefined) throw new UsageError(`there is no scenario ${name}`);
     return found;
   });
@@ -211,6 +223,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     nodes: count("nodes", values.nodes) ?? base.nodes,
     fleetNodes: count("nodes", values.nodes) ?? base.fleetNodes,
     rangesPerNode: count("ranges", values.ranges) ?? base.rangesPerNode,
+    roomPercent: count("room", values.room) ?? base.roomPercent,
     largeRanges: count("large", values.large) ?? base.largeRanges,
   };
   return {
@@ -243,6 +256,8 @@ function parse(args: readonly string[]) {
         nodes: text,
         ranges: text,
         large: text,
+        fault: { type: "string", multiple: true },
+        room: text,
         timeout: text,
         profile: text,
         page: text,
@@ -253,6 +268,12 @@ function parse(args: readonly string[]) {
   } catch (error) {
     throw new UsageError(error instanceof Error ? error.message : String(error));
   }
+}
+
+function toFault(name: string): Fault {
+  const found = FAULTS.find((fault) => fault === name);
+  if (found === undefined) throw new UsageError(`--fault ${name}: give ${FAULTS.join(", ")}`);
+  return found;
 }
 
 function count(flag: string, text: string | undefined): number | undefined {

@@ -5,6 +5,7 @@
 
 import path from "node:path";
 import type { Client } from "@grpc/grpc-js";
+import type { TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { type Running, startProgram, versionLine } from "../../kit/processes/child.ts";
 import { type Cleanups, temporaryFolder } from "../../kit/processes/cleanups.ts";
 import { freeBasePort } from "../../kit/processes/ports.ts";
@@ -41,15 +42,19 @@ export class EtcdCluster {
     this.#cleanups = cleanups;
   }
 
-  static async start(cleanups: Cleanups): Promise<EtcdCluster> {
+  /** `tlsOf` gives the files of a holder. With it, every port requires TLS and a certificate. */
+  static async start(
+    cleanups: Cleanups,
+    tlsOf?: (name: string) => TlsOptions,
+  ): Promise<EtcdCluster> {
     const folder = temporaryFolder("etcd", cleanups);
     const offsets = Array.from({ length: MEMBERS * PORTS_PER_MEMBER }, (_, at) => at);
     const basePort = await freeBasePort(offsets);
     const members = Array.from({ length: MEMBERS }, (_, at) => {
-      const args = memberArgs(folder, basePort, at);
+      const args = memberArgs(folder, basePort, at, tlsOf?.(`server-${at + 1}`));
       const address = clientAddress(basePort, at);
       const process = startProgram("etcd", args, { cleanups, keepsTail: true });
-      return { name: `m${at}`, address, args, client: connect(address), process };
+      return { name: `m${at}`, address, args, client: connect(address, tlsOf?.("admin")), process };
     });
     cleanups.add(() => {
       for (const { client } of members) client.close();
@@ -112,25 +117,27 @@ function clientAddress(basePort: number, at: number): string {
   return `127.0.0.1:${basePort + at * PORTS_PER_MEMBER}`;
 }
 
-function peerUrl(basePort: number, at: number): string {
-  return `http://127.0.0.1:${basePort + at * PORTS_PER_MEMBER + 1}`;
-}
-
-function memberArgs(folder: string, basePort: number, at: number): string[] {
-  const clientUrl = `http://${clientAddress(basePort, at)}`;
-  const cluster = Array.from({ length: MEMBERS }, (_, one) => `m${one}=${peerUrl(basePort, one)}`);
+function memberArgs(folder: string, basePort: number, at: number, tls?: TlsOptions): string[] {
+  const scheme = tls === undefined ? "http" : "https";
+  const peerUrl = (one: number) => `${scheme}://127.0.0.1:${basePort + one * PORTS_PER_MEMBER + 1}`;
+  const clientUrl = `${scheme}://${clientAddress(basePort, at)}`;
+  const cluster = Array.from({ length: MEMBERS }, (_, one) => `m${one}=${peerUrl(one)}`);
   const flags = {
     name: `m${at}`,
     "data-dir": path.join(folder, `m${at}`),
     "listen-client-urls": clientUrl,
     "advertise-client-urls": clientUrl,
-    "listen-peer-urls": peerUrl(basePort, at),
-    "initial-advertise-peer-urls": peerUrl(basePort, at),
+    "listen-peer-urls": peerUrl(at),
+    "initial-advertise-peer-urls": peerUrl(at),
     "initial-cluster": cluster.join(","),
     "initial-cluster-state": "new",
     "quota-backend-bytes": String(QUOTA_BYTES),
   };
-  return Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+  const files = tls && { "cert-file": tls.cert, "key-file": tls.key, "trusted-ca-file": tls.ca };
+  const secured = Object.entries(files ? { ...files, "client-cert-auth": true } : {}).flatMap(
+    ([name, value]) => [name, `peer-${name}`].map((flag) => [flag, String(value)]),
+  );
+  return [...Object.entries(flags), ...secured].map(([name, value]) => `--${name}=${value}`);
 }
 
 type Status = Awaited<ReturnType<typeof askStatus>>;

@@ -123,8 +123,9 @@ export class OurCluster {
   }
 
   /** Scrapes a server. The answer sums the series of a metric that have the given label. */
-  async metrics({ http }: Server): Promise<(name: string, label: string) => number> {
-    const lines = (await (await fetch(`http://${http}/metrics`)).text()).split("\n");
+  async metrics({ id, http }: Server): Promise<(name: string, label: string) => number> {
+    const answer = this.tls ? this.#real.get(id, "/metrics") : fetch(`http://${http}/metrics`);
+    const lines = (await there(await answer).text()).split("\n");
     return (name, label) =>
       lines
         .filter((line) => line.startsWith(`${name}{`) && line.includes(label))
@@ -189,7 +190,7 @@ export class OurCluster {
 }
 
 /** Returns the files of a holder, by its name. */
-async function issueCertificates(cleanups: Cleanups): Promise<(name: string) => TlsOptions> {
+export async function issueCertificates(cleanups: Cleanups): Promise<(name: string) => TlsOptions> {
   const folder = temporaryFolder("certificates", cleanups);
   await initFolder(folder);
   for (let id = 1; id <= SERVERS; id++) await ensureServerCertificate(folder, id);

@@ -4,7 +4,6 @@
  * alive, over as many connections.
  */
 
-import { HEARTBEAT } from "../../../src/common/wire/streams/heartbeat.ts";
 import { systemClock, systemTimers } from "../../../src/directory/server/transport/system.ts";
 import { HeartbeatNode } from "../../kit/heartbeat-node.ts";
 import { cpuMsOf, memoryMbOf } from "../../kit/processes/usage.ts";
@@ -20,6 +19,7 @@ import { openRawStream } from "../load/raw-stream.ts";
 import { onOwnCluster } from "../replication/own-cluster.ts";
 import { atMost } from "../report/results.ts";
 import { inParallel } from "../writes/grant-pool.ts";
+import { dialHeartbeats } from "./heartbeat-lines.ts";
 
 const TERMS = { leaseDurationMs: 30_000, renewIntervalMs: 10_000 };
 const RANGES_PER_NODE = 10;
@@ -91,25 +91,12 @@ async function measure(setting: Setting, cluster: OurCluster, count: number): Pr
 }
 
 function startNode(at: number, endpoints: readonly string[]): HeartbeatNode {
-  // Half of a dead server's nodes go to each of the others.
-  const stride = 1 + (at % 2);
   return new HeartbeatNode({
     identity: { nodeId: `n${at}`, addresses: [`n${at}.invalid:1`] },
     nowMs: () => systemClock.nowMs(),
     after: (ms, run) => systemTimers.after(ms, run),
     random: Math.random,
-    dial: (attempt, events) => {
-      const address = there(endpoints[(at + attempt * stride) % endpoints.length]);
-      const { close, send } = openRawStream(address, HEARTBEAT.path, {
-        onMessage: (bytes) => {
-          const answer = HEARTBEAT.decodeAnswer(bytes);
-          if (!answer.ok) throw new Error(answer.error.message);
-          events.onMessage(answer.value);
-        },
-        onEnd: (status) => events.onEnd(status, `gRPC status ${status}`),
-      });
-      return { send: (beat) => send(HEARTBEAT.encodeRequest(beat)), close };
-    },
+    dial: dialHeartbeats(at, endpoints),
   });
 }
 

@@ -14,6 +14,7 @@ import { importRanges } from "../leases/owned-ranges.ts";
 import { coresBetween, readCpu } from "../load/load.ts";
 import { onOwnCluster } from "../replication/own-cluster.ts";
 import { atMost, type RowHead } from "../report/results.ts";
+import { pin } from "./cores.ts";
 import { prepareNodes, type RealNodes } from "./real-nodes.ts";
 
 const KEYSPACE = "fleet";
@@ -67,6 +68,8 @@ async function measure(setting: Setting, cluster: OurCluster, nodeCount: number)
   const ranges = nodeCount * sizes.rangesPerNode;
   await importRanges(cluster, { name: KEYSPACE, nodeIds: [], ranges, ...TERMS });
   const nodes = await prepareNodes(setting, cluster, nodeCount);
+  pin("servers", cluster.pids);
+  pin("nodes", Object.values(nodes.pids));
   const cpu = { servers: 0, notes: [] as string[] };
   const phase = async (name: string, pids: readonly number[], work: () => Promise<unknown>) => {
     const read = () => [pids, Object.values(nodes.pids)].map((all) => there(cpuMsOf(all)) / 1_000);
@@ -133,12 +136,7 @@ async function measure(setting: Setting, cluster: OurCluster, nodeCount: number)
 
 async function measureOutage(nodes: RealNodes, ranges: number, frozenMs: number) {
   const expected = (await nodes.read()).lapses + (frozenMs > LEASE_MS_DEFAULT ? ranges : 0);
-  const signal = (name: NodeJS.Signals): void => {
-    for (const pid of Object.values(nodes.pids)) process.kill(pid, name);
-  };
-  signal("SIGSTOP");
-  await delay(frozenMs);
-  signal("SIGCONT");
+  await nodes.pauseFor(frozenMs);
   const seconds = await secondsOf(() => nodes.untilServed(ranges, expected));
   return { seconds, relapses: (await nodes.read()).lapses - expected };
 }

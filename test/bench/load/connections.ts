@@ -1,6 +1,8 @@
 /** The grpc-js connections of the benchmark's own load generator, the same for both contestants. */
 
-import { type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
+import { createSecureContext } from "node:tls";
+import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
+import { tlsFilesOf, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 
 const OPTIONS: ChannelOptions = {
   // Otherwise channels to one address share one connection.
@@ -13,8 +15,16 @@ const OPTIONS: ChannelOptions = {
   "grpc.max_reconnect_backoff_ms": 1_000,
 };
 
-export function connect(address: string): Client {
-  return new Client(address, credentials.createInsecure(), OPTIONS);
+/** TLS does not take an IP address as the name of a server. */
+export const SERVER_NAME: ChannelOptions = { "grpc.ssl_target_name_override": "localhost" };
+
+export function connect(address: string, tls?: TlsOptions): Client {
+  return new Client(address, credentialsOf(tls), { ...OPTIONS, ...(tls && SERVER_NAME) });
+}
+
+export function credentialsOf(tls: TlsOptions | undefined): ChannelCredentials {
+  if (tls === undefined) return credentials.createInsecure();
+  return credentials.createFromSecureContext(createSecureContext(tlsFilesOf(tls).current.options));
 }
 
 export function connectMany(address: string, count: number): readonly Client[] {

@@ -5,6 +5,8 @@
  */
 
 import { connect } from "node:net";
+import tls from "node:tls";
+import { tlsFilesOf, type TlsOptions } from "../../../src/common/tls/tls-files.ts";
 import { firstHeaderBlock, statusIn } from "./raw-headers.ts";
 import {
   FLAG,
@@ -23,9 +25,12 @@ export function openRawStream(
   authority: string,
   path: string,
   events: { onMessage(bytes: Buffer): void; onEnd(status: number): void },
+  files?: TlsOptions,
 ) {
   const { hostname: host, port } = new URL(`http://${authority}`);
-  const socket = connect({ host, port: Number(port), noDelay: true });
+  const plain = connect({ host, port: Number(port), noDelay: true });
+  const secure = files && { ...tlsFilesOf(files).current.options, ALPNProtocols: ["h2"] };
+  const socket = secure ? tls.connect({ ...secure, host, socket: plain }) : plain;
   const headers = firstHeaderBlock({ authority, path, timeout: "1H" });
   socket.write(Buffer.concat([opening(), frame(FRAME.headers, FLAG.endHeaders, 1, headers)]));
   let [received, body] = [NOTHING, NOTHING];

@@ -7,18 +7,25 @@ import type { Setting } from "../bench.ts";
 import { Cleanups } from "../../kit/processes/cleanups.ts";
 import { OurCluster } from "../clusters/our-cluster.ts";
 
-/** Whatever `measure` starts ends when it returns, so that it does not slow the next scenario. */
 export function onOwnCluster<T>(
   measure: (setting: Setting, cluster: OurCluster) => Promise<T>,
 ): (setting: Setting) => Promise<T> {
-  return async (setting) => {
-    const cleanups = new Cleanups();
-    const end = setting.cleanups.add(() => cleanups.run());
-    try {
-      const cluster = await OurCluster.start(cleanups, setting.profiles.nodeOptions);
-      return await measure({ ...setting, cleanups }, cluster);
-    } finally {
-      await end();
-    }
-  };
+  return (setting) =>
+    withOwnCleanups(setting, async (own) =>
+      measure(own, await OurCluster.start(own.cleanups, own.profiles.nodeOptions)),
+    );
+}
+
+/** Whatever `measure` starts ends when it returns, so that it does not slow the next scenario. */
+export async function withOwnCleanups<T>(
+  setting: Setting,
+  measure: (setting: Setting) => Promise<T>,
+): Promise<T> {
+  const cleanups = new Cleanups();
+  const end = setting.cleanups.add(() => cleanups.run());
+  try {
+    return await measure({ ...setting, cleanups });
+  } finally {
+    await end();
+  }
 }
