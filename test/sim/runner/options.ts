@@ -2,6 +2,7 @@
  * The arguments of `npm run sim`.
  */
 
+import { OVERLOADS } from "../gray/overload/triggers.ts";
 import { SCENARIOS } from "../gray/scenarios.ts";
 import { WAITS } from "../gray/waits/points.ts";
 import { type Chosen, CLOCKS, MODES } from "../shape.ts";
@@ -11,7 +12,8 @@ export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
-  " | --heartbeats] [--gray [--fault NAME] [--severity N]] [--waits [--fault NAME]]" +
+  " | --heartbeats] [--gray | --overload [--fault NAME] [--severity N]]" +
+  " [--waits [--fault NAME]]" +
   " [--trace TEXT,...] [--json FILE]";
 
 /** The profiles of the data simulation. Each has a flag of its name. */
@@ -26,7 +28,7 @@ const PROFILE_NAMES = [
   "heartbeats",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
-const FLAGS = [...PROFILE_NAMES, "gray", "waits"] as const;
+const FLAGS = [...PROFILE_NAMES, "gray", "waits", "overload"] as const;
 
 const SEEDS_DEFAULT = 100;
 const WORKERS_MAX = 64;
@@ -37,7 +39,7 @@ export class UsageError extends Error {
 
 export interface Choices extends Chosen {
   /** undefined: the simulation of the whole. */
-  readonly profile?: ProfileName | "gray" | "waits" | undefined;
+  readonly profile?: (typeof FLAGS)[number] | undefined;
   /** Of the gray failures: one scenario, and how severe it is. */
   readonly fault?: string | undefined;
   readonly severity?: number | undefined;
@@ -81,8 +83,10 @@ export function parseOptions(all: readonly string[]): SimOptions {
     throw new UsageError("--trace shows one seed of the data simulation; give --data and --seed");
   }
   const isWaits = profile === "waits";
-  const faults = isWaits ? WAITS.map(({ id }) => id) : SCENARIOS.map(({ name }) => name);
-  if (profile !== "gray" && ((given.has("--fault") && !isWaits) || given.has("--severity"))) {
+  const scenarios = profile === "overload" ? OVERLOADS : SCENARIOS.map(({ name }) => name);
+  const faults = isWaits ? WAITS.map(({ id }) => id) : scenarios;
+  const hasSeverity = profile === "gray" || profile === "overload";
+  if (!hasSeverity && ((given.has("--fault") && !isWaits) || given.has("--severity"))) {
     throw new UsageError("--fault and --severity choose a gray failure; give --gray");
   }
   return {

@@ -7,6 +7,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { ENGINE_FLAGS } from "../../engine.ts";
 import type { TraceOptions } from "../data/events.ts";
 import { type DataRun, runDataSeed } from "../data/run-data-seed.ts";
+import { runOverloadSeed } from "../gray/overload/run-overload-seed.ts";
 import { runGraySeed } from "../gray/run-gray-seed.ts";
 import { runWaitSeed } from "../gray/waits/run-wait-seed.ts";
 import { type Choices, commandOf } from "./options.ts";
@@ -40,6 +41,7 @@ export function runChosen(
   if (profile === "heartbeats" && seed % 3 === 0)
     return runSeed(seed, { heartbeats: true, clocks: "within", print });
   if (profile === "gray") return runGraySeed(seed, chosen);
+  if (profile === "overload") return runOverloadSeed(seed, chosen);
   if (profile === "waits") return runWaitSeed(seed, chosen);
   return runDataSeed(profile, seed, print && { print, details });
 }

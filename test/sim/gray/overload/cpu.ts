@@ -1,0 +1,156 @@
+/**
+ * The one thread of a server, under a CPU limit. Everything that reaches the process waits for it,
+ * in the order of Node's event loop: due timers, then what had arrived when the turn began, then
+ * one handshake, then what was to run after reading. As under Linux's scheduler, the process runs
+ * at full speed until its quota is spent, and then stands still until a later period.
+ */
+
+import type { MonotonicMs } from "../../../../src/common/base/brands.ts";
+import type { Clock, Timers } from "../../../../src/directory/replica/ports.ts";
+import type { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
+
+export interface Job {
+  /** Is asked when the job's turn has come. */
+  readonly costMs: () => number;
+  readonly run: () => void;
+}
+
+const PHASES = ["timers", "inputs", "handshakes", "afterReading"] as const;
+const FREE = (): number => 0;
+
+export class Cpu implements Clock, Timers {
+  /** The share of a core that the process may use. */
+  share = 1;
+  usedMs = 0;
+  readonly #world: VirtualClock;
+  readonly #periodMs: number;
+  readonly #waiting: Record<(typeof PHASES)[number], Job[]> = {
+    timers: [],
+    inputs: [],
+    handshakes: [],
+    afterReading: [],
+  };
+  #phase = 0;
+  /** What is left of the present phase. */
+  #batch: Job[] = [];
+  /** Work that has been done, and has not yet taken its time. */
+  #owedMs = 0;
+  #quota = { leftMs: 0, period: 0 };
+  #isBusy = false;
+  #state: "running" | "frozen" | "killed" = "running";
+
+  constructor(world: VirtualClock, periodMs: number) {
+    this.#world = world;
+    this.#periodMs = periodMs;
+  }
+
+  get isKilled(): boolean {
+    return this.#state === "killed";
+  }
+
+  nowMs(): MonotonicMs {
+    return this.#world.nowMs();
+  }
+
+  after(delayMs: number, run: () => void): () => void {
+    let isCancelled = false;
+    const job = { costMs: FREE, run: () => void (isCancelled || run()) };
+    const cancel = this.#world.after(delayMs, () => this.#add("timers", job));
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  }
+
+  afterReading(run: () => void): void {
+    this.#waiting.afterReading.push({ costMs: FREE, run });
+    this.#wake();
+  }
+
+  soon(run: () => void): void {
+    this.afterReading(run);
+  }
+
+  /** A message has arrived. */
+  receive(costMs: number, run: () => void): void {
+    this.#add("inputs", { costMs: () => costMs, run });
+  }
+
+  accept(handshake: Job): void {
+    this.#add("handshakes", handshake);
+  }
+
+  /** The running job has done so much more work. */
+  spend(costMs: number): void {
+    this.#owedMs += costMs;
+  }
+
+  freeze(): void {
+    if (!this.isKilled) this.#state = "frozen";
+  }
+
+  thaw(): void {
+    if (!this.isKilled) this.#state = "running";
+    this.#wake();
+  }
+
+  kill(): void {
+    this.#state = "killed";
+  }
+
+  /** The caller is in an event of its own, so an idle process can begin at once. */
+  #add(phase: (typeof PHASES)[number], job: Job): void {
+    if (this.isKilled) return;
+    this.#waiting[phase].push(job);
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    this.#step();
+  }
+
+  #wake(): void {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    this.#world.after(0, () => this.#step());
+  }
+
+  /** Each job is an event of its own, so that promises settle between two. */
+  #step(): void {
+    const job = this.#state === "running" ? this.#next() : undefined;
+    if (job === undefined) return void (this.#isBusy = false);
+    const run = (): void => {
+      if (this.#state === "running") job.run();
+      else this.#batch.unshift({ costMs: FREE, run: job.run });
+      if (this.#batch.length > 0 || PHASES.some((one) => this.#waiting[one].length > 0))
+        this.#world.after(0, () => this.#step());
+      else this.#isBusy = false;
+    };
+    const waitMs = this.#timeFor(this.#owedMs + job.costMs());
+    this.#owedMs = 0;
+    if (waitMs === 0) run();
+    else this.#world.after(waitMs, run);
+  }
+
+  #next(): Job | undefined {
+    for (let tries = 0; tries < PHASES.length && this.#batch.length === 0; tries++) {
+      this.#phase = (this.#phase + 1) % PHASES.length;
+      const phase = PHASES[this.#phase] ?? "timers";
+      this.#batch = this.#waiting[phase].splice(0, phase === "handshakes" ? 1 : Infinity);
+    }
+    return this.#batch.shift();
+  }
+
+  /** How long so much work takes from now on. */
+  #timeFor(costMs: number): number {
+    if (costMs === 0) return 0;
+    this.usedMs += costMs;
+    const [nowMs, quotaMs] = [this.nowMs(), this.share * this.#periodMs];
+    const period = Math.floor(nowMs / this.#periodMs);
+    const leftMs = (period > this.#quota.period ? quotaMs : this.#quota.leftMs) - costMs;
+    const periods = Math.max(0, Math.ceil(-leftMs / quotaMs));
+    this.#quota = { leftMs: leftMs + periods * quotaMs, period: period + periods };
+    return Math.max(
+      costMs,
+      (period + periods) * this.#periodMs - nowMs + (periods > 0 ? 0.001 : 0),
+    );
+  }
+}

@@ -1,0 +1,208 @@
+/**
+ * One seed in which a fleet meets an overload, on servers whose work takes time (law 51).
+ *
+ *   npm run sim -- --overload --seeds 32                                  every scenario once
+ *   npm run sim -- --overload --fault kill+slow --severity 0.5 --seed 1   the messages, by kind
+ */
+
+import { crc32c } from "../../../../src/common/base/crc32c.ts";
+import { Prng } from "../../../../src/common/base/prng.ts";
+import { there } from "../../../there.ts";
+import type { DataRun } from "../../data/run-data-seed.ts";
+import { must } from "../../properties/must.ts";
+import { SeedFailure } from "../../runner/seed-failure.ts";
+import { LEASE_MS } from "../shape.ts";
+import { NODE_COUNT, RANGE_COUNT, type Setting, Site } from "./site.ts";
+import { lasting, OVERLOADS, type Trigger, TRIGGERS } from "./triggers.ts";
+
+const RECOVERY_MS = 30_000;
+/** A fleet that has recovered is watched for so long, since late reports can still move ranges. */
+const CALM_MS = 20_000;
+/** In any such time, a node sends at most so many times what it sends when idle. */
+const BUDGET = { withinMs: 2 * LEASE_MS, factor: 5 };
+/** The first two follow from grants and not from lateness, and the last reaches no server. */
+const UNBUDGETED = new Set(["accept", "release", "refused"]);
+/** The time to grant a dead node's ranges, and for their new owners to accept and renew them. */
+const REGRANT_MS = 2_000;
+const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
+const LINE_MS = 2_000;
+
+export interface OverloadOptions extends Partial<Omit<Setting, "load">> {
+  /** The scenario's name. By default consecutive seeds take the scenarios in turn. */
+  readonly fault?: string | undefined;
+  /** The load. */
+  readonly severity?: number | undefined;
+  readonly print?: ((line: string) => void) | undefined;
+  /** Does harm behind the run's back when the fault begins, which must accuse it then. */
+  readonly plant?: ((site: Site) => void) | undefined;
+}
+
+export async function runOverloadSeed(seed: number, given: OverloadOptions = {}): Promise<DataRun> {
+  const prng = Prng.fromSeed(seed * 31 + 5);
+  const name = given.fault ?? there(OVERLOADS[seed % OVERLOADS.length]);
+  const drawn = {
+    load: prng.pick([0.2, 0.35, 0.5, 0.5]),
+    hasTls: prng.chance(0.7),
+    scale: prng.pick([6, 6, 20]),
+    periodMs: prng.pick([100, 100, 10]),
+  };
+  const setting = { ...drawn, ...given, load: given.severity ?? drawn.load };
+  const { hasTls, load, scale } = setting;
+  const title = `${name} at load ${load}, ${scale * NODE_COUNT} nodes${hasTls ? ", TLS" : ""}`;
+  const run = new OverloadRun(new Site(seed, setting), prng);
+  try {
+    await run.site.start(load);
+    given.plant?.(run.site);
+    await run.suffer(name);
+  } catch (error) {
+    const { message, stack } = error instanceof Error ? error : new Error(String(error));
+    const what = `${title}: ${message.split("\n")[0]}`;
+    throw new SeedFailure(
+      { seed, what, troubles: [] },
+      [...run.lines, stack, what].join("\n"),
+      error,
+    );
+  }
+  for (const line of [...run.lines, title]) given.print?.(line);
+  const hash = crc32c(Buffer.from(run.lines.join())).toString(16);
+  const events = run.site.servers.cluster.clock.eventCount;
+  return { hash, events, virtualMs: run.site.nowMs, coverage: { [name]: 1 } };
+}
+
+class OverloadRun {
+  readonly site: Site;
+  /** The state of the fleet and its messages, over time. */
+  readonly lines: string[] = [];
+  readonly #prng: Prng;
+  #beganMs = 0;
+
+  constructor(site: Site, prng: Prng) {
+    this.site = site;
+    this.#prng = prng;
+  }
+
+  async suffer(name: string): Promise<void> {
+    const { site } = this;
+    this.#beganMs = site.nowMs;
+    this.#report();
+    await site.pass(LEASE_MS * (0.2 + this.#prng.nextFraction() / 2));
+    must(site.lapses.length === 0, 65, "leases lapse before any fault");
+    if (name === "dead-zone") await this.#loseZone();
+    else if (name === "slow-node") await this.#slowOneNode();
+    else await this.#overload(name.split("+") as Trigger[]);
+  }
+
+  async #overload(triggers: readonly Trigger[]): Promise<void> {
+    const { site } = this;
+    const all = triggers.map(async (trigger, at) => {
+      await lasting(site, at * this.#prng.nextFraction() * 30_000);
+      this.#say(`${trigger} begins`);
+      await TRIGGERS[trigger](site);
+      this.#say(`${trigger} is over`);
+    });
+    await site.servers.cluster.clock.run(() => Promise.all(all), 300_000);
+    const endedMs = site.nowMs;
+    const calmSinceMs = (): number => Math.max(endedMs, site.lapses.at(-1)?.atMs ?? 0);
+    const isServed = (): boolean => site.servedCount === RANGE_COUNT;
+    while (!isServed() || site.nowMs - calmSinceMs() < CALM_MS) {
+      const what = `${site.servedCount} of ${RANGE_COUNT} ranges are served`;
+      const isBack = isServed() || site.nowMs - endedMs < RECOVERY_MS;
+      must(
+        isBack,
+        64,
+        `${what} ${Math.round((site.nowMs - endedMs) / 1_000)} s after the overload`,
+      );
+      await site.pass(500);
+    }
+    const isLeaderFault = triggers.length === 1 && !["slow", "pause"].includes(triggers.join());
+    must(!isLeaderFault || site.lapses.length === 0, 65, `${site.lapses.length} leases lapsed`);
+    // The ranges of paused nodes rightly go to those that come back first.
+    const movedCount = triggers.includes("pause") ? 0 : site.moves.length;
+    must(movedCount === 0, 66, `${movedCount} ranges moved between sound nodes`);
+    const blamed = (await site.problems()).filter(({ kind }) => kind.startsWith("node"));
+    must(blamed.length === 0, 66, `${blamed.length} sound nodes are blamed: ${blamed[0]?.summary}`);
+    this.#judgeMessages();
+  }
+
+  #judgeMessages(): void {
+    const { idleRate, nodes, wires } = this.site;
+    const [double] = wires.doubles;
+    must(!double, 67, `${double?.nodeId} has two ${double?.kind} calls open at one server`);
+    const sent = wires.sent.filter((one) => one.atMs > this.#beganMs && !UNBUDGETED.has(one.kind));
+    let worst: typeof sent = [];
+    for (const { id } of nodes) {
+      const own = sent.filter(({ nodeId }) => nodeId === id);
+      for (const { atMs } of own) {
+        const within = own.filter((one) => one.atMs >= atMs && one.atMs < atMs + BUDGET.withinMs);
+        if (within.length > worst.length) worst = within;
+      }
+    }
+    const factor = worst.length / (idleRate * (BUDGET.withinMs / 1_000));
+    const from = `from ${this.#secondsAt(worst[0]?.atMs ?? 0)} s`;
+    const what = `${worst[0]?.nodeId} sends ${factor.toFixed(1)} times its idle messages ${from}`;
+    this.#say(`${what}: ${byKind(worst)}`);
+    must(factor <= BUDGET.factor, 67, `${what}: ${byKind(worst)}`);
+  }
+
+  async #loseZone(): Promise<void> {
+    const { site } = this;
+    for (const { clock } of site.nodes.filter((_, at) => at % 3 > 0)) clock.kill();
+    this.#say("two thirds of the nodes die");
+    await site.pass(LEASE_MS + REGRANT_MS, () => site.servedCount === RANGE_COUNT);
+    const missing = RANGE_COUNT - site.servedCount;
+    must(
+      missing === 0,
+      68,
+      `${missing} ranges of dead nodes have not failed over within the lease`,
+    );
+    this.#say("every range is served");
+  }
+
+  async #slowOneNode(): Promise<void> {
+    const { site } = this;
+    const slow = this.#prng.pick(site.nodes);
+    slow.oneWayMs = SLOW_NODE.roundTripMs / 2;
+    const isFound = (): boolean => site.servedCount - slow.served.size === RANGE_COUNT;
+    await site.pass(SLOW_NODE.foundWithinMs, isFound);
+    must(isFound(), 68, `${slow.id} is too slow to use its leases, and keeps its ranges`);
+    const others = site.moves.filter(({ fromId }) => fromId !== slow.id);
+    must(others.length === 0, 66, `${others.length} ranges moved between sound nodes`);
+    this.#say("the others serve every range");
+  }
+
+  /** Adds a line now and then. Its counts are of the whole fleet, since the last line. */
+  #report(): void {
+    const { lapses, moves, servers, wires } = this.site;
+    const before = { sent: wires.sent.length, lapses: lapses.length, moves: moves.length };
+    const usedMs = new Map([...servers.cpus.values()].map((cpu) => [cpu, cpu.usedMs]));
+    servers.cluster.clock.after(LINE_MS, () => {
+      const loads = [...servers.cpus].map(([id, cpu]) => {
+        const load = (cpu.usedMs - (usedMs.get(cpu) ?? 0)) / LINE_MS / cpu.share;
+        return `${id === servers.leader ? "*" : " "}${load.toFixed(2)}`;
+      });
+      const state = [
+        `cpu ${loads.join(" ")}`,
+        `served ${this.site.servedCount}`,
+        `lapsed ${lapses.length - before.lapses}`,
+        `moved ${moves.length - before.moves}`,
+      ];
+      this.#say(`${state.join(", ")}; ${byKind(wires.sent.slice(before.sent))}`);
+      this.#report();
+    });
+  }
+
+  #say(text: string): void {
+    this.lines.push(`${this.#secondsAt(this.site.nowMs).padStart(5)} s  ${text}`);
+  }
+
+  #secondsAt(atMs: number): string {
+    return ((atMs - this.#beganMs) / 1_000).toFixed(1);
+  }
+}
+
+function byKind(sent: readonly { readonly kind: string }[]): string {
+  const counts = new Map<string, number>();
+  for (const { kind } of sent) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  const kinds = [...counts].toSorted(([a], [b]) => a.localeCompare(b));
+  return kinds.map(([kind, count]) => `${kind} ${count}`).join(", ");
+}
