@@ -1,7 +1,7 @@
 /**
  * The one thread of a server, under a CPU limit. Everything that reaches the process waits for it,
  * in the order of Node's event loop: due timers, then what had arrived when the turn began, then
- * one handshake, then what was to run after reading. As under Linux's scheduler, the process runs
+ * the newest handshake, then what was to run after reading. As under Linux's scheduler, the process runs
  * at full speed until its quota is spent, and then stands still until a later period.
  */
 
@@ -134,7 +134,7 @@ export class Cpu implements Clock, Timers {
     for (let tries = 0; tries < PHASES.length && this.#batch.length === 0; tries++) {
       this.#phase = (this.#phase + 1) % PHASES.length;
       const phase = PHASES[this.#phase] ?? "timers";
-      this.#batch = this.#waiting[phase].splice(0, phase === "handshakes" ? 1 : Infinity);
+      this.#batch = this.#waiting[phase].splice(0, phase === "handshakes" ? -1 : 0);
     }
     return this.#batch.shift();
   }

@@ -12,8 +12,9 @@ import type { DataRun } from "../../data/run-data-seed.ts";
 import { must } from "../../properties/must.ts";
 import { SeedFailure } from "../../runner/seed-failure.ts";
 import { LEASE_MS } from "../shape.ts";
-import { NODE_COUNT, RANGE_COUNT, type Setting, Site } from "./site.ts";
+import { RANGE_COUNT, type Setting, Site } from "./site.ts";
 import { lasting, OVERLOADS, type Trigger, TRIGGERS } from "./triggers.ts";
+import { NODE_COUNT } from "./wires.ts";
 
 const RECOVERY_MS = 30_000;
 /** A fleet that has recovered is watched for so long, since late reports can still move ranges. */
@@ -25,6 +26,7 @@ const UNBUDGETED = new Set(["accept", "release", "refused"]);
 /** The time to grant a dead node's ranges, and for their new owners to accept and renew them. */
 const REGRANT_MS = 2_000;
 const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
+const BLAMES = new Set(["nodeUnready", "nodeCrashing", "releaseSuspect", "rangeSuspect"]);
 const LINE_MS = 2_000;
 
 export interface OverloadOptions extends Partial<Omit<Setting, "load">> {
@@ -119,7 +121,7 @@ class OverloadRun {
     // The ranges of paused nodes rightly go to those that come back first.
     const movedCount = triggers.includes("pause") ? 0 : site.moves.length;
     must(movedCount === 0, 66, `${movedCount} ranges moved between sound nodes`);
-    const blamed = (await site.problems()).filter(({ kind }) => kind.startsWith("node"));
+    const blamed = (await site.problems()).filter(({ kind }) => BLAMES.has(kind));
     must(blamed.length === 0, 66, `${blamed.length} sound nodes are blamed: ${blamed[0]?.summary}`);
     this.#judgeMessages();
   }

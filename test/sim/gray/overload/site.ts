@@ -9,9 +9,8 @@ import { there } from "../../../there.ts";
 import { must } from "../../properties/must.ts";
 import { LEASE_MS } from "../shape.ts";
 import { Servers } from "./servers.ts";
-import { type Caller, Wires } from "./wires.ts";
+import { type Caller, NODE_COUNT, Wires } from "./wires.ts";
 
-export const NODE_COUNT = 24;
 export const RANGE_COUNT = 3 * NODE_COUNT;
 const KEYSPACE = "kv";
 const SET_UP_WITHIN_MS = 60_000;

@@ -5,7 +5,7 @@
  */
 
 import type { ServerId } from "../../../../src/common/base/brands.ts";
-import { failed } from "../../../../src/common/base/result.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
 import {
   type ApiServices,
   type CallContext,
@@ -13,6 +13,7 @@ import {
   type StreamContext,
 } from "../../../../src/common/wire/api-services.ts";
 import { byMethod, type NamedRow } from "../../../../src/common/wire/methods.ts";
+import { reportEveryMs } from "../../../../src/directory/balancer/readiness/types.ts";
 import type { ServerChannel } from "../../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
 import { FrameInbox } from "../../../../src/testing/frame-inbox.ts";
@@ -21,8 +22,9 @@ import type { Answer } from "../../../kit/virtual/clients.ts";
 import type { Cpu } from "./cpu.ts";
 import { COST_MS, type Servers } from "./servers.ts";
 
-/** How long the adapter waits for a handshake that the server has not begun. */
-const CONNECT_MS = 2_000;
+export const NODE_COUNT = 24;
+/** The adapter waits a round for a handshake, and one more for each that it has abandoned. */
+const CONNECT = { roundMs: 2_000, roundsMax: 4 };
 /** These share the stream of the renewals, on which a call cannot be cancelled. */
 const STREAMED = new Set(["renew", "accept", "reportLoad", "reportReadiness"]);
 /** Of these, a node may have one open at each server for each shard. */
@@ -90,12 +92,15 @@ class Connection {
   readonly onLost = new Set<() => void>();
   bytesRead = 0;
   isClosed = false;
+  /** The handshakes in a row that its channel has given up. */
+  abandonedCount: number;
   readonly #wires: Wires;
   readonly #caller: Caller;
   /** What waits for the handshake; undefined: that is over. */
   #waiting: (() => void)[] | undefined = [];
 
-  constructor(wires: Wires, caller: Caller, cpu: Cpu) {
+  constructor(wires: Wires, caller: Caller, cpu: Cpu, abandonedCount: number) {
+    this.abandonedCount = abandonedCount;
     this.#wires = wires;
     this.#caller = caller;
     this.cpu = cpu;
@@ -103,6 +108,10 @@ class Connection {
     wires.count(caller, cpu.isKilled ? "refused" : "dial");
     if (cpu.isKilled) this.toCaller(() => this.close());
     else this.#shakeHands();
+  }
+
+  get isReady(): boolean {
+    return !this.isClosed && this.#waiting === undefined;
   }
 
   whenReady(run: () => void): void {
@@ -133,10 +142,12 @@ class Connection {
   #shakeHands(): void {
     const wires = this.#wires;
     let leftCount = wires.scale;
-    const cancel = this.#caller.clock.after(CONNECT_MS, () => this.close());
+    const waitMs = CONNECT.roundMs * Math.min(CONNECT.roundsMax, ++this.abandonedCount);
+    const cancel = this.#caller.clock.after(waitMs, () => this.close());
     const onReady = (): void => {
       const waiting = this.#waiting ?? [];
       this.#waiting = undefined;
+      this.abandonedCount = 0;
       cancel();
       for (const run of waiting) run();
     };
@@ -185,6 +196,10 @@ class Channel implements ServerChannel {
     return Promise.resolve(!this.#wires.servers.cpu(this.#server).isKilled);
   }
 
+  standBy(): boolean {
+    return !this.#isClosed && !this.#connect().isReady;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#connection?.close();
@@ -193,7 +208,8 @@ class Channel implements ServerChannel {
   #connect(): Connection {
     if (this.#connection?.isClosed === false) return this.#connection;
     const cpu = this.#wires.servers.cpu(this.#server);
-    return (this.#connection = new Connection(this.#wires, this.#caller, cpu));
+    const count = cpu.isKilled ? 0 : (this.#connection?.abandonedCount ?? 0);
+    return (this.#connection = new Connection(this.#wires, this.#caller, cpu, count));
   }
 
   #serve(named: NamedRow) {
@@ -233,7 +249,8 @@ class Channel implements ServerChannel {
         connection.toServer(isStreamed ? COST_MS.streamed : COST_MS.unary, () => {
           if (isAbandoned()) return;
           void this.#serve(named)(request, context).then((answer) => {
-            if (!connection.cpu.isKilled) connection.toCaller(() => end(answer));
+            if (!connection.cpu.isKilled)
+              connection.toCaller(() => end(scaled(answer, this.#wires)));
           });
         });
       });
@@ -274,6 +291,13 @@ class Channel implements ServerChannel {
       return: () => (end(), Promise.resolve({ done: true, value: undefined })),
     };
   }
+}
+
+/** A leader tells the nodes of a larger fleet to report less often. */
+function scaled(answer: Answer, { scale }: Wires): Answer {
+  const value = answer.ok ? (answer.value as { nextReportMs?: number }) : undefined;
+  if (value?.nextReportMs !== reportEveryMs(NODE_COUNT)) return answer;
+  return ok({ ...value, nextReportMs: reportEveryMs(scale * NODE_COUNT) });
 }
 
 function lost(mayBeApplied: boolean): Answer {
