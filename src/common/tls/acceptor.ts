@@ -7,16 +7,20 @@
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
 import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
+import { HandshakeQueue } from "./handshake-queue.ts";
 import type { TlsFiles, TlsMaterial } from "./tls-files.ts";
 
 export const HANDSHAKE_MS_MAX = 10_000;
 const TLS_HANDSHAKE_RECORD = 0x16;
+/** Two of the largest TLS records. A client's hello has about 2 KB. */
+const HELLO_BYTES_MAX = 32 * 1024;
 
 export class TlsAcceptor {
   readonly #files: TlsFiles;
   readonly #protocol: "h2" | "http/1.1";
   readonly #onOtherProtocol: (() => void) | undefined;
   readonly #handshakes = new Map<string, (socket: TLSSocket, material: TlsMaterial) => void>();
+  readonly #queue = new HandshakeQueue();
   #server: { readonly material: TlsMaterial; readonly tls: Server } | undefined;
 
   /** `onOtherProtocol` is called when a client offers only other protocols by ALPN. */
@@ -28,11 +32,12 @@ export class TlsAcceptor {
 
   /**
    * Calls `onReady` with a TLSSocket and the files that it was verified against, or with `raw`
-   * itself if the client does not speak TLS. A failed or slow handshake destroys `raw`.
+   * itself if the client does not speak TLS. A failed or slow handshake destroys `raw`. A
+   * client that has left before its turn costs no handshake.
    */
   accept(raw: Socket, onReady: (socket: Socket, material: TlsMaterial) => void): void {
     const key = keyOf(raw);
-    const timer = setTimeout(() => raw.destroy(), HANDSHAKE_MS_MAX).unref();
+    let timer = limitTime(raw);
     const forget = (): void => {
       clearTimeout(timer);
       if (this.#handshakes.get(key) === done) this.#handshakes.delete(key);
@@ -46,11 +51,37 @@ export class TlsAcceptor {
     raw.once("readable", () => {
       const first = raw.read() as Buffer | null;
       if (first === null) return void raw.destroy();
-      raw.unshift(first);
-      if (first[0] !== TLS_HANDSHAKE_RECORD) return done(raw, this.#files.current);
-      this.#handshakes.set(key, done);
-      this.#currentServer().emit("connection", raw);
+      if (first[0] !== TLS_HANDSHAKE_RECORD) {
+        raw.unshift(first);
+        return done(raw, this.#files.current);
+      }
+      // The time in the queue is this process's delay, and not the client's.
+      clearTimeout(timer);
+      this.#awaitTurn(raw, first, () => {
+        timer = limitTime(raw);
+        this.#handshakes.set(key, done);
+        this.#currentServer().emit("connection", raw);
+      });
     });
+  }
+
+  /** Goes on reading, because Node reports the end of a connection only after all of its bytes. */
+  #awaitTurn(raw: Socket, first: Buffer, start: () => void): void {
+    let hello = first;
+    const onReadable = (): void => {
+      const more = raw.read() as Buffer | null;
+      if (more !== null) hello = Buffer.concat([hello, more]);
+      if (hello.length > HELLO_BYTES_MAX) raw.destroy();
+    };
+    const onEnd = (): void => void raw.destroy();
+    const withdraw = this.#queue.add(() => {
+      raw.off("readable", onReadable).off("end", onEnd).off("close", withdraw);
+      if (raw.destroyed) return;
+      raw.unshift(hello);
+      start();
+    });
+    raw.on("readable", onReadable).once("end", onEnd).once("close", withdraw);
+    onReadable();
   }
 
   #currentServer(): Server {
@@ -82,6 +113,10 @@ export class TlsAcceptor {
     this.#server = { material, tls };
     return tls;
   }
+}
+
+function limitTime(raw: Socket): NodeJS.Timeout {
+  return setTimeout(() => raw.destroy(), HANDSHAKE_MS_MAX).unref();
 }
 
 function keyOf(socket: Socket): string {

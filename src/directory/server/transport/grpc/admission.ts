@@ -80,6 +80,8 @@ export type AdmissionClass = CallClass | "probe" | StreamClass;
 export interface AdmissionHost extends TurnHost {
   /** How long the oldest unanswered proposal has waited. Default: 0, for a process with no log. */
   readonly proposalDelayMs?: (() => number) | undefined;
+  /** How long the oldest admitted call has waited for its turn. Default: 0. */
+  readonly callDelayMs?: (() => number) | undefined;
 }
 
 export function callClassOf(
@@ -201,7 +203,7 @@ export class Admission {
 
   #judge(kind: CallClass, timeoutMs: number): Refusal | undefined {
     const { inFlightMax, inFlightReserved } = this.#limits;
-    const turnMs = this.#turn.elapsedMs();
+    const turnMs = Math.max(this.#turn.elapsedMs(), this.#host.callDelayMs?.() ?? 0);
     if (kind === "keepsRanges")
       return this.#calls < inFlightMax ? undefined : this.#noSlot.reserved;
     if (this.#calls >= inFlightMax - inFlightReserved) return this.#noSlot.ordinary;

@@ -25,6 +25,7 @@ import { systemClock, systemTimers } from "../system.ts";
 import { Admission, callClassOf, DEFAULT_LIMITS, type GrpcLimits } from "./admission.ts";
 import type { BugReports } from "./bugs.ts";
 import { bytesMethod } from "./bytes-method.ts";
+import { CallSlices } from "./call-slices.ts";
 import {
   ClientConnections,
   type ConnectionLimits,
@@ -79,6 +80,13 @@ export interface GrpcServer {
   readonly close: (graceMs: number) => Promise<void>;
 }
 
+/** What all methods of the port have in common. */
+interface Shared {
+  readonly admission: Admission;
+  readonly slices: CallSlices;
+  readonly streams: Set<OpenStream>;
+}
+
 const SERVER_OPTIONS = {
   "grpc.max_receive_message_length": REQUEST_BYTES_MAX,
   "grpc.max_send_message_length": ANSWER_BYTES_MAX,
@@ -102,18 +110,20 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     ...options.limits,
     connectionsMax,
   };
+  const slices = new CallSlices({ nowMs: () => systemClock.nowMs(), atEndOfTurn: setImmediate });
   const admission = new Admission(limits, {
     clock: systemClock,
     timers: systemTimers,
     proposalDelayMs: options.proposalDelayMs,
+    callDelayMs: () => slices.delayMs,
   });
   const streams = new Set<OpenStream>();
   const server = new Server({
     ...SERVER_OPTIONS,
     "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
   });
-  const methods = addMethods(server, options, admission, streams);
-  addDuplexMethods(server, options, { methods, admission, streams });
+  const methods = addMethods(server, options, { admission, slices, streams });
+  addDuplexMethods(server, options, { methods, admission, slices, streams });
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = new Injector(server);
   interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
@@ -150,10 +160,10 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
 function addDuplexMethods(
   server: Server,
   options: GrpcServerOptions,
-  shared: Parameters<typeof mutationStreamHandler>[0],
+  shared: Parameters<typeof mutationStreamHandler>[0] & Shared,
 ): void {
   const { heartbeat: open, security, services } = options;
-  const { admission, streams } = shared;
+  const { admission, slices, streams } = shared;
   const duplex = { service: services.directory, admission, reports: options, streams };
   const deny = security && denyBeat.bind(undefined, security);
   const bothWays = { requestStream: true, responseStream: true };
@@ -168,7 +178,7 @@ function addDuplexMethods(
       lookups: lookupStreamHandler(duplex),
       watches: watchManyHandler(duplex),
       mutations: mutationStreamHandler(shared),
-      heartbeat: heartbeatHandler({ ...duplex, open, services, deny }),
+      heartbeat: heartbeatHandler({ ...duplex, open, services, deny, slices }),
     },
   );
 }
@@ -196,8 +206,7 @@ async function listenForClients(...[address, onConnection]: Parameters<Listen>):
 function addMethods(
   server: Server,
   options: GrpcServerOptions,
-  admission: Admission,
-  streams: Set<OpenStream>,
+  { admission, slices, streams }: Shared,
 ): ReadonlyMap<unknown, UnaryMethod> {
   const methods = new Map<unknown, UnaryMethod>();
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
@@ -208,7 +217,7 @@ function addMethods(
     definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
     const common = { row, service, admission, reports: options };
     if (row.kind === "unary") {
-      const method = { ...common, admissionClass: callClassOf(row) };
+      const method = { ...common, admissionClass: callClassOf(row), slices };
       methods.set(row.path, method);
       handlers[row.path] = unaryHandler(method);
     } else {

@@ -9,8 +9,17 @@ import type { CallContext, Unary } from "../../../../common/wire/api-services.ts
 import { ANSWER_BYTES_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import type { MethodRow } from "../../../../common/wire/rpc.ts";
+import { countdown } from "../../peers/countdown.ts";
+import { systemClock } from "../system.ts";
 import type { Admission, AdmissionClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";
+import type { CallSlices } from "./call-slices.ts";
+
+const WAITED_TOO_LONG = refusal(
+  "OVERLOADED",
+  "the call's time ran out in this server's queue; back off and try again",
+  { metadata: { what: "queue delay" } },
+);
 
 export interface UnaryMethod {
   readonly row: MethodRow<unknown, unknown>;
@@ -18,18 +27,28 @@ export interface UnaryMethod {
   readonly admission: Admission;
   readonly admissionClass: AdmissionClass;
   readonly reports: BugReports;
+  /** The JSON API has none, because it admits only a few calls. */
+  readonly slices?: CallSlices;
 }
 
 /** Never rejects. */
 export async function serveCall(
-  { admission, admissionClass, reports, row, service }: UnaryMethod,
+  { admission, admissionClass, reports, row, service, slices }: UnaryMethod,
   bytes: Uint8Array,
-  context: CallContext,
+  arrived: CallContext,
 ): Promise<Result<Buffer, Refusal>> {
-  const full = admission.enter(admissionClass, context);
+  const full = admission.enter(admissionClass, arrived);
   if (full !== undefined) return failed(full);
   let extraCalls = 0;
   try {
+    let context = arrived;
+    const turn = slices?.turn(admissionClass === "keepsRanges");
+    if (turn !== undefined) {
+      context = countdown({ clock: systemClock }, arrived);
+      await turn;
+      if (context.timeoutMs <= 0 || context.isAbandoned?.() === true)
+        return failed(WAITED_TOO_LONG);
+    }
     const request = row.decodeRequest(bytes);
     if (!request.ok) return request;
     extraCalls = (row.parts?.count(request.value) ?? 1) - 1;

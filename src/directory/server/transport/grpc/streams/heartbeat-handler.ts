@@ -16,6 +16,7 @@ import {
 } from "../../../../../common/wire/streams/heartbeat.ts";
 import type { Admission } from "../admission.ts";
 import { type BugReports, bugToRefusal } from "../bugs.ts";
+import type { CallSlices } from "../call-slices.ts";
 import { DuplexStream } from "./duplex-stream.ts";
 import type { OpenStream } from "./watch-handler.ts";
 
@@ -26,6 +27,7 @@ export interface HeartbeatOptions {
   /** Checks a beat against the caller's credential. A server without TLS has no check. */
   readonly deny: ((beat: Beat, caller: Caller | undefined) => Refusal | undefined) | undefined;
   readonly admission: Admission;
+  readonly slices: CallSlices;
   readonly reports: BugReports;
   readonly streams: Set<OpenStream>;
 }
@@ -40,7 +42,7 @@ const TOO_EARLY = refusal(
 export function heartbeatHandler(
   options: HeartbeatOptions,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
-  const { admission, deny, open, reports, services, streams } = options;
+  const { admission, deny, open, reports, services, slices, streams } = options;
   return (call) => {
     let node: HeartbeatStream | undefined;
     const onOver = (): void => node?.close();
@@ -55,13 +57,16 @@ export function heartbeatHandler(
     const serve = async (bytes: Buffer): Promise<void> => {
       if (stream.isOver) return;
       if (isBusy) return stream.refuse(TOO_EARLY);
+      isBusy = true;
+      meter.keepRequest(bytes.length);
+      const turn = slices.turn(true);
+      if (turn !== undefined) await turn;
+      if (stream.isOver) return;
       const beat = HEARTBEAT.decodeRequest(bytes);
       if (!beat.ok) return stream.refuse(beat.error);
       const denied = deny?.(beat.value, meter.caller);
       if (denied !== undefined) return stream.refuse(denied);
       node ??= open({ caller: meter.caller, services, ring, onBug });
-      isBusy = true;
-      meter.keepRequest(bytes.length);
       const answer = await node.beat(beat.value);
       meter.keepRequest(-bytes.length);
       isBusy = false;
