@@ -134,7 +134,7 @@ export class Cpu implements Clock, Timers {
     for (let tries = 0; tries < PHASES.length && this.#batch.length === 0; tries++) {
       this.#phase = (this.#phase + 1) % PHASES.length;
       const phase = PHASES[this.#phase] ?? "timers";
-      this.#batch = this.#waiting[phase].splice(0, phase === "handshakes" ? -1 : 0);
+      this.#batch = this.#waiting[phase].splice(phase === "handshakes" ? -1 : 0);
     }
     return this.#batch.shift();
   }
