@@ -7,7 +7,7 @@ import { MIB } from "../../src/common/base/room.ts";
 import { distrusted } from "../../src/directory/net/connect/handshake.ts";
 import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
 import { QuarantinedPeers } from "../../src/directory/net/connect/quarantined-peers.ts";
-import { cgroupMemory } from "../../src/directory/server/process/usage/cgroup-memory.ts";
+import { cgroupMemory } from "../../src/directory/server/process/usage/cgroup.ts";
 import { heapLimit, UsageGauge } from "../../src/directory/server/process/usage/usage-gauge.ts";
 import type { Clock } from "../../src/directory/replica/ports.ts";
 import { testFolder } from "../kit/folders.ts";

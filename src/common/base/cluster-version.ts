@@ -23,6 +23,7 @@ export const GRANT_EACH_VERSION = 6;
 export const IDLE_GROUPS_VERSION = 6;
 export const SPARSE_PROGRESS_VERSION = 6;
 export const LINEAGE_VERSION = 7;
+export const LATE_NODES_VERSION = 7;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
 

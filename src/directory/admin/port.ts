@@ -60,6 +60,7 @@ export interface MetricsSnapshot {
   readonly refusedCalls?: number | undefined;
   /** What this server asks of its clients. undefined: it is not crowded. */
   readonly patienceMs?: number | undefined;
+  readonly ownDelay?: { readonly waitMs: number; readonly heldMs: number };
   /** Renewals of sessions, by how they ended. */
   readonly renewals: Readonly<Record<string, number>>;
   /** Of synced writes to the log store. */

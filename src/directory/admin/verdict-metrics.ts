@@ -74,6 +74,18 @@ export const VITALS_SERIES: readonly Series[] = [
     samples: ({ vitals }) => (vitals ? [{ labels: {}, value: vitals.pausedPercent / 100 }] : []),
   },
   {
+    name: "cadastre_renewal_wait_seconds",
+    type: "gauge",
+    help: "How long a renewal waits for this leader's event loop or log, or 0.",
+    samples: ({ ownDelay }) => (ownDelay ? [{ labels: {}, value: ownDelay.waitMs / 1_000 }] : []),
+  },
+  {
+    name: "cadastre_log_time_held_seconds_total",
+    type: "counter",
+    help: "Time for which this leader has let no lease run down, because it was behind.",
+    samples: ({ ownDelay }) => (ownDelay ? [{ labels: {}, value: ownDelay.heldMs / 1_000 }] : []),
+  },
+  {
     name: "cadastre_peer_round_trip_seconds",
     type: "gauge",
     help: "Median of the last five answered probes of another server.",

@@ -106,6 +106,8 @@ export interface Pace {
   readonly standsLast: boolean;
   /** Whole ticks for which a server that is crowded with clients may be silent and yet sound. */
   readonly crowdTicks: number;
+  /** This server is behind with its renewals, so its log time stands still until the next tick. */
+  readonly holdsTime: boolean;
 }
 
 export const FAST_PACE: Pace = {
@@ -113,6 +115,7 @@ export const FAST_PACE: Pace = {
   syncTicks: 0,
   standsLast: false,
   crowdTicks: 0,
+  holdsTime: false,
 };
 
 /** What a core starts from after a restart; empty for a new replica. */

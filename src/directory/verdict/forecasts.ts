@@ -1,8 +1,9 @@
 /**
- * What is about to run out on a server: disk space, descriptors, memory or its certificate. The
- * server reports its measurements in its status, and these functions judge them.
+ * What is about to run out on a server: disk space, descriptors, memory, CPU or its certificate.
+ * The server reports its measurements in its status, and these functions judge them.
  */
 
+import { ROOT_GROUP } from "../../common/base/brands.ts";
 import { diskSpaceText, isDiskLow, MIB } from "../../common/base/room.ts";
 import { durationToText } from "../../common/base/text/duration-text.ts";
 import type { ClusterStatus } from "../../common/wire/api.ts";
@@ -13,7 +14,8 @@ const FULL_PERCENT = 90;
 /** V8 gives up before its limit, when collections free too little of a heap that is this full. */
 const HEAP_FULL_PERCENT = 75;
 
-export function forecasts({ disk, header, tls, usage = [] }: ClusterStatus): Finding[] {
+export function forecasts(status: ClusterStatus): Finding[] {
+  const { disk, header, tls, usage = [] } = status;
   const subject = `${SERVER_SUBJECT}${header.serverId}`;
   const findings = usage.flatMap((one) => usageFinding(String(header.serverId), one) ?? []);
   if (disk !== undefined && isDiskLow(disk)) {
@@ -21,7 +23,23 @@ export function forecasts({ disk, header, tls, usage = [] }: ClusterStatus): Fin
     findings.push({ kind: "diskLow", subject, cause });
   }
   if (tls?.certificateEnd) findings.push(certificateFinding(subject, tls.certificateEnd));
-  return findings;
+  return [...findings, ...leaderFindings(status)];
+}
+
+/** Every node turns to a shard's next leader at once, which takes about twice the idle CPU. */
+function* leaderFindings(status: ClusterStatus): Generator<Finding> {
+  const { groups, header, renewalWaitMs, usage = [] } = status;
+  const subject = String(header.serverId);
+  if (renewalWaitMs !== undefined) {
+    const cause = `they have waited there for up to ${durationToText(renewalWaitMs)}`;
+    yield { kind: "renewalsLate", subject, cause };
+  }
+  const cpu = usage.find(({ resource }) => resource === "cpu");
+  const isLeader = groups.some(({ group, role }) => group !== ROOT_GROUP && role === "leader");
+  if (cpu === undefined || !isLeader || 2 * cpu.used <= cpu.limit) return;
+  const [used, limit] = [cpu.used / 1_000, cpu.limit / 1_000];
+  const cause = `it leads a shard, and at its quietest uses ${used} of the ${limit} cores that it can`;
+  yield { kind: "cpuLow", subject, cause };
 }
 
 export function certificateFinding(subject: string, end: CertificateEnd): Finding {

@@ -58,6 +58,9 @@ export type ProblemKind =
   | "certificateExpiring"
   | "descriptorsLow"
   | "memoryLow"
+  | "cpuLow"
+  | "renewalsLate"
+  | "nodesLate"
   | "nodeIdle"
   | "serverStalls"
   | "linkCut"
@@ -103,6 +106,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "warning",
     `server ${subject} has a slow link`,
     "check its network for congestion and packet loss",
+  ],
+  renewalsLate: ({ subject }) => [
+    "warning",
+    `server ${subject} is behind with its renewals`,
+    "unless a disk or a link is slow, give the servers more CPU or take load off them",
   ],
   clusterSlow: ({ subject }) => [
     "notice",
@@ -170,6 +178,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     `the store of ${subject} was replaced`,
     "mount its volume and restart it, while its replicas have other in-sync copies; if the old " +
       `store is gone, accept the new one with \`${commandLine("node re-onboard", [subject])}\``,
+  ],
+  nodesLate: ({ subject }) => [
+    "warning",
+    `most nodes of shard ${subject} have had late renewals`,
+    "no single node is at fault, so look at the servers' CPU and at what the nodes share",
   ],
   nodeSilent: ({ count, subject }) => [
     "warning",
@@ -247,6 +260,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "notice",
     `server ${subject} is running out of memory`,
     "raise the memory limit of its container or unit",
+  ],
+  cpuLow: ({ subject }) => [
+    "notice",
+    `server ${subject} has too little CPU to spare for a failover`,
+    "give every server more CPU, or lengthen the leases",
   ],
   nodeIdle: ({ subject }) => [
     "notice",

@@ -166,6 +166,7 @@ export class RaftNetwork {
       syncTicks: Math.floor(this.#mix.diskMsMax / this.#mix.tickMs / 2),
       standsLast: this.#mix.diskStepsMax === 1 && replica.id === 1,
       crowdTicks: this.#mix.diskStepsMax === 3 ? replica.id : 0,
+      holdsTime: this.#mix.diskStepsMax === 3 && replica.id === 2,
     };
     let skippableTicks = 0;
     const tick = (): void => {

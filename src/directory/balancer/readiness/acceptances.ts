@@ -10,6 +10,7 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import type { RangeSet } from "../../machine/shard/ranges/store/range-set.ts";
 import type { Session } from "../../machine/shard/state.ts";
 import type { RangeRecord, RangeStatus } from "../../machine/shard/types.ts";
+import type { Lateness } from "./lateness.ts";
 import type { Source } from "./source.ts";
 import { type LongWait, READINESS_TUNING as TUNING, type Unready } from "./types.ts";
 
@@ -42,6 +43,7 @@ interface Node {
 const NOTHING_OPEN: Node["open"] = new Map();
 
 export class Acceptances {
+  readonly #lateness: Lateness;
   readonly #nodes = new Map<string, Node>();
   /** By node id, earliest first: when its ranges are to be read. */
   readonly #readAtMs = new Map<string, number>();
@@ -50,6 +52,10 @@ export class Acceptances {
   #rootRevision = 0;
   /** By keyspace id, for one review: the longest acceptance of any running process. */
   readonly #slowestMs = new Map<number, number>();
+
+  constructor(lateness: Lateness) {
+    this.#lateness = lateness;
+  }
 
   of(nodeId: string, keyspaceId: number): OpenOrders | undefined {
     return this.#nodes.get(nodeId)?.open.get(keyspaceId);
@@ -154,8 +160,10 @@ export class Acceptances {
       }
       const ageOf = ({ count, oldest }: Tally): number =>
         count === 0 ? 0 : observations.ageMs(oldest as Revision, nowMs);
-      const grantMs = ageOf(grants);
-      const handOverMs = ageOf(handOvers);
+      const isStalled = ageOf(grants) >= READ_EVERY_MS;
+      const ownMs = this.#lateness.excusedAgoMs(source);
+      const grantMs = Math.min(ageOf(grants), ownMs);
+      const handOverMs = Math.min(ageOf(handOvers), ownMs);
       let wait: LongWait | undefined;
       if (grantMs >= TUNING.namedMs)
         wait = { count: grants.count, why: UNACCEPTED, sinceMs: nowMs - grantMs };
@@ -164,7 +172,7 @@ export class Acceptances {
       hasGrants ||= grants.count > 0;
       const quietMs = Math.min(grantMs, shard.timeMs - (node.quietSinceMs ?? shard.timeMs));
       const overdue = this.#overdue(source, ranges, quietMs);
-      open.set(keyspaceId, { isStalled: grantMs >= READ_EVERY_MS, wait, overdue });
+      open.set(keyspaceId, { isStalled, wait, overdue });
     }
     node.quietSinceMs = hasGrants ? (node.quietSinceMs ?? shard.timeMs) : undefined;
     return open.size === 0 ? NOTHING_OPEN : open;

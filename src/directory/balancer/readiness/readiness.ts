@@ -14,6 +14,7 @@ import { Condition } from "../blame/condition.ts";
 import { isUnchanged } from "../processes.ts";
 import { Acceptances } from "./acceptances.ts";
 import { Asks } from "./asks.ts";
+import { isLapsing, LAPSING_LEASES, Lateness } from "./lateness.ts";
 import { lossesIn } from "./losses.ts";
 import { ReportedWaits } from "./reported-waits.ts";
 import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
@@ -52,13 +53,17 @@ interface Process {
 export class Readiness {
   /** By node id. */
   readonly processes: Map<string, Process> = new Map();
-  readonly acceptances: Acceptances = new Acceptances();
+  readonly lateness: Lateness = new Lateness();
+  readonly acceptances: Acceptances = new Acceptances(this.lateness);
   asks: Asks = new Asks(0);
   turns: Turns = new Turns();
   /** The resting nodes that are wanted, and that no entry has summoned yet. */
   readonly toSummon: Set<string> = new Set();
   readonly #onNews: (hasAnswers: boolean) => void;
-  readonly #waits = new ReportedWaits((nodeId) => this.processes.get(nodeId)?.lastReport?.counts);
+  readonly #waits = new ReportedWaits(
+    this.lateness,
+    (nodeId) => this.processes.get(nodeId)?.lastReport?.counts,
+  );
   #term: number | undefined;
   #ledSinceMs = 0;
   /** A range has begun to fail, and only later reports show who could take it. */
@@ -76,7 +81,7 @@ export class Readiness {
     this.turns = new Turns();
     this.toSummon.clear();
     for (const nodeId of this.processes.keys()) {
-      if (this.isReporter(source, nodeId)) this.processes.delete(nodeId);
+      if (this.isReporter(source, nodeId)) this.#forget(nodeId);
     }
     if (term === undefined) return;
     for (const session of source.shard.sessions.values()) this.#suspectIfEmpty(source, session);
@@ -172,13 +177,18 @@ export class Readiness {
     hasNews = this.turns.noteReport(session.nodeId, report.restart, nowMs) || hasNews;
     this.#follow(source, session);
     this.#waits.noteLoads(source, report.keyspaces);
+    this.lateness.noteReport(report);
     for (const [keyspaceId, condition] of process.conditions) {
       const terms = shard.keyspaces.get(keyspaceId)?.terms;
       if (terms === undefined) continue;
-      const named = unready.flatMap(({ one, record }) =>
+      let named = unready.flatMap(({ one, record }) =>
         record?.keyspaceId === keyspaceId ? one : [],
       );
-      const own = counts.get(terms.name) ?? NO_RANGES;
+      let own = counts.get(terms.name) ?? NO_RANGES;
+      if (named.some(isLapsing) && this.#excusesLapses(source, terms.leaseDurationMs)) {
+        named = named.filter((one) => !isLapsing(one));
+        own = { ...own, ready: own.ready + own.unready - named.length, unready: named.length };
+      }
       const reported = { session, terms, counts: own, condition, named };
       named.push(...this.#waits.judge(source, reported));
       named.push(
@@ -197,6 +207,12 @@ export class Readiness {
     }
     const hasAnswers = this.asks.noteReport(report, nowMs) || this.toSummon.size > 0;
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
+  }
+
+  /** A new leader cannot know whether the last one was behind. */
+  #excusesLapses(source: Source, leaseMs: number): boolean {
+    const agoMs = Math.min(this.lateness.excusedAgoMs(source), source.nowMs - this.#ledSinceMs);
+    return agoMs < LAPSING_LEASES * leaseMs;
   }
 
   #failingNow(shard: ShardState, { failing }: Condition, named: readonly Unready[]): Unready[] {
@@ -227,10 +243,7 @@ export class Readiness {
     for (const [nodeId, { incarnation }] of this.processes) {
       const session = shard.sessions.get(nodeId);
       if (session?.incarnation === incarnation) this.#follow(source, session);
-      else {
-        this.processes.delete(nodeId);
-        this.turns.forget(nodeId);
-      }
+      else this.#forget(nodeId);
     }
     for (const session of this.acceptances.review(source)) this.#noteOrders(source, session);
     this.asks.prune(nowMs);
@@ -350,9 +363,15 @@ export class Readiness {
     const known = this.processes.get(nodeId);
     if (known?.incarnation === incarnation) return known;
     const fresh = { incarnation, conditions: new Map() };
+    this.#forget(nodeId);
     this.processes.set(nodeId, fresh);
-    this.turns.forget(nodeId);
     return fresh;
+  }
+
+  #forget(nodeId: string): void {
+    this.processes.delete(nodeId);
+    this.turns.forget(nodeId);
+    this.lateness.forget(nodeId);
   }
 
   #condition(session: Session, keyspaceId: number): Condition {

@@ -9,6 +9,7 @@ import { nodeProfile } from "../../machine/root/state.ts";
 import type { Session } from "../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../machine/shard/types.ts";
 import type { Condition } from "../blame/condition.ts";
+import type { Lateness } from "./lateness.ts";
 import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
 import {
   type Counts,
@@ -36,11 +37,13 @@ export interface Reported {
 type CountsOf = (nodeId: string) => ReadonlyMap<string, Counts> | undefined;
 
 export class ReportedWaits {
+  readonly #lateness: Lateness;
   readonly #countsOf: CountsOf;
   /** By keyspace id: the last report of a finished load. It outlasts the process that made it. */
   readonly #loads = new Map<number, { readonly longestMs: number; readonly revision: Revision }>();
 
-  constructor(countsOf: CountsOf) {
+  constructor(lateness: Lateness, countsOf: CountsOf) {
+    this.#lateness = lateness;
     this.#countsOf = countsOf;
   }
 
@@ -62,8 +65,10 @@ export class ReportedWaits {
     const { condition, counts, session, terms } = reported;
     condition.wait = undefined;
     condition.deafSinceMs = counts.hearsNoRenewal ? (condition.deafSinceMs ?? nowMs) : undefined;
-    if (nowMs - (condition.deafSinceMs ?? nowMs) >= 1.5 * terms.leaseDurationMs)
-      return deafRanges(reported);
+    if (condition.deafSinceMs !== undefined) {
+      const deafMs = Math.min(nowMs - condition.deafSinceMs, this.#lateness.excusedAgoMs(source));
+      if (deafMs >= 1.5 * terms.leaseDurationMs) return deafRanges(reported);
+    }
     if (counts.waits === undefined || counts.waits.length === 0) return [];
     const { isCommon, longestMs } = this.#survey(source, reported);
     const usualMs = TUNING.overdueFactor * longestMs;

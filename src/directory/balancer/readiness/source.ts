@@ -2,17 +2,13 @@
  * The moment at which readiness is judged, and what its parts read from a session.
  */
 
-import type { RootState } from "../../machine/root/state.ts";
 import type { Session, ShardState } from "../../machine/shard/state.ts";
 import { type RangeRecord, sameOwner } from "../../machine/shard/types.ts";
 import type { Observations } from "../observations.ts";
+import type { Moment } from "../processes.ts";
 
-export interface Source {
-  readonly root: RootState;
-  readonly shard: ShardState;
+export interface Source extends Moment {
   readonly observations: Observations;
-  readonly nowMs: number;
-  readonly stamp?: number;
 }
 
 export function forTerminals(text: string): string {

@@ -32,6 +32,7 @@ export function canonicalForm(state: RaftState): string {
     state.pace.syncTicks,
     Number(state.pace.standsLast),
     state.pace.crowdTicks,
+    Number(state.pace.holdsTime),
     state.sleep?.sinceMs ?? -1,
     state.sleep?.skippedTicksMax ?? -1,
     state.sleep?.countedTicks ?? -1,

@@ -110,6 +110,7 @@ export function propose(state: RaftState, { proposalId, payloads }: ProposeInput
 export function tickLeader(state: RaftState, leader: LeaderRole, tick: TickInput): void {
   countQuietTick(state, leader, tick);
   leader.clock.startTick(state.sleep !== undefined && leadsIdleGroup(state, leader));
+  if (state.pace.holdsTime) leader.clock.hold();
   const { electionTimeoutTicksMin } = state.config;
   const inContact = new Set([state.self]);
   for (const progress of leader.progress) {

@@ -46,6 +46,11 @@ export class LogTimeClock {
     this.#leftMs = maySleep ? SLEEP_ADVANCE_MS_MAX : this.#advanceMaxMs;
   }
 
+  /** The time until the next tick does not count. */
+  hold(): void {
+    this.#leftMs = 0;
+  }
+
   /** What an entry that is appended now carries. */
   get timeMs(): LogTimeMs {
     return Math.floor(this.#timeMs) as LogTimeMs;

@@ -29,6 +29,7 @@ import type { AddressLog } from "./address-log.ts";
 import type { SummonsLog } from "./summons-log.ts";
 import type { ReadSlices } from "./read-slices.ts";
 import type { HeldShard, ShardHolders } from "./holders.ts";
+import type { OwnDelay } from "../peers/pace/own-delay.ts";
 import type { ShardMapSource } from "./shard-map.ts";
 import { serversOf } from "../../replica/host.ts";
 
@@ -85,6 +86,7 @@ export interface ClusterGroups {
   readonly isReachable: (server: ServerId) => boolean;
   /** What this server asks of its clients now. undefined: it is not crowded. */
   readonly patienceMs: () => number | undefined;
+  readonly ownDelay: Readonly<Omit<OwnDelay, "tick">>;
   readonly serversDigest: () => number;
   readonly forwarder: Forwarder;
   readonly clock: Clock;

@@ -90,6 +90,7 @@ export interface GroupsOptions {
   readonly wallNowMs?: () => number;
   readonly logger: Logger;
   readonly pace: PaceGauge;
+  readonly ownDelay: ClusterGroups["ownDelay"];
   /** Makes the seed of each group's election jitter. */
   readonly seed: number;
   readonly onHalt: (reason: string) => void;
@@ -181,6 +182,7 @@ export function startGroups(options: GroupsOptions): ServerGroups {
     isReachable: options.isReachable,
     serversDigest: serversDigest(options.servers),
     patienceMs: options.patienceMs ?? (() => undefined),
+    ownDelay: options.ownDelay,
     forwarder: options.forwarder,
     clock,
     timers,

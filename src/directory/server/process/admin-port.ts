@@ -68,6 +68,7 @@ export function adminPort(options: AdminPortOptions): AdminPort {
       watches: core.watches(),
       refusedCalls: options.refusedCalls?.(),
       patienceMs: groups.patienceMs(),
+      ownDelay: groups.ownDelay,
       renewals: core.renewalCounts(),
       logSync: syncHistogram(),
       vitals: core.vitals.own(),

@@ -8,6 +8,7 @@ import type { ServerId } from "../../../common/base/brands.ts";
 import { IDLE_GROUPS_VERSION } from "../../../common/base/cluster-version.ts";
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import { patienceWithin } from "../../../common/wire/asked-patience.ts";
+import { BASE_DURATION_MS } from "../../machine/shard/state.ts";
 import { votersOf } from "../../raft/configuration.ts";
 import { ticksPerSleep } from "../../raft/idle.ts";
 import { serversOf } from "../../replica/host.ts";
@@ -15,6 +16,7 @@ import { accessesOf } from "../features/cluster/operated-group.ts";
 import { Vitals } from "../features/problems/vitals.ts";
 import type { ClusterGroups } from "../groups/cluster-groups.ts";
 import { type GroupsOptions, type ServerGroups, startGroups } from "../groups/groups.ts";
+import { type LedShard, OwnDelay } from "../peers/pace/own-delay.ts";
 import type { Load } from "../peers/pace/own-time.ts";
 import { PaceGauge } from "../peers/pace/pace-gauge.ts";
 
@@ -28,8 +30,8 @@ export interface MeasuredGroups extends ServerGroups {
   tick(takesPart: boolean, plannedMs: number): void;
 }
 
-export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGroups {
-  const { config, servers } = options;
+export function startMeasured(options: Omit<GroupsOptions, "pace" | "ownDelay">): MeasuredGroups {
+  const { clock, config, servers } = options;
   const { self } = servers;
   const others = (): readonly ServerId[] => servers.others;
   const voters = (): readonly ServerId[] => {
@@ -46,12 +48,17 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
   const store = pace.timed(options.store);
   const vitals = new Vitals({ ...shared, self, store, awakeMs: () => pace.ownMs() });
   const { transport } = vitals;
-  const started = startGroups({ ...options, pace, store: vitals.store, transport });
+  // A session without a lease ends too.
+  const leaseMs = (): number => Math.min(BASE_DURATION_MS, shortestLeaseMs(started.groups));
+  const ownDelay: OwnDelay = new OwnDelay(clock.nowMs(), leaseMs);
+  const started = startGroups({ ...options, pace, ownDelay, store: vitals.store, transport });
   started.host.onHeard = (from) => vitals.onHeard(from);
   const tick = (takesPart: boolean, plannedMs: number): void => {
     const { groups, host } = started;
     vitals.tick(plannedMs);
-    const measured = pace.tick(loadOf(groups), takesPart, plannedMs);
+    const usual = pace.tick(loadOf(groups), takesPart, plannedMs);
+    const holdsTime = ownDelay.tick(ledShards(groups), clock.nowMs(), plannedMs);
+    const measured = holdsTime ? { ...usual, holdsTime } : usual;
     if (groups.rootState.version < IDLE_GROUPS_VERSION) return host.tick(measured);
     const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);
     host.tick(measured, { sleepTicks });
@@ -60,13 +67,26 @@ export function startMeasured(options: Omit<GroupsOptions, "pace">): MeasuredGro
 }
 
 /** An election that waits for a crowded leader must still come in time for every lease. */
-function sparedPatienceMs({ patienceMs, rootState }: ClusterGroups): number {
-  const askedMs = patienceMs();
+function sparedPatienceMs(groups: ClusterGroups): number {
+  const askedMs = groups.patienceMs();
   if (askedMs === undefined) return 0;
-  const leasesMs = rootState.keyspaces.toValues().map(({ settings }) => settings.leaseDurationMs);
   return Math.floor(
-    Math.min(ELECTION_PATIENCE_MS_MAX, patienceWithin(smallest(leasesMs), askedMs)),
+    Math.min(ELECTION_PATIENCE_MS_MAX, patienceWithin(shortestLeaseMs(groups), askedMs)),
   );
+}
+
+function shortestLeaseMs({ rootState: { keyspaces } }: ClusterGroups): number {
+  return smallest(keyspaces.toValues().map(({ settings }) => settings.leaseDurationMs));
+}
+
+function ledShards({ shards }: ClusterGroups): LedShard[] {
+  const led: LedShard[] = [];
+  for (const { access, state } of shards.values()) {
+    if (!access.isLeader || state.sessions.size === 0) continue;
+    const { appliedIndex, core } = access.replica;
+    led.push({ group: access.group, lastIndex: core.lastIndex, appliedIndex });
+  }
+  return led;
 }
 
 /** Entries count too, since peers bring requests. Large entries and reads count as several. */

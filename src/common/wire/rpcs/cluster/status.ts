@@ -52,6 +52,8 @@ export interface ClusterStatus {
   readonly disk?: DiskSpace | undefined;
   /** Of the answering server's process. It lacks what could not be measured or has no limit. */
   readonly usage?: readonly ResourceUsage[] | undefined;
+  /** Set while the answering server is behind with renewals: the longest that one has waited. */
+  readonly renewalWaitMs?: number | undefined;
 }
 
 /** The proto file lists the resources. */
@@ -254,6 +256,7 @@ export const getStatus: ServerRpc<"cluster", GetStatusRequest, ClusterStatus> = 
       tls: optional(tlsStatus),
       disk: optional(message<DiskSpace>({ freeBytes: uint64(), reserveBytes: uint64() })),
       usage: optional(list(resourceUsage)),
+      renewalWaitMs: optional(uint64()),
     }),
   },
 );

@@ -93,6 +93,7 @@ export const listWatches: Handler<"listWatches"> = (groups) => {
 
 export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.ClusterStatus {
   const listDifferences = facts.listDifferences();
+  const renewalWaitMs = groups.ownDelay.lastingWaitMs;
   return {
     header: headerOf(groups, groups.root.group),
     clusterName: facts.clusterName,
@@ -113,6 +114,7 @@ export function clusterStatus(groups: ClusterGroups, facts: ClusterFacts): api.C
     supportedVersion: groups.supportedVersion,
     ...(groups.versionHolds.size > 0 && { versionHolds: knownHolds(groups) }),
     ...(listDifferences.length > 0 && { listDifferences }),
+    ...(renewalWaitMs !== undefined && { renewalWaitMs }),
   };
 }
 

@@ -88,6 +88,7 @@ export class PlacementController {
       observations,
       nowMs,
       logTimeMs,
+      behindAtMs: this.#groups.ownDelay.behindAtMs,
       stamp: root.revision + counts.otherChanges + counts.changes,
       advisor: this.#advisor,
       cursors: new Map(),

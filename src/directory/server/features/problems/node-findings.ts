@@ -10,6 +10,7 @@ import type { ViewSource } from "../../../balancer/view.ts";
 import {
   FOREIGN_STORE,
   LOST_DATA,
+  LATE_NODES_VERSION,
   NODE_NAMES_VERSION,
 } from "../../../../common/base/cluster-version.ts";
 import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
@@ -101,6 +102,15 @@ export function nodeFindings(
       findings.push({ kind: "nodeUnready", subject, keyspace, count, cause });
   }
   return { findings, presentIds };
+}
+
+/** An older server could not list a problem of this kind. */
+export function lateFleetFindings(source: ViewSource): Finding[] {
+  const { readiness, root, shard } = source;
+  const count = readiness?.lateness.sharedCount(source);
+  if (count === undefined || root.version < LATE_NODES_VERSION) return [];
+  const cause = `${count} of ${shard.sessions.size} report answers that came late or not at all`;
+  return [{ kind: "nodesLate", subject: String(shard.group), cause }];
 }
 
 function remedyOf(storeError: string): string | undefined {

@@ -17,7 +17,13 @@ import { witnessFindings } from "../lineage/witnesses.ts";
 import { loadsOf } from "../load/shard-loads.ts";
 import { crashFindings } from "./crash-findings.ts";
 import { keyRuleFindings } from "./key-rules.ts";
-import { misplacedFindings, NODE_STATES, nodeFindings, type Presence } from "./node-findings.ts";
+import {
+  lateFleetFindings,
+  misplacedFindings,
+  NODE_STATES,
+  nodeFindings,
+  type Presence,
+} from "./node-findings.ts";
 import { rangeFindings } from "./range-findings.ts";
 
 export interface ShardFindings {
@@ -72,6 +78,7 @@ export const FINDINGS: ShardQuery<object, ShardFindings> = shardQuery(
         ...rangeFindings(source, cluster),
         ...keyRuleFindings(source, shard),
         ...misplacedFindings(source),
+        ...lateFleetFindings(source),
         ...ofNodes,
       ]).slice(0, ITEMS_MAX),
       present: nodes.presentIds.map((nodeId) => {

@@ -178,6 +178,7 @@ export class PaceGauge {
       syncTicks: this.#toTicks(fastest[majority - 1] ?? likeOursMs),
       standsLast: this.#slowSpells.isRunning(this.#options.clock.nowMs()),
       crowdTicks: Math.floor(this.#patience.ms / this.#options.tickMs),
+      holdsTime: false,
     };
     this.#isCalm = this.#findsNothing(Math.max(...fastest, this.#links.worstMs(nowMs)));
     return this.#pace;

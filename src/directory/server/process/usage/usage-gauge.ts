@@ -9,7 +9,8 @@ import { MIB } from "../../../../common/base/room.ts";
 import type { ResourceUsage } from "../../../../common/wire/rpcs/cluster/status.ts";
 import type { Clock } from "../../../replica/ports.ts";
 import { descriptorLimit } from "../../transport/descriptor-limit.ts";
-import { cgroupMemory } from "./cgroup-memory.ts";
+import { cgroupCores, cgroupMemory } from "./cgroup.ts";
+import { type CpuTimes, CpuUse } from "./cpu-use.ts";
 
 type Share = Omit<ResourceUsage, "resource">;
 
@@ -20,6 +21,7 @@ const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=(\d+)/g;
 export class UsageGauge {
   readonly #connections: () => Share | undefined;
   readonly #clock: Clock;
+  readonly #cpu: CpuUse;
   readonly #descriptorsMax = descriptorLimit();
   readonly #heapBytesMax = heapLimit(
     [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
@@ -37,6 +39,7 @@ export class UsageGauge {
   constructor(connections: () => Share | undefined, clock: Clock) {
     this.#connections = connections;
     this.#clock = clock;
+    this.#cpu = new CpuUse(cpuTimes(clock.nowMs()));
     this.#collections.register({}, undefined);
   }
 
@@ -48,6 +51,7 @@ export class UsageGauge {
       descriptors: this.#descriptors(),
       heap: this.#heap,
       cgroup: cgroupMemory(),
+      cpu: this.#cpu.note(cpuTimes(nowMs), cgroupCores()),
     };
     this.#measuredAtMs = nowMs;
     this.#last = Object.entries(shares).flatMap(([resource, share]) =>
@@ -69,6 +73,12 @@ export class UsageGauge {
         : undefined;
     }
   }
+}
+
+function cpuTimes(atMs: number): CpuTimes {
+  const { system, user } = process.cpuUsage();
+  const activeMs = performance.eventLoopUtilization().active;
+  return { atMs, usedMs: (system + user) / 1_000, activeMs };
 }
 
 /**

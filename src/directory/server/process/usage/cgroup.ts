@@ -1,6 +1,6 @@
 /**
- * The memory of this process's control group, by versions 1 and 2 of Linux's interface. The kernel
- * kills a process when any group above it is full, such as its pod or its systemd slice.
+ * The memory and the CPU quota of this process's control group, by versions 1 and 2 of Linux's
+ * interface. The limits of every group above it hold too, such as its pod's or its systemd slice's.
  */
 
 import { readFileSync } from "node:fs";
@@ -29,20 +29,47 @@ const VERSIONS = [
   },
 ] as const;
 
+/** Together the files hold the quota and then its period. */
+const CPU_VERSIONS = [
+  {
+    membership: /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m,
+    mount: "sys/fs/cgroup/cpu",
+    files: ["cpu.cfs_quota_us", "cpu.cfs_period_us"],
+  },
+  { membership: /^0::(.*)$/m, mount: "sys/fs/cgroup", files: ["cpu.max"] },
+] as const;
+
 type Version = (typeof VERSIONS)[number];
 
 /** The group that is nearest to its limit. Undefined if no group has one. */
 export function cgroupMemory(root: string = "/"): Memory | undefined {
-  const memberships = textOf(path.join(root, "proc/self/cgroup"));
-  const limited = VERSIONS.flatMap((version) => {
-    const names = version.membership.exec(memberships)?.[1]?.split("/").filter(Boolean);
-    if (names === undefined) return [];
-    // A container may have its own group mounted at the top, under a path that only its host has.
-    return Array.from({ length: names.length + 1 }, (_, depth) =>
-      path.join(root, version.mount, ...names.slice(0, depth)),
-    ).flatMap((folder) => memoryIn(folder, version) ?? []);
-  });
+  const limited = VERSIONS.flatMap((version) =>
+    foldersOf(root, version).flatMap((folder) => memoryIn(folder, version) ?? []),
+  );
   return limited.toSorted((a, b) => b.used / b.limit - a.used / a.limit)[0];
+}
+
+/** The lowest quota, in cores. Infinity if no group has one. */
+export function cgroupCores(root: string = "/"): number {
+  const quotas = CPU_VERSIONS.flatMap((version) =>
+    foldersOf(root, version).map((folder) => {
+      const texts = version.files.map((file) => textOf(path.join(folder, file)).trim());
+      const [quota, period] = texts.join(" ").split(" ");
+      return Number(quota) / Number(period);
+    }),
+  );
+  // A group without a quota has "max" or -1.
+  return Math.min(...quotas.filter((cores) => cores > 0));
+}
+
+function foldersOf(root: string, version: { membership: RegExp; mount: string }): string[] {
+  const memberships = textOf(path.join(root, "proc/self/cgroup"));
+  const names = version.membership.exec(memberships)?.[1]?.split("/").filter(Boolean);
+  if (names === undefined) return [];
+  // A container may have its own group mounted at the top, under a path that only its host has.
+  return Array.from({ length: names.length + 1 }, (_, depth) =>
+    path.join(root, version.mount, ...names.slice(0, depth)),
+  );
 }
 
 function memoryIn(folder: string, version: Version): Memory | undefined {
