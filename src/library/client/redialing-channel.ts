@@ -32,8 +32,6 @@ const QUIET_MS = 2_500;
 /** A probe may take half as long as the silence has lasted, so dials become rare. */
 const PROBE_MS_MIN = 2_500;
 const PROBE_MS_MAX = 8_000;
-/** A storage node's call starts a check only after this share of its timeout. */
-const NODE_CALL_SHARE = 1 / 4;
 /** For so long after a replacement, patience is at its maximum. */
 const SETTLING_MS = 10_000;
 /** A timer that is later than this shows that this process was paused. */
@@ -78,8 +76,6 @@ export class RedialingChannel implements ServerChannel {
   #wasHeard = false;
   /** When the first request was sent since anything arrived. */
   #askedAtMs = Infinity;
-  /** How long the most urgent of the requests since then can wait for a check. */
-  #mayWaitMs = Infinity;
   #quietSinceMs = 0;
   #replacedAtMs = -Infinity;
   #roundTripMs = 0;
@@ -111,6 +107,11 @@ export class RedialingChannel implements ServerChannel {
   /** Whether a renewal is waiting for its answer. */
   get isRenewing(): boolean {
     return this.#renewalCount > 0;
+  }
+
+  /** Whether a request has been waiting for a while, or has run out of time, and nothing came. */
+  get isSilent(): boolean {
+    return this.#nowMs - this.#askedAtMs >= PATIENCE_MS_MIN;
   }
 
   /** Another connection was forgotten, so this one may be too: skips the waits before the dial. */
@@ -151,10 +152,8 @@ export class RedialingChannel implements ServerChannel {
       return Promise.resolve(failed(localRefusal("INVALID", text)));
     }
     const answer = methodOf(channel.services, named)(request, context);
-    const { admission, path, role } = named.row;
-    const isOfNode = role === "node" || admission === "keepsRanges";
-    this.#noteAsked(isOfNode ? NODE_CALL_SHARE * context.timeoutMs : 0);
-    if (path === METHODS.ownership.renew.path) this.#noteRenewal(answer, sentMs);
+    this.#askedAtMs = Math.min(this.#askedAtMs, sentMs);
+    if (named.row.path === METHODS.ownership.renew.path) this.#noteRenewal(answer, context);
     return this.#wait(
       new Waiter(),
       answer,
@@ -167,12 +166,9 @@ export class RedialingChannel implements ServerChannel {
     );
   }
 
-  #noteAsked(mayWaitMs: number): void {
-    this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
-    this.#mayWaitMs = Math.min(this.#mayWaitMs, mayWaitMs);
-  }
-
-  #noteRenewal(answer: Promise<Outcome>, sentMs: number): void {
+  #noteRenewal(answer: Promise<Outcome>, { timeoutMs }: CallContext): void {
+    const sentMs = this.#nowMs;
+    this.#with.budget.noteLease(timeoutMs);
     this.#renewalCount++;
     const end = (isRenewed: boolean): void => {
       this.#renewalCount--;
@@ -191,7 +187,7 @@ export class RedialingChannel implements ServerChannel {
     return {
       [Symbol.asyncIterator]: () => {
         const inner = (frames as AsyncIterable<Outcome>)[Symbol.asyncIterator]();
-        this.#noteAsked(0);
+        this.#askedAtMs = Math.min(this.#askedAtMs, this.#nowMs);
         const reader = new Waiter();
         const isHeard = (next: IteratorResult<Outcome>): boolean => {
           if (next.done === true) return false;
@@ -245,7 +241,7 @@ export class RedialingChannel implements ServerChannel {
     const silentMs = this.#nowMs - this.#askedAtMs;
     if (this.#check !== undefined) this.#roundTripMs = Math.max(this.#roundTripMs, silentMs);
     this.#wasHeard = true;
-    this.#askedAtMs = this.#mayWaitMs = Infinity;
+    this.#askedAtMs = Infinity;
     this.#quietSinceMs = this.#nowMs;
     this.#with.budget.noteHeard();
     this.#endCheck(this.#spare === undefined ? end : "slow");
@@ -358,13 +354,11 @@ export class RedialingChannel implements ServerChannel {
   /** When the next check begins, unless something arrives. */
   get #dueMs(): number {
     if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
-    const ownMs = Math.max(this.#wasHeard ? this.#patienceMs : QUIET_MS, this.#mayWaitMs);
+    const { budget } = this.#with;
+    const ownMs = Math.max(this.#wasHeard ? this.#patienceMs : QUIET_MS, budget.patienceMs);
     const dueMs = Math.min(this.#askedAtMs + ownMs, this.#quietSinceMs + QUIET_MS);
-    return Math.max(dueMs, this.#with.budget.nextAtMs(this.#silentSinceMs));
-  }
-
-  get #silentSinceMs(): number {
-    return this.#askedAtMs < Infinity ? this.#askedAtMs : this.#quietSinceMs;
+    const sinceMs = this.#askedAtMs < Infinity ? this.#askedAtMs : this.#quietSinceMs;
+    return Math.max(dueMs, budget.nextAtMs(sinceMs));
   }
 
   get #patienceMs(): number {

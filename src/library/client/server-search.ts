@@ -73,7 +73,10 @@ export class ServerSearch {
     if (!this.#takeTurn(intervalMs)) return;
     this.#searchIntervalMs = Math.min(SEARCH_INTERVAL_MS_MAX, 2 * intervalMs);
     this.#searchedAtMs = nowMs;
-    for (const address of servers.members.searched) void this.#ask(address, { isPoll: false });
+    for (const address of servers.members.searched) {
+      // A silent one gets a probe from its channel, and must not get more (law 51).
+      if (!servers.channel(address).isSilent) void this.#ask(address, { isPoll: false });
+    }
   }
 
   /** The first answer of a server starts the polls. A router's, with server id 0, never does. */

@@ -72,7 +72,7 @@ export class SeatGroups {
     const restartWatch = (): void => this.#watch.restart(group);
     const links = [linkAborts(this.#with.stopped), linkAborts(this.#with.ended)] as const;
     const [{ signal: stopped }, { signal: ended }] = links;
-    const own = { prng: this.#with.prng.clone(), lateness: new Lateness(this.#with.clock) };
+    const own = { prng: this.#with.prng.clone(), lateness: new Lateness(this.#with) };
     const context = { ...this.#with, ...own, group, restartWatch, stopped, ended };
     const seat = new GroupSeat(context, parent);
     this.all.push(seat);

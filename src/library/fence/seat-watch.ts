@@ -1,7 +1,7 @@
 /**
  * A seat's watches, one per group, so that a shard without a leader does not hold up the others.
  * Each resumes by itself, and is begun again when it can't, or when its group finds it stuck
- * (group/watch-repair.ts).
+ * (group/watch-repair.ts). One that keeps ending waits for a renewal, or for its share (law 51).
  */
 
 import type { GroupId } from "../../common/base/brands.ts";
@@ -9,6 +9,7 @@ import type { Bytes } from "../../common/base/bytes.ts";
 import { CoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import { type LinkedAbort, linkAborts } from "../client/wait.ts";
+import { BEFORE_RESUMING, type PacedWatchOptions } from "../client/watch/watch.ts";
 import type { WatchFrame } from "../../common/wire/api.ts";
 import type { GroupContext } from "./group/group-context.ts";
 import type { GroupSeat } from "./group/group-seat.ts";
@@ -17,7 +18,10 @@ import { refusedEvent } from "./seat-events.ts";
 /** A larger view is resumed from its token: a snapshot of it could take longer than a lease. */
 const SNAPSHOT_RANGES_MAX = 10_000;
 
-type Context = Pick<GroupContext, "client" | "timers" | "prng" | "owner" | "ended" | "emit">;
+type Context = Pick<
+  GroupContext,
+  "client" | "clock" | "timers" | "prng" | "owner" | "ended" | "emit"
+>;
 type OnFrame = (seat: GroupSeat, frame: WatchFrame) => Promise<void>;
 
 export class SeatWatch {
@@ -37,12 +41,19 @@ export class SeatWatch {
   /** Runs until the seat has ended. */
   async follow(seat: GroupSeat, ended: AbortSignal = this.#with.ended): Promise<void> {
     const { group } = seat.keeper;
-    const { client, emit, owner } = this.#with;
+    const { client, clock, emit, owner } = this.#with;
     const retry = new Retry(DELAYS.directory, this.#with, ended);
     // A server of 0.1.0 ignores the group in the request, and sends the first shard.
     const groupOf = ({ header }: WatchFrame): GroupSeat | undefined =>
       header.group === group ? seat : undefined;
     const onPart = (part: WatchFrame): void => groupOf(part)?.repair.onFrame(part);
+    const { lateness } = seat;
+    let resumedAtMs = -Infinity;
+    const untilTurn = async (signal: AbortSignal): Promise<void> => {
+      if (clock.nowMs() - resumedAtMs < lateness.shareMs) lateness.expect();
+      await lateness.untilTurn(resumedAtMs, signal);
+      resumedAtMs = clock.nowMs();
+    };
     let token: Bytes | undefined;
     while (!ended.aborted) {
       const watching = linkAborts(ended);
@@ -58,7 +69,9 @@ export class SeatWatch {
       };
       try {
         const resumed = isLarge ? { ...input, resumeToken: token } : input;
-        for await (const frame of client.watch(resumed, { signal: watching.signal, onPart })) {
+        const { signal } = watching;
+        const options: PacedWatchOptions = { signal, onPart, [BEFORE_RESUMING]: untilTurn };
+        for await (const frame of client.watch(resumed, options)) {
           if (ended.aborted) return;
           retry.reset();
           if (groupOf(frame) !== undefined) await this.#onFrame(seat, frame);

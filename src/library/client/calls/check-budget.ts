@@ -2,12 +2,16 @@
  * How often a client may check a silent connection (law 51). A check costs a slow server a status
  * read and perhaps a handshake, so all channels of a client share one budget: two checks at once,
  * and then one in 10 s. A check that finds a forgotten connection, or a server with time for the
- * probe, is free.
+ * probe, is free. A storage node also waits as long as its lease allows before it begins one.
  */
 
 import type { Clock } from "../ports.ts";
 
 const CHECK_EVERY_MS = 10_000;
+/** A renewal leaves after a third of the lease. This leaves time for a check and a second try. */
+const LEASE_SHARE = 1 / 4;
+/** A lease counts for so many times its duration after its last renewal. */
+const LEASES_REMEMBERED = 2;
 
 /** What a check has cost, in checks, by how it ended. */
 const COSTS = {
@@ -26,9 +30,24 @@ export class CheckBudget {
   readonly #clock: Clock;
   #fullAtMs = -Infinity;
   #heardAtMs = -Infinity;
+  /** The shortest that is being renewed. */
+  #lease = { ms: 0, untilMs: -Infinity };
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** How long a silence lasts at least before a check. It is 0 unless the client renews leases. */
+  get patienceMs(): number {
+    const { ms, untilMs } = this.#lease;
+    return ms > 0 && this.#clock.nowMs() < untilMs ? LEASE_SHARE * ms : 0;
+  }
+
+  /** A renewal leaves, with what its lease has left as its timeout. */
+  noteLease(ms: number): void {
+    const nowMs = this.#clock.nowMs();
+    if (ms > this.#lease.ms && nowMs < this.#lease.untilMs) return;
+    this.#lease = { ms, untilMs: nowMs + LEASES_REMEMBERED * ms };
   }
 
   noteHeard(): void {

@@ -48,6 +48,13 @@ export interface WatchOptions {
   readonly onPart?: ((part: WatchFrame) => void) | undefined;
 }
 
+/** A symbol, because it is no option for users. It is awaited before each stream but the first. */
+export const BEFORE_RESUMING: unique symbol = Symbol("before resuming");
+
+export interface PacedWatchOptions extends WatchOptions {
+  readonly [BEFORE_RESUMING]?: (signal: AbortSignal) => Promise<void>;
+}
+
 export type WatchContext = Omit<CallDependencies, "defaultDeadlineMs">;
 
 /** What one watch carries from stream to stream. */
@@ -77,7 +84,7 @@ export function watchFrames(
 async function* streams(
   context: WatchContext,
   input: WatchInput,
-  options: WatchOptions,
+  options: PacedWatchOptions,
   signal: AbortSignal,
 ): AsyncGenerator<WatchFrame, void> {
   const state: WatchState = {
@@ -110,6 +117,7 @@ async function* streams(
     // Where one was removed or forgotten, many may be: back to who has answered last.
     place = isRemoved(ended) || isRedialled(ended) ? "lastGood" : "spread";
     await state.retry.wait(leastPauseMs(context.servers, state, address, ended));
+    await options[BEFORE_RESUMING]?.(signal);
   }
 }
 

@@ -3,28 +3,48 @@
  * While it does, renewals go first: reports and watch restarts each keep to one in `shareMs`.
  */
 
-import type { Clock } from "../../client/ports.ts";
+import type { Clock, Timers } from "../../client/ports.ts";
+import { sleep } from "../../client/wait.ts";
 
 /** A third of the renewal interval is late, within these bounds. */
 const LATE_MS = { min: 500, max: 1_100 };
 /** Half of a lease, within these bounds. The upper one is half of a session. */
 const SHARE_MS = { min: 2_000, max: 5_000 };
 
+/** How often one who waits for its turn looks whether renewals are in time again. */
+const LOOK_MS = 250;
+
 export class Lateness {
   /** While renewals are late, each other kind of message is sent at most this often. */
   shareMs: number = SHARE_MS.max;
   readonly #clock: Clock;
+  readonly #timers: Timers;
   /** When the open call becomes late. Infinity: none is open. */
   #lateAtMs = Infinity;
   #wasLate = false;
 
-  constructor(clock: Clock) {
+  constructor({ clock, timers }: { readonly clock: Clock; readonly timers: Timers }) {
     this.#clock = clock;
+    this.#timers = timers;
   }
 
   /** The open renewal is late, or else the last one was. */
   get isLate(): boolean {
     return this.#wasLate || this.#clock.nowMs() >= this.#lateAtMs;
+  }
+
+  /** Another call has failed, so the next renewal will probably be late too. */
+  expect(): void {
+    this.#wasLate = true;
+  }
+
+  /** Waits until a message may follow the last of its kind, or `isUrgent` says that it must. */
+  async untilTurn(lastAtMs: number, signal: AbortSignal, isUrgent?: () => boolean): Promise<void> {
+    while (this.isLate && isUrgent?.() !== true && !signal.aborted) {
+      const leftMs = lastAtMs + this.shareMs - this.#clock.nowMs();
+      if (leftMs < 1) return;
+      await sleep(this.#timers, Math.min(leftMs, LOOK_MS), signal);
+    }
   }
 
   /** A renewal leaves, or the call that opens the session. */

@@ -108,11 +108,11 @@ export class ReadinessReports {
 
   /** Runs until the seat stops. */
   async run(): Promise<void> {
-    const { clock, group, stopped, timers } = this.#with;
+    const { clock, group, lateness, stopped, timers } = this.#with;
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
-      await this.#untilTurn();
+      await lateness.untilTurn(this.#sentAtMs, stopped, () => this.#isUrgent);
       // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
       if (answer?.isLeader === false) answer = await this.#send();
@@ -121,6 +121,7 @@ export class ReadinessReports {
           this.#follow([]);
           this.#turns.onOffer(group, undefined);
         }
+        lateness.expect();
         await retry.wait(0, this.isHeard ? HEARD_RETRY_MS_MAX : undefined);
         continue;
       }
@@ -135,16 +136,6 @@ export class ReadinessReports {
       await this.#untilDue(answer);
     }
     this.#turns.onOffer(group, undefined);
-  }
-
-  /** While renewals are late, reports keep to their share. */
-  async #untilTurn(): Promise<void> {
-    const { clock, lateness, stopped, timers } = this.#with;
-    while (lateness.isLate && !this.#isUrgent && !stopped.aborted) {
-      const leftMs = this.#sentAtMs + lateness.shareMs - clock.nowMs();
-      if (leftMs < 1) return;
-      await this.#waker.pause(timers, Math.min(leftMs, CHANGE_MS), stopped);
-    }
   }
 
   async #untilDue({ header, nextReportMs, restMs = 0 }: ReportReadinessAnswer): Promise<void> {
