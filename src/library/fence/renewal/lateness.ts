@@ -21,7 +21,8 @@ export class Lateness {
   readonly #timers: Timers;
   /** When the open call becomes late. Infinity: none is open. */
   #lateAtMs = Infinity;
-  #wasLate = false;
+  /** A call that was late counts until then, or until one is answered in time. */
+  #lateUntilMs = -Infinity;
 
   constructor({ clock, timers }: { readonly clock: Clock; readonly timers: Timers }) {
     this.#clock = clock;
@@ -30,12 +31,13 @@ export class Lateness {
 
   /** The open renewal is late, or else the last one was. */
   get isLate(): boolean {
-    return this.#wasLate || this.#clock.nowMs() >= this.#lateAtMs;
+    const nowMs = this.#clock.nowMs();
+    return nowMs < this.#lateUntilMs || nowMs >= this.#lateAtMs;
   }
 
   /** Another call has failed, so the next renewal will probably be late too. */
   expect(): void {
-    this.#wasLate = true;
+    this.#lateUntilMs = this.#clock.nowMs() + this.shareMs;
   }
 
   /** Waits until a message may follow the last of its kind, or `isUrgent` says that it must. */
@@ -54,7 +56,8 @@ export class Lateness {
   }
 
   onEnded(): void {
-    this.#wasLate = this.#clock.nowMs() >= this.#lateAtMs;
+    if (this.#clock.nowMs() >= this.#lateAtMs) this.expect();
+    else this.#lateUntilMs = -Infinity;
     this.#lateAtMs = Infinity;
   }
 }
