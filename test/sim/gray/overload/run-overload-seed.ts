@@ -7,6 +7,7 @@
 
 import { crc32c } from "../../../../src/common/base/crc32c.ts";
 import { Prng } from "../../../../src/common/base/prng.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { there } from "../../../there.ts";
 import type { DataRun } from "../../data/run-data-seed.ts";
 import { must } from "../../properties/must.ts";
@@ -23,8 +24,8 @@ const CALM_MS = 20_000;
 const BUDGET = { withinMs: 2 * LEASE_MS, factor: 5 };
 /** The first two follow from grants and not from lateness, and the last reaches no server. */
 const UNBUDGETED = new Set(["accept", "release", "refused"]);
-/** The time to grant a dead node's ranges, and for their new owners to accept and renew them. */
-const REGRANT_MS = 2_000;
+/** The last renewal, and then the expiry, may wait so long for their entries. */
+const EXPIRY_MS = 1_000;
 const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
 const BLAMES = new Set(["nodeUnready", "nodeCrashing", "releaseSuspect", "rangeSuspect"]);
 const LINE_MS = 2_000;
@@ -45,7 +46,7 @@ export async function runOverloadSeed(seed: number, given: OverloadOptions = {})
   const drawn = {
     load: prng.pick([0.2, 0.35, 0.5, 0.5]),
     hasTls: prng.chance(0.7),
-    scale: prng.pick([6, 6, 20]),
+    scale: prng.pick([1, 1, 4]),
     periodMs: prng.pick([100, 100, 10]),
   };
   const setting = { ...drawn, ...given, load: given.severity ?? drawn.load };
@@ -150,12 +151,18 @@ class OverloadRun {
     const { site } = this;
     for (const { clock } of site.nodes.filter((_, at) => at % 3 > 0)) clock.kill();
     this.#say("two thirds of the nodes die");
-    await site.pass(LEASE_MS + REGRANT_MS, () => site.servedCount === RANGE_COUNT);
+    const { cluster, leader } = site.servers;
+    const { sessions } = there(cluster.core(there(leader)).groups.shards.get(SHARD)).state;
+    await site.pass(LEASE_MS + EXPIRY_MS, () => sessions.size === NODE_COUNT / 3);
+    this.#say(`${sessions.size} sessions are left`);
+    const keptCount = sessions.size - NODE_COUNT / 3;
+    must(keptCount === 0, 68, `${keptCount} dead nodes keep their ranges for longer than a lease`);
+    await site.pass(LEASE_MS, () => site.servedCount === RANGE_COUNT);
     const missing = RANGE_COUNT - site.servedCount;
     must(
       missing === 0,
       68,
-      `${missing} ranges of dead nodes have not failed over within the lease`,
+      `${missing} ranges of dead nodes are not served a lease later`,
     );
     this.#say("every range is served");
   }
@@ -176,17 +183,21 @@ class OverloadRun {
   #report(): void {
     const { lapses, moves, servers, wires } = this.site;
     const before = { sent: wires.sent.length, lapses: lapses.length, moves: moves.length };
+    const warnedCount = servers.cluster.warnings.length;
     const usedMs = new Map([...servers.cpus.values()].map((cpu) => [cpu, cpu.usedMs]));
     servers.cluster.clock.after(LINE_MS, () => {
       const loads = [...servers.cpus].map(([id, cpu]) => {
         const load = (cpu.usedMs - (usedMs.get(cpu) ?? 0)) / LINE_MS / cpu.share;
         return `${id === servers.leader ? "*" : " "}${load.toFixed(2)}`;
       });
+      for (const { event, server } of servers.cluster.warnings.slice(warnedCount))
+        this.#say(`server ${server} warns: ${event}`);
       const state = [
         `cpu ${loads.join(" ")}`,
         `served ${this.site.servedCount}`,
         `lapsed ${lapses.length - before.lapses}`,
         `moved ${moves.length - before.moves}`,
+        `held ${(servers.heldMs / 1_000).toFixed(1)} s`,
       ];
       this.#say(`${state.join(", ")}; ${byKind(wires.sent.slice(before.sent))}`);
       this.#report();

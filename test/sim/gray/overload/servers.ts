@@ -68,6 +68,12 @@ export class Servers {
       .toSorted((a, b) => coreOf(b).term - coreOf(a).term)[0];
   }
 
+  /** For how long the running servers have held log time. */
+  get heldMs(): number {
+    const { cluster } = this;
+    return cluster.runningIds.reduce((ms, id) => ms + cluster.core(id).groups.ownDelay.heldMs, 0);
+  }
+
   /** Every server may use this share of a core. */
   limit(share: number): void {
     this.#share = share;

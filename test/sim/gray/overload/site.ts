@@ -11,11 +11,12 @@ import { LEASE_MS } from "../shape.ts";
 import { Servers } from "./servers.ts";
 import { type Caller, NODE_COUNT, Wires } from "./wires.ts";
 
-export const RANGE_COUNT = 3 * NODE_COUNT;
+export const RANGE_COUNT = 2 * NODE_COUNT;
 const KEYSPACE = "kv";
 const SET_UP_WITHIN_MS = 60_000;
 /** Leaders are spread by then, and nodes have made the connections that they keep. */
 const WARM_UP_MS = 25_000;
+const LOOK_MS = 100;
 const MEASURE_MS = 10_000;
 
 export interface Setting {
@@ -66,7 +67,10 @@ export class Site {
   }
 
   async pass(ms: number, isEnough: () => boolean = () => false): Promise<boolean> {
-    return await this.servers.cluster.clock.runUntil(this.nowMs + ms, isEnough);
+    const endMs = this.nowMs + ms;
+    while (this.nowMs < endMs && !isEnough())
+      await this.servers.cluster.clock.advance(Math.min(LOOK_MS, endMs - this.nowMs));
+    return isEnough();
   }
 
   /** Starts the fleet, measures its idle leader, and sets the limit that makes that `load`. */
@@ -75,10 +79,12 @@ export class Site {
     const operator = cadastreOf(new VirtualClients(cluster).client("operator"), cluster.clock);
     const terms = { partitions: RANGE_COUNT, data: "none", placement: "manual" } as const;
     await cluster.result(operator.ensureKeyspace(KEYSPACE, { ...terms, leaseMs: LEASE_MS }));
+    const joins: Promise<void>[] = [];
     for (let at = 0; at < NODE_COUNT; at++) {
-      await cluster.result(this.#join(at));
+      joins.push(this.#join(at));
       await this.pass(LEASE_MS / 3 / NODE_COUNT);
     }
+    await cluster.result(Promise.all(joins));
     const { keyspaces } = operator.client;
     await cluster.result(keyspaces.updateKeyspace({ keyspace: KEYSPACE, placement: "auto" }));
     await cluster.result(operator.close());

@@ -22,7 +22,8 @@ import type { Answer } from "../../../kit/virtual/clients.ts";
 import type { Cpu } from "./cpu.ts";
 import { COST_MS, type Servers } from "./servers.ts";
 
-export const NODE_COUNT = 24;
+/** Servers treat a fleet of more than 100 as a large one. */
+export const NODE_COUNT = 120;
 /** The adapter waits a round for a handshake, and one more for each that it has abandoned. */
 const CONNECT = { roundMs: 2_000, roundsMax: 4 };
 /** These share the stream of the renewals, on which a call cannot be cancelled. */
