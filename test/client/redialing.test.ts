@@ -36,7 +36,8 @@ class SilentLines {
   /** So many of the next connections lead nowhere. */
   deadEnds = 0;
   probes = 0;
-  patienceMs: number | undefined;
+  /** The address at which nothing is answered. */
+  frozen: string | undefined;
   /** What progress frames announce. */
   nextFrameMs: number | undefined;
 
@@ -72,6 +73,12 @@ class SilentLines {
     return tookMs;
   }
 
+  renew(leaseMs: number): Promise<unknown> {
+    const renewal = { owner: { nodeId: "a", incarnation: 1 }, group: 1, ...SENT_AGAIN };
+    const limits = { deadlineMs: leaseMs, attemptMs: leaseMs };
+    return this.client.ownership.renew({ ...renewal, asOf: 1, except: [] }, limits);
+  }
+
   /** Collects the times at which frames arrive. */
   watch(): number[] {
     const timesMs: number[] = [];
@@ -89,7 +96,7 @@ class SilentLines {
       // After a pause, the newest connection is served first.
       const orderMs = pauseMs > 0 && line !== this.lines.at(-1) ? 100 : 0;
       await pass(this.clock, pauseMs + orderMs + this.roundTripMs + workMs);
-      if (line.isForgotten) await NEVER;
+      if (line.isForgotten || address === this.frozen) await NEVER;
     };
     const { nextFrameMs } = this;
     const progress = ok({ ...progressFrame(10), nextFrameMs });
@@ -101,11 +108,8 @@ class SilentLines {
     }
     const call = (isProbe: boolean, { timeoutMs }: CallContext): Promise<Answer> => {
       if (isProbe) this.probes++;
-      const { patienceMs } = this;
       return Promise.race([
-        arrive(isProbe ? 0 : this.workMs).then(() =>
-          isProbe ? status([]) : answer({ patienceMs }),
-        ),
+        arrive(isProbe ? 0 : this.workMs).then(() => (isProbe ? status([]) : answer())),
         pass(this.clock, timeoutMs).then(() => refuse("UNCERTAIN")),
       ]);
     };
@@ -192,25 +196,47 @@ test.each([400, 900, 3_000, 20_000])("calls that take %i ms cause no dial", asyn
   expect(world.probes).toBeLessThanOrEqual(5 * Math.ceil(workMs / 2_500));
 });
 
-test("a crowded server gets no probe for a slow call", async () => {
+test.each([
+  [2_400, 0],
+  [2_600, 1],
+])("a node's call that takes %i ms causes %i probes", async (workMs, probes) => {
   const world = await connected();
-  world.patienceMs = 3_000;
+  await finish(world.clock, world.renew(10_000));
+  world.workMs = workMs;
   await world.lookUp();
-  world.workMs = 2_900;
-  await world.lookUp();
-  expect(world.probes).toBe(0);
+  expect(world.probes).toBe(probes);
+});
+
+test.each([1_200, 4_000, 9_000])(
+  "servers that take %i ms for everything get few probes, and fewer dials (law 51)",
+  async (ms) => {
+    const world = await connected(THREE);
+    world.roundTripMs = ms;
+    const limits = { deadlineMs: 20_000, attemptMs: 20_000, hedgeMs: 100 };
+    while (world.clock.nowMs() < 120_000) await world.lookUp(limits);
+    const dials = world.lines.length - THREE.length;
+    expect(dials).toBeLessThanOrEqual(6);
+    expect(world.probes - dials).toBeLessThanOrEqual(14);
+  },
+);
+
+test("a frozen server does not use up the checks that forgotten connections need", async () => {
+  const world = await connected(THREE);
+  world.frozen = "a:1";
+  for (const _ of THREE) world.watch();
+  await world.clock.advance(60_000);
+  await world.lookUp({ hedgeMs: 100 });
+  world.forget();
+  expect(await world.lookUp({ ...LONG, attemptMs: 600 })).toBeLessThan(2_500);
 });
 
 test.each([2_500, 3_000, 5_000, 10_000])(
-  "a crowded server is redialled within a lease of %i ms",
+  "a node redials within a lease of %i ms",
   async (leaseMs) => {
     const world = await connected();
-    world.patienceMs = 3_000;
     await world.lookUp();
     world.forget();
-    const renewal = { owner: { nodeId: "a", incarnation: 1 }, group: 1, ...SENT_AGAIN };
-    const limits = { deadlineMs: leaseMs, attemptMs: leaseMs };
-    const renewed = world.client.ownership.renew({ ...renewal, asOf: 1, except: [] }, limits);
+    const renewed = world.renew(leaseMs);
     const isDone = hasSettled(renewed);
     // It is sent after a third of the lease, and the owner stops 250 ms early.
     await world.clock.advance((2 * leaseMs) / 3 - 250);

@@ -44,6 +44,9 @@ export type WatchHandler = (
 export class FakeNetwork {
   readonly clock = new VirtualClock(1_000);
   readonly calls: RecordedCall[] = [];
+  /** The dials that were made without a call, and the addresses that they have reached. */
+  readonly dials: { address: string; atMs: number }[] = [];
+  readonly connected = new Set<string>();
   readonly closed: string[] = [];
   readonly handlers = new Map<string, Handler>();
   readonly watches = new Map<string, WatchHandler>();
@@ -117,7 +120,13 @@ export class FakeNetwork {
         : (request: unknown, context: CallContext) => call(method, request, context),
     );
     const close = (): void => void this.closed.push(address);
-    return { address, services, close };
+    const standBy = (): boolean => {
+      const isNew = !this.connected.has(address);
+      if (isNew) this.dials.push({ address, atMs: this.clock.nowMs() });
+      if (this.handlers.has(address)) this.connected.add(address);
+      return isNew;
+    };
+    return { address, services, standBy, close };
   }
 }
 

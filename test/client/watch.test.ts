@@ -149,6 +149,16 @@ test("a stream that is silent for ten seconds is dead, and one that sends progre
   watch.stop();
 });
 
+test("while every server is too slow for a first frame, each round gets longer (law 51)", async () => {
+  const network = new FakeNetwork();
+  const limitsS: number[] = [];
+  const onInterrupted = ({ elapsedMs }: { elapsedMs: number }) => limitsS.push(elapsedMs / 1_000);
+  const watch = follow(network, {}, { onInterrupted });
+  await network.clock.advance(400_000);
+  expect(limitsS.map(Math.round)).toEqual([10, 10, 10, 20, 20, 20, 40, 40, 40, 40, 40, 40, 40]);
+  watch.stop();
+});
+
 const cutRevision = { continues: true, resumeToken: undefined };
 
 test.each([

@@ -11,6 +11,8 @@ import { type ChannelTarget, type OpenChannel, openChannel } from "./channel.ts"
 
 /** A handshake that is slow but goes on gets so many timeouts in all. */
 const CONNECT_ROUNDS_MAX = 4;
+/** Less than the first pause of grpc-js between two dials. */
+const UNWANTED_MS = 60;
 
 export class Connection {
   readonly target: ChannelTarget;
@@ -21,6 +23,7 @@ export class Connection {
   #isClosed = false;
   /** Handshakes in a row that a listener has accepted and not finished in time. */
   #abandoned = 0;
+  #callCount = 0;
 
   constructor(target: ChannelTarget, connectTimeoutMs: number) {
     this.target = target;
@@ -35,7 +38,11 @@ export class Connection {
     } catch {
       return undefined;
     }
-    if (this.#watchdog === undefined && !this.isReady) this.#watch();
+    this.#callCount++;
+    if (this.#watchdog === undefined && !this.isReady) {
+      this.#watch();
+      this.#stopIfRefused(this.#channel);
+    }
     return this.#channel.client;
   }
 
@@ -113,6 +120,23 @@ export class Connection {
       this.#discard();
     }, this.#connectTimeoutMs);
     this.#watchdog.unref();
+  }
+
+  /** After a dial has failed, grpc-js dials again and again, even if no call wants that. */
+  #stopIfRefused(open: OpenChannel<Client>): void {
+    if (open !== this.#channel) return;
+    const channel = open.client.getChannel();
+    const state = channel.getConnectivityState(false);
+    if (state === connectivityState.IDLE || state === connectivityState.CONNECTING) {
+      const again = (): void => process.nextTick(() => this.#stopIfRefused(open));
+      return channel.watchConnectivityState(state, Infinity, again);
+    }
+    if (state !== connectivityState.TRANSIENT_FAILURE) return;
+    const callCount = this.#callCount;
+    setTimeout(() => {
+      const isUnwanted = open === this.#channel && callCount === this.#callCount;
+      if (isUnwanted && !this.isReady) this.#discard();
+    }, UNWANTED_MS).unref();
   }
 
   /** Calls that wait for the connection end as not sent. */

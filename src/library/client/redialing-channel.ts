@@ -20,7 +20,7 @@ import { byMethod, METHODS, type NamedRow } from "../../common/wire/methods.ts";
 import type { ChannelFactory, ServerChannel } from "./channel.ts";
 import { localRefusal } from "./errors.ts";
 import { LeaderSearch } from "./calls/leader-search.ts";
-import type { CheckBudget, CheckEnd } from "./calls/check-budget.ts";
+import type { CheckBudget } from "./calls/check-budget.ts";
 import type { Clock, Timers } from "./ports.ts";
 import { limited, sleep } from "./wait.ts";
 
@@ -82,7 +82,8 @@ export class RedialingChannel implements ServerChannel {
   #lookAtMs = Infinity;
   #cancelLook: (() => void) | undefined;
   #check: AbortController | undefined;
-  #settle: ((end: CheckEnd) => void) | undefined;
+  /** A check has dialled a spare since anything arrived. */
+  #hasDialled = false;
   #isClosed = false;
   #renewalCount = 0;
 
@@ -236,7 +237,7 @@ export class RedialingChannel implements ServerChannel {
     });
   }
 
-  #noteHeard(end: CheckEnd = "unclear"): void {
+  #noteHeard(): void {
     // A check that was needless shows how long this server may take.
     const silentMs = this.#nowMs - this.#askedAtMs;
     if (this.#check !== undefined) this.#roundTripMs = Math.max(this.#roundTripMs, silentMs);
@@ -244,7 +245,9 @@ export class RedialingChannel implements ServerChannel {
     this.#askedAtMs = Infinity;
     this.#quietSinceMs = this.#nowMs;
     this.#with.budget.noteHeard();
-    this.#endCheck(this.#spare === undefined ? end : "slow");
+    if (this.#hasDialled) this.#with.budget.noteNeedlessDial();
+    this.#hasDialled = false;
+    this.#endCheck();
   }
 
   /** One timer serves all calls, and none is left while nothing waits. */
@@ -268,15 +271,14 @@ export class RedialingChannel implements ServerChannel {
   #startCheck(patienceMs: number): void {
     if (this.#check !== undefined || this.#isClosed) return;
     const check = (this.#check = new AbortController());
-    this.#settle = this.#with.budget.spend();
+    this.#with.budget.spend();
     void this.#compare(patienceMs, check.signal).then(() => {
       if (this.#check === check) this.#endCheck();
       this.#planLook();
     });
   }
 
-  #endCheck(end: CheckEnd = "unclear"): void {
-    if (this.#check !== undefined) this.#settle?.(end);
+  #endCheck(): void {
     this.#check?.abort();
     this.#spare?.close();
     this.#check = this.#spare = undefined;
@@ -294,13 +296,15 @@ export class RedialingChannel implements ServerChannel {
     };
     void this.#probe(channel, patienceMs + limitMs, ended).then((outcome) => {
       if (outcome === undefined || ended.aborted) return;
-      this.#noteHeard("prompt");
+      if (!this.#hasDialled) this.#with.budget.refund();
+      this.#noteHeard();
       this.#planLook();
     });
     await this.#listen(patienceMs, ended);
     if (isAlive()) return;
     const spare = (this.#spare = this.#with.channels(this.address));
     const endMs = this.#nowMs + limitMs;
+    this.#hasDialled = true;
     const outcome = await this.#probe(spare, limitMs, ended);
     const isAnswered = outcome !== undefined && (outcome.ok || isOfServer(outcome.error));
     // A server that resumes after a pause answers on both connections, in either order.
@@ -338,7 +342,9 @@ export class RedialingChannel implements ServerChannel {
     if (this.#spare === spare) this.#spare = undefined;
     this.#replacedAtMs = this.#nowMs;
     waiting.forEach(leave);
-    this.#endCheck("replaced");
+    if (this.#check !== undefined) this.#with.budget.refund();
+    this.#hasDialled = false;
+    this.#endCheck();
     this.#noteHeard();
     for (const { end } of waiting) end?.();
     silent.close();

@@ -130,8 +130,8 @@ export class ServerSearch {
     const leftMs = this.#confirmedAtMs + MEMBERSHIP_POLL_MS - clock.nowMs();
     if (leftMs > JITTER_MS) return this.#plan("waiting", leftMs);
     // A late renewal will bring the digest, or fail and start a search. A poll would delay it.
-    if (this.#state === "waiting" && servers.isRenewing)
-      return this.#plan("waiting", MEMBERSHIP_POLL_MS);
+    const wasConfirmed = this.#state === "waiting" && this.#confirmedAtMs > -Infinity;
+    if (wasConfirmed && servers.isRenewing) return this.#plan("waiting", MEMBERSHIP_POLL_MS);
     this.#state = "polling";
     const source = servers.addresses.find((address) => address === this.#source);
     const asked = source === undefined ? servers.members.searched : [source];

@@ -88,14 +88,10 @@ test("the only node keeps its ranges, and serves them when it has recovered", LO
 });
 
 test.each([
-  { tookMs: 5_000, patienceMs: 0, isLapsing: true },
-  { tookMs: 5_000, patienceMs: 3_000, isLapsing: false },
-  { tookMs: 7_000, patienceMs: 3_000, isLapsing: true },
-])("a crowded server's delay is not held against the node: %j", (given) => {
-  const lapses = new Lapses(
-    () => 10_000,
-    () => given.patienceMs,
-  );
+  { tookMs: 3_300, isLapsing: false },
+  { tookMs: 3_400, isLapsing: true },
+])("after a lapse, answers that take a third of the lease are late: %j", (given) => {
+  const lapses = new Lapses(() => 10_000);
   const group = SHARD;
   lapses.onEvent({ kind: "expired", atMs: 0, group, keyspace: "kv" } as SeatEvent);
   for (const atMs of [7_000, 14_000])

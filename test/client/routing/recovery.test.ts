@@ -34,3 +34,19 @@ test.each([
   const lastMs = world.sent.findLast(({ nodeId }) => nodeId === "n1")?.atMs ?? Infinity;
   expect(lastMs - diedMs).toBeLessThan(LEASE_MS + 2_000);
 });
+
+test("a cache whose watch no server can serve tries rarely, and returns (law 51)", async () => {
+  const world = new RoutingBench();
+  await world.open({ watch: true });
+  const count = (): number => world.network.callsOf("watch").length;
+  world.isUp = false;
+  await world.clock.advance(10_000);
+  const before = count();
+  await world.clock.advance(60_000);
+  expect(count() - before).toSatisfy((streams: number) => streams > 10 && streams < 25);
+  world.isUp = true;
+  await world.clock.advance(5_000);
+  const after = count();
+  await world.clock.advance(20_000);
+  expect(count()).toBe(after);
+});

@@ -275,10 +275,10 @@ test("a newer process of the same node stops this one, which serves nothing from
 
 test("attempts of one renewal carry one pair; the next renewal knows it until it is answered", async () => {
   const { directory } = await holding();
-  directory.cut(ADDRESSES);
+  directory.override = (method) => (method === "renew" ? refuse("UNCERTAIN") : undefined);
   const before = directory.network.callsOf("renew").length;
-  await directory.pass(2_500);
-  directory.heal();
+  await directory.pass(2_200);
+  directory.override = undefined;
   await directory.pass(2_500);
   const sent = directory.network.callsOf("renew").slice(before);
   const requests = new Map<number, api.RenewRequest[]>();

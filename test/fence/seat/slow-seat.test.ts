@@ -73,8 +73,8 @@ describe.each([false, true])("thread: %s", (hasThread) => {
     const before = renewedAt().length;
     await pass(30_000);
     expectKept();
-    // Three in each interval, and few hedges.
-    if (ms <= 3_000) expect(renewedAt().length - before).toBeLessThan(40);
+    // One in each interval, and few hedges.
+    expect(renewedAt().length - before).toBeLessThan(20);
     expect(directory.kinds()).not.toContain("sessionClosed");
   });
 
@@ -85,17 +85,20 @@ describe.each([false, true])("thread: %s", (hasThread) => {
     expect(directory.kinds()).not.toContain("refused");
   });
 
-  test.each(PHASES_MS)("answers take 2.5 s, and a leader dies after %i ms", async (ms) => {
-    const { directory, expectKept, pass, ways } = await world(hasThread);
-    ways.ms = () => 2_500;
-    await pass(20_000 + ms);
-    const elected = new Promise<void>((resolve) => void directory.clock.after(4_500, resolve));
-    directory.override = () => elected.then(() => refuse("UNCERTAIN"));
-    await pass(4_000);
-    directory.override = undefined;
-    await pass(20_000);
-    expectKept();
-  });
+  test.each(PHASES_MS)(
+    "answers take 2 s, and an election of 2 s begins after %i ms",
+    async (ms) => {
+      const { directory, expectKept, pass, ways } = await world(hasThread);
+      ways.ms = () => 2_000;
+      await pass(20_000 + ms);
+      const elected = new Promise<void>((resolve) => void directory.clock.after(2_000, resolve));
+      directory.override = () => elected.then(() => refuse("UNCERTAIN"));
+      await pass(1_900);
+      directory.override = undefined;
+      await pass(20_000);
+      expectKept();
+    },
+  );
 
   test.each([1_000, 2_500, 5_000, Infinity])("a server that takes %d ms is left", async (ms) => {
     const { expectKept, pass, renewedAt, ways } = await world(hasThread);

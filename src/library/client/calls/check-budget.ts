@@ -13,18 +13,8 @@ const LEASE_SHARE = 1 / 4;
 /** A lease counts for so many times its duration after its last renewal. */
 const LEASES_REMEMBERED = 2;
 
-/** What a check has cost, in checks, by how it ended. */
-const COSTS = {
-  /** The probe was answered in time, so the server has CPU to spare. */
-  prompt: 0,
-  replaced: 0,
-  /** Nothing has arrived, or something has before the dial. */
-  unclear: 1,
-  /** The old connection answered after the dial, so the server is slow and needs no handshakes. */
-  slow: 3,
-} as const;
-
-export type CheckEnd = keyof typeof COSTS;
+/** After a dial that turns out to be needless, no check begins for so long. */
+const NEEDLESS_PAUSE_MS = 20_000;
 
 export class CheckBudget {
   readonly #clock: Clock;
@@ -62,9 +52,18 @@ export class CheckBudget {
     return this.#fullAtMs - (this.#heardAtMs > silentSinceMs ? 0 : CHECK_EVERY_MS);
   }
 
-  /** Pays for a check. The result settles the difference when the check has ended. */
-  spend(): (end: CheckEnd) => void {
+  spend(): void {
     this.#fullAtMs = Math.max(this.#fullAtMs, this.#clock.nowMs()) + CHECK_EVERY_MS;
-    return (end) => void (this.#fullAtMs += (COSTS[end] - 1) * CHECK_EVERY_MS);
+  }
+
+  /** The probe was answered before the dial, or the connection was really forgotten. */
+  refund(): void {
+    this.#fullAtMs -= CHECK_EVERY_MS;
+  }
+
+  /** The old connection has answered after a dial, so its server is slow and needs no handshakes. */
+  noteNeedlessDial(): void {
+    const atMs = this.#clock.nowMs() + NEEDLESS_PAUSE_MS + CHECK_EVERY_MS;
+    this.#fullAtMs = Math.max(this.#fullAtMs, atMs);
   }
 }

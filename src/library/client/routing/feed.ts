@@ -8,11 +8,15 @@ import type { Span } from "../../../common/base/span.ts";
 import type { Header, RangeRecord, WatchFrame } from "../../../common/wire/api.ts";
 import { asCoordinationError } from "../errors.ts";
 import { sleep } from "../wait.ts";
+import { BEFORE_RESUMING, type PacedWatchOptions } from "../watch/watch.ts";
 import type { Knowledge } from "./knowledge.ts";
 import type { GroupId, Revision } from "../../../common/base/brands.ts";
 
 /** Three frames have failed to come. */
 const SILENCE_MS = 6_000;
+/** After so many streams without a frame, no server can serve one, and the next wait (law 51). */
+const QUICK_STREAMS = 5;
+const OUTAGE_PAUSE_MS = 3_000;
 const REFUSED_PAUSE_MS = 10_000;
 /** Each about a millisecond: a snapshot's ranges lie side by side, changes anywhere. */
 const SNAPSHOT_SLICE = 256;
@@ -52,22 +56,26 @@ async function follow(known: Knowledge, span: Span): Promise<void> {
   const { options, resumeToken, world } = known;
   /** Counts once its frame is whole. */
   const reached = new Map<GroupId, Revision>();
-  const frames = world.client.watch(
-    { keyspace: options.keyspace, span, resumeToken, withAddresses: true },
-    {
-      signal: world.closed,
-      silenceMs: SILENCE_MS,
-      onInterrupted: () => {
-        reached.clear();
-        noteInterrupted(known);
-      },
-      takeSnapshotPart: ({ header, ranges }) => {
-        reached.set(header.group, header.revision);
-        return learn(known, ranges, header, SNAPSHOT_SLICE);
-      },
+  let endedCount = 0;
+  const how: PacedWatchOptions = {
+    signal: world.closed,
+    silenceMs: SILENCE_MS,
+    onInterrupted: () => {
+      reached.clear();
+      noteInterrupted(known);
     },
-  );
-  for await (const frame of frames) {
+    takeSnapshotPart: ({ header, ranges }) => {
+      reached.set(header.group, header.revision);
+      return learn(known, ranges, header, SNAPSHOT_SLICE);
+    },
+    [BEFORE_RESUMING]: async (signal) => {
+      if (++endedCount > QUICK_STREAMS)
+        await sleep(world.timers, known.jittered(OUTAGE_PAUSE_MS), signal);
+    },
+  };
+  const input = { keyspace: options.keyspace, span, resumeToken, withAddresses: true };
+  for await (const frame of world.client.watch(input, how)) {
+    endedCount = 0;
     const { addresses = [], header } = frame;
     const atMs = world.clock.nowMs();
     for (const told of addresses) known.learnAddresses(told, told.group ?? header.group);

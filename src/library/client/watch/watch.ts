@@ -25,6 +25,8 @@ import { FrameAssembler, type Positions, type SnapshotFrame } from "./watch-asse
 export const SILENCE_MS = 10_000;
 /** Two marks of progress have failed to come: who leaves the stream then shuns its server. */
 const QUIET_MS = 4_000;
+/** Each round of servers that were all silent gives the next one twice the time, up to this. */
+const SILENCE_FACTOR_MAX = 4;
 /** Enough to say what went on before an error, however long the watch lasted. */
 const ATTEMPTS_KEPT = 16;
 
@@ -34,7 +36,8 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * A stream that sends no frame for this long is replaced. A pause that the last frame announced
-   * in `nextFrameMs` does not count. Default: 10,000 ms.
+   * in `nextFrameMs` does not count. While all servers are silent, a first frame gets up to four
+   * times as long. Default: 10,000 ms.
    */
   readonly silenceMs?: number | undefined;
   /** Called whenever a stream ends and the watch resumes on another. */
@@ -66,6 +69,8 @@ interface WatchState {
   readonly retry: Retry;
   readonly tried: Set<string>;
   attempts: Attempt[];
+  /** Streams in a row that have sent nothing in time. */
+  silentCount: number;
   /** When the consumer last took a frame. */
   deliveredAtMs: number;
 }
@@ -94,6 +99,7 @@ async function* streams(
     retry: new Retry(DELAYS.directory, context, signal),
     tried: new Set(),
     attempts: [],
+    silentCount: 0,
     deliveredAtMs: context.clock.nowMs(),
   };
   let place: WatchPlace = "spread";
@@ -148,13 +154,17 @@ async function* oneStream(
   const stream = directory.watch(request, { signal: linked.signal })[Symbol.asyncIterator]();
   const assembler = new FrameAssembler(state.positions, state.token === undefined);
   const floors = seen.floors();
-  let limitMs = silenceMs;
+  // A slow server would only begin the snapshot again (law 51).
+  const silentRounds = Math.floor(state.silentCount / servers.count);
+  let limitMs = silenceMs * Math.min(SILENCE_FACTOR_MAX, 2 ** silentRounds);
   try {
     for (;;) {
       const next = await limited(stream.next(), timers, limitMs, signal);
       if (next.kind === "aborted") return interruption(`${address}: cancelled`);
-      if (next.kind === "timedOut")
+      if (next.kind === "timedOut") {
+        state.silentCount++;
         return interruption(`${address} sent nothing for ${limitMs} ms`);
+      }
       if (next.value.done === true) return interruption(`${address} ended the watch`);
       const result: Result<WatchFrame, Refusal> = next.value.value;
       if (!result.ok) return result.error;
@@ -193,6 +203,7 @@ function delivered(frame: WatchFrame, state: WatchState): WatchFrame {
   state.token = frame.resumeToken;
   state.tried.clear();
   state.attempts = [];
+  state.silentCount = 0;
   state.retry.reset();
   if (frame.kind !== "snapshot" || !state.startsOver) return frame;
   state.startsOver = false;

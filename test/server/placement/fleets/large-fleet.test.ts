@@ -3,9 +3,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../../src/common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";
 import { AGENDA_TUNING } from "../../../../src/directory/balancer/agenda/agenda.ts";
-import { createServerCore } from "../../../../src/directory/server/process/server-core.ts";
 import { localError } from "../../../../src/library/client/errors.ts";
-import { SHARD, type VirtualClusterOptions } from "../../../kit/virtual/cluster.ts";
+import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { pass } from "../../../kit/virtual/time.ts";
 import { there } from "../../../there.ts";
@@ -71,27 +70,25 @@ test("the nodes of a large fleet renew at a new leader first, and report later",
   expect(new Set(reports.mock.calls.map(([{ owner }]) => owner.nodeId)).size).toBe(3);
 });
 
-test.each([
-  { patienceMs: undefined, leaseMs: 10_000, least: 25, most: 35 },
-  { patienceMs: 3_000, leaseMs: 10_000, least: 9, most: 12 },
-  { patienceMs: 3_000, leaseMs: 4_000, least: 65, most: 80 },
-])("slow answers add renewals, unless a crowded server can wait: %j", async (given) => {
-  const patienceMs = () => given.patienceMs;
-  const placed = await VirtualNodes.with(
-    ["a"],
-    { leaseMs: given.leaseMs },
-    { coreOf: () => (options) => createServerCore({ ...options, patienceMs }) },
-  );
+/** Every renewal is answered so much later. */
+function slowRenewals(placed: VirtualNodes, ms: number) {
   const { ownership } = placed.client;
   const renew = ownership.renew.bind(ownership);
-  const renewals = vi.spyOn(ownership, "renew").mockImplementation(async (...args) => {
+  return vi.spyOn(ownership, "renew").mockImplementation(async (...args) => {
     const answer = await renew(...args);
-    await pass(placed.cluster.clock, 1_500);
+    await pass(placed.cluster.clock, ms);
     return answer;
   });
+}
+
+test.each([
+  { leaseMs: 10_000, most: 11 },
+  { leaseMs: 4_000, most: 22 },
+])("slow answers add no renewals (law 51): %j", async ({ leaseMs, most }) => {
+  const placed = await VirtualNodes.with(["a"], { leaseMs });
+  const renewals = slowRenewals(placed, 1_500);
   await placed.pass(32_000);
-  expect(renewals.mock.calls.length).toBeGreaterThanOrEqual(given.least);
-  expect(renewals.mock.calls.length).toBeLessThanOrEqual(given.most);
+  expect(renewals.mock.calls.length).toBeLessThanOrEqual(most);
   expect(placed.events).toEqual([]);
 });
 
@@ -104,34 +101,54 @@ test("a node that has never had load sends one empty report, and then rests", as
   expect(load).toHaveBeenCalledTimes(1);
 });
 
-function crowdedBy(patienceMs: number | undefined, more: VirtualClusterOptions = {}) {
-  const coreOf = (): typeof createServerCore => (options) =>
-    createServerCore({ ...options, patienceMs: () => patienceMs });
-  return VirtualNodes.with(["a"], { leaseMs: 10_000 }, { coreOf, ...more });
-}
-
 test.each([
-  { patienceMs: undefined, count: 20 },
-  { patienceMs: 3_000, count: 4 },
-])("empty load reports that fail are not repeated at a crowded server: %j", async (given) => {
-  const placed = await crowdedBy(given.patienceMs);
+  { answerMs: 0, count: 20 },
+  { answerMs: 1_500, count: 4 },
+])("empty load reports that fail are not repeated while renewals are late: %j", async (given) => {
+  const placed = await VirtualNodes.with(["a"], { leaseMs: 10_000 });
+  slowRenewals(placed, given.answerMs);
   const load = vi.spyOn(placed.client.ownership, "reportLoad").mockRejectedValue(new Error("late"));
   await placed.cluster.until(() => load.mock.calls.length > 0, 30_000);
+  await placed.pass(5_500);
   load.mockClear();
-  await placed.pass(101_000);
+  await placed.pass(100_000);
   expect(load).toHaveBeenCalledTimes(given.count);
 });
 
-function refuseOneRenewal({ client }: VirtualNodes, reason: "TRANSIENT" | "VIEW_TOO_OLD") {
-  const renew = client.ownership.renew.bind(client.ownership);
-  return vi.spyOn(client.ownership, "renew").mockImplementationOnce(async (...args) => {
+test.each([
+  { answerMs: 0, least: 50, most: 61 },
+  { answerMs: 1_500, least: 5, most: 7 },
+])(
+  "a node with something to report keeps to its share while renewals are late: %j",
+  async (given) => {
+    const placed = new VirtualNodes();
+    const { ownership } = placed.client;
+    const report = ownership.reportReadiness.bind(ownership);
+    const reports = vi
+      .spyOn(ownership, "reportReadiness")
+      .mockImplementation(async (...args) => ({ ...(await report(...args)), restMs: 0 }));
+    await placed.join("a");
+    slowRenewals(placed, given.answerMs);
+    await placed.pass(10_000);
+    reports.mockClear();
+    await placed.pass(30_000);
+    expect(reports.mock.calls.length).toBeGreaterThanOrEqual(given.least);
+    expect(reports.mock.calls.length).toBeLessThanOrEqual(given.most);
+  },
+);
+
+function refuseOneRenewal(placed: VirtualNodes, reason: "TRANSIENT" | "VIEW_TOO_OLD", afterMs = 0) {
+  const { ownership } = placed.client;
+  const renew = ownership.renew.bind(ownership);
+  return vi.spyOn(ownership, "renew").mockImplementationOnce(async (...args) => {
     await renew(...args);
+    await pass(placed.cluster.clock, afterMs);
     throw localError(reason, "refused");
   });
 }
 
 test("a failed renewal does not end a node's rest", async () => {
-  const placed = await crowdedBy(undefined);
+  const placed = await VirtualNodes.with(["a"], { leaseMs: 10_000 });
   await placed.pass(10_000);
   const reports = vi.spyOn(placed.client.ownership, "reportReadiness");
   const renewals = refuseOneRenewal(placed, "TRANSIENT");
@@ -141,14 +158,18 @@ test("a failed renewal does not end a node's rest", async () => {
 });
 
 test.each([
-  { patienceMs: undefined, restarts: 1 },
-  { patienceMs: 3_000, restarts: 0 },
-])("a view that is too old waits for a crowded server's next frame: %j", async (given) => {
+  { afterMs: 0, restarts: 1 },
+  { afterMs: 1_500, restarts: 0 },
+])("a view that is too old waits for a late server's next frame: %j", async (given) => {
   // The refusal is made up, so a watch with sparse progress would see no reason for a frame.
-  const placed = await crowdedBy(given.patienceMs, { versionOf: () => GROWTH_VERSION });
+  const placed = await VirtualNodes.with(
+    ["a"],
+    { leaseMs: 10_000 },
+    { versionOf: () => GROWTH_VERSION },
+  );
   await placed.pass(10_000);
   const watches = vi.spyOn(placed.client, "watch");
-  refuseOneRenewal(placed, "VIEW_TOO_OLD");
+  refuseOneRenewal(placed, "VIEW_TOO_OLD", given.afterMs);
   await placed.pass(15_000);
   expect(watches).toHaveBeenCalledTimes(given.restarts);
   expect(placed.events).toEqual([]);
