@@ -1,21 +1,24 @@
 /**
  * The one thread of a server, under a CPU limit. Everything that reaches the process waits for it,
- * in the order of Node's event loop: due timers, then what had arrived when the turn began, then
- * the newest handshake, then what was to run after reading. As under Linux's scheduler, the process runs
- * at full speed until its quota is spent, and then stands still until a later period.
+ * in the order of a real server's event loop: due timers, what peers and the disk have sent, a
+ * slice of calls with lease traffic first, the newest handshake, and what was to run after reading.
+ * As under Linux's scheduler, the process runs at full speed until its quota is spent, and then
+ * stands still until a later period.
  */
 
 import type { MonotonicMs } from "../../../../src/common/base/brands.ts";
 import type { Clock, Timers } from "../../../../src/directory/replica/ports.ts";
+import { SLICE_MS } from "../../../../src/directory/server/transport/grpc/call-slices.ts";
 import type { VirtualClock } from "../../../../src/testing/virtual/virtual-clock.ts";
 
 export interface Job {
   /** Is asked when the job's turn has come. */
   readonly costMs: () => number;
   readonly run: () => void;
+  readonly isLeaseTraffic?: boolean;
 }
 
-const PHASES = ["timers", "inputs", "handshakes", "afterReading"] as const;
+const PHASES = ["timers", "inputs", "calls", "handshakes", "afterReading"] as const;
 const FREE = (): number => 0;
 
 export class Cpu implements Clock, Timers {
@@ -27,10 +30,12 @@ export class Cpu implements Clock, Timers {
   readonly #waiting: Record<(typeof PHASES)[number], Job[]> = {
     timers: [],
     inputs: [],
+    calls: [],
     handshakes: [],
     afterReading: [],
   };
   #phase = 0;
+  #sliceEndMs = 0;
   /** What is left of the present phase. */
   #batch: Job[] = [];
   /** Work that has been done, and has not yet taken its time. */
@@ -71,9 +76,13 @@ export class Cpu implements Clock, Timers {
     this.afterReading(run);
   }
 
-  /** A message has arrived. */
+  /** A peer or the disk has sent something. */
   receive(costMs: number, run: () => void): void {
     this.#add("inputs", { costMs: () => costMs, run });
+  }
+
+  call(call: Job): void {
+    this.#add("calls", call);
   }
 
   accept(handshake: Job): void {
@@ -131,10 +140,21 @@ export class Cpu implements Clock, Timers {
   }
 
   #next(): Job | undefined {
+    const { calls } = this.#waiting;
+    if (
+      this.#batch.length === 0 &&
+      PHASES[this.#phase] === "calls" &&
+      this.nowMs() < this.#sliceEndMs
+    )
+      this.#batch = takeFirst(calls, true);
     for (let tries = 0; tries < PHASES.length && this.#batch.length === 0; tries++) {
       this.#phase = (this.#phase + 1) % PHASES.length;
       const phase = PHASES[this.#phase] ?? "timers";
-      this.#batch = this.#waiting[phase].splice(phase === "handshakes" ? -1 : 0);
+      this.#sliceEndMs = this.nowMs() + SLICE_MS;
+      this.#batch =
+        phase === "calls"
+          ? [...takeFirst(calls, false), ...takeFirst(calls, true)]
+          : this.#waiting[phase].splice(phase === "handshakes" ? -1 : 0);
     }
     return this.#batch.shift();
   }
@@ -153,4 +173,10 @@ export class Cpu implements Clock, Timers {
       (period + periods) * this.#periodMs - nowMs + (periods > 0 ? 0.001 : 0),
     );
   }
+}
+
+/** Takes the oldest call of this kind, or else the oldest of the other. */
+function takeFirst(calls: Job[], isLeaseTraffic: boolean): Job[] {
+  const at = calls.findIndex((one) => one.isLeaseTraffic === isLeaseTraffic);
+  return calls.splice(Math.max(0, at), 1);
 }

@@ -25,7 +25,7 @@ const BUDGET = { withinMs: 2 * LEASE_MS, factor: 5 };
 /** The first two follow from grants and not from lateness, and the last reaches no server. */
 const UNBUDGETED = new Set(["accept", "release", "refused"]);
 /** The last renewal, and then the expiry, may wait so long for their entries. */
-const EXPIRY_MS = 1_000;
+const EXPIRY_MS = 2_000;
 const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
 const BLAMES = new Set(["nodeUnready", "nodeCrashing", "releaseSuspect", "rangeSuspect"]);
 const LINE_MS = 2_000;
@@ -119,8 +119,7 @@ class OverloadRun {
     }
     const isLeaderFault = triggers.length === 1 && !["slow", "pause"].includes(triggers.join());
     must(!isLeaderFault || site.lapses.length === 0, 65, `${site.lapses.length} leases lapsed`);
-    // The ranges of paused nodes rightly go to those that come back first.
-    const movedCount = triggers.includes("pause") ? 0 : site.moves.length;
+    const movedCount = site.moves.length;
     must(movedCount === 0, 66, `${movedCount} ranges moved between sound nodes`);
     const blamed = (await site.problems()).filter(({ kind }) => BLAMES.has(kind));
     must(blamed.length === 0, 66, `${blamed.length} sound nodes are blamed: ${blamed[0]?.summary}`);
@@ -159,11 +158,7 @@ class OverloadRun {
     must(keptCount === 0, 68, `${keptCount} dead nodes keep their ranges for longer than a lease`);
     await site.pass(LEASE_MS, () => site.servedCount === RANGE_COUNT);
     const missing = RANGE_COUNT - site.servedCount;
-    must(
-      missing === 0,
-      68,
-      `${missing} ranges of dead nodes are not served a lease later`,
-    );
+    must(missing === 0, 68, `${missing} ranges of dead nodes are not served a lease later`);
     this.#say("every range is served");
   }
 

@@ -19,7 +19,7 @@ import { localRefusal } from "../../../../src/library/client/errors.ts";
 import { FrameInbox } from "../../../../src/testing/frame-inbox.ts";
 import type { ProcessClock } from "../../../../src/testing/virtual/process-clock.ts";
 import type { Answer } from "../../../kit/virtual/clients.ts";
-import type { Cpu } from "./cpu.ts";
+import type { Cpu, Job } from "./cpu.ts";
 import { COST_MS, type Servers } from "./servers.ts";
 
 /** Servers treat a fleet of more than 100 as a large one. */
@@ -120,8 +120,8 @@ class Connection {
     else this.#waiting.push(run);
   }
 
-  toServer(costMs: number, run: () => void): void {
-    this.#travel(() => this.cpu.receive(costMs * this.#wires.scale, run));
+  toServer({ costMs, ...call }: Job): void {
+    this.#travel(() => this.cpu.call({ ...call, costMs: () => costMs() * this.#wires.scale }));
   }
 
   toCaller(run: () => void): void {
@@ -247,13 +247,16 @@ class Channel implements ServerChannel {
         );
         const isAbandoned = (): boolean => connection.isClosed || (isOver && !isStreamed);
         const context = { timeoutMs: Math.max(1, Math.floor(endMs - clock.nowMs())), isAbandoned };
-        connection.toServer(isStreamed ? COST_MS.streamed : COST_MS.unary, () => {
+        const costMs = (): number =>
+          isStreamed || isAbandoned() ? COST_MS.streamed : COST_MS.unary;
+        const run = (): void => {
           if (isAbandoned()) return;
           void this.#serve(named)(request, context).then((answer) => {
             if (!connection.cpu.isKilled)
               connection.toCaller(() => end(scaled(answer, this.#wires)));
           });
-        });
+        };
+        connection.toServer({ costMs, run, isLeaseTraffic: named.row.admission !== "other" });
       });
     });
   }
@@ -285,7 +288,8 @@ class Channel implements ServerChannel {
     connection?.whenReady(() => {
       if (ended.signal.aborted) return;
       this.#wires.count(this.#caller, named.method);
-      connection.toServer(COST_MS.watch, () => void (ended.signal.aborted || pump(connection)));
+      const run = (): void => void (ended.signal.aborted || pump(connection));
+      connection.toServer({ costMs: () => COST_MS.watch, run, isLeaseTraffic: false });
     });
     return {
       next: () => inbox.next(),
