@@ -14,6 +14,7 @@ import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
 import { Outages } from "./outages.ts";
 import { isUnchanged, type Moment, Processes } from "./processes.ts";
+import { Returns } from "./returns.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */
@@ -31,6 +32,7 @@ export class Observations {
   readonly homes: Homes = new Homes();
   readonly misplaced: MisplacedGrants = new MisplacedGrants();
   readonly outages: Outages = new Outages();
+  readonly returns: Returns = new Returns();
   readonly rooms: Rooms = new Rooms();
   #samples: Sample[] = [];
   readonly #awaySinceMs = new Map<string, number>();
@@ -63,7 +65,8 @@ export class Observations {
     processes.noteEvents(moment, events);
     this.homes.observe(moment, events, processes);
     this.misplaced.observe(moment, events);
-    this.blame.observe(moment, processes.advance(moment, events));
+    const endings = processes.advance(moment, events);
+    this.blame.observe(moment, endings, this.returns.observe(moment, endings, processes.runs));
     this.outages.observe(moment, processes.runs);
     this.notePresent([...moment.shard.sessions.keys()], moment.nowMs);
   }

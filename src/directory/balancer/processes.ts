@@ -32,8 +32,6 @@ export interface Moment {
   readonly nowMs: number;
   /** The shard's log time now, which is ahead of its last entry's. */
   readonly logTimeMs: number;
-  /** When this server was last behind with renewals. undefined: it never was. */
-  readonly behindAtMs?: number;
   /** It differs after any change of the root or the shard but a renewal. undefined: not known. */
   readonly stamp?: number;
 }

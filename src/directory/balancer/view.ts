@@ -210,7 +210,10 @@ function keyspaceView(source: ViewSource, keyspace: Keyspace, tally: Tally): Key
     minInSync: minInSyncOf(source.shard, keyspaceId),
     counts: tally.counts,
     unownedCount: keyspace.unownedCount,
-    gatheringMs: outages.gatheringMs(keyspaceId, source.nowMs),
+    gatheringMs: Math.max(
+      outages.gatheringMs(keyspaceId, source.nowMs),
+      source.observations.returns.awaitedMs(source),
+    ),
     homeIds: [...(homes.in(keyspaceId)?.keys() ?? [])],
     displacedFrom: (nodeId) =>
       rangesNamed(source, keyspace, homes.in(keyspaceId)?.get(nodeId) ?? []),

@@ -53,8 +53,10 @@ export class Blame {
     this.#services = new Services(runs);
   }
 
-  observe(moment: Moment, endings: readonly Ending[]): void {
+  /** `lateIds` are the nodes whose last end was no crash, but a lapse that most have shared. */
+  observe(moment: Moment, endings: readonly Ending[], lateIds: readonly string[] = []): void {
     const { nowMs } = moment;
+    for (const nodeId of lateIds) this.#forgive(nodeId);
     const grantedAtMs = (epoch: Revision): number => nowMs - this.#ageMs(epoch, nowMs);
     this.#services.refresh(nowMs);
     for (const ending of endings) {
@@ -116,6 +118,13 @@ export class Blame {
 
   #ownCrashes(nodeId: string): readonly Crash[] {
     return this.#records.get(nodeId)?.filter((one) => !this.cases.explains(one)) ?? [];
+  }
+
+  #forgive(nodeId: string): void {
+    const crashes = this.#records.get(nodeId) ?? [];
+    this.#recent = this.#recent.filter((one) => one !== crashes.at(-1));
+    if (crashes.length > 1) this.#records.set(nodeId, crashes.slice(0, -1));
+    else this.#records.delete(nodeId);
   }
 
   #noteCleanStop({ runs }: Ending, nowMs: number): void {

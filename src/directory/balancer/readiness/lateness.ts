@@ -1,8 +1,10 @@
 /**
- * The lateness that no single node is blamed for (law 51): that of a leader which is behind, and
- * that which most of the fleet shares. A node cannot tell either from its own slowness.
+ * The lateness that no single node is blamed for (law 51): that of the servers, and that which most
+ * of the fleet shares. A node cannot tell either from its own slowness. Log time falls behind the
+ * clock while a shard has no leader or one that is behind, so every server sees the first kind.
  */
 
+import { smallest } from "../../../common/base/collections/extremes.ts";
 import { upNodeIds } from "../node-view.ts";
 import type { Source } from "./source.ts";
 import type { Report, Unready } from "./types.ts";
@@ -10,7 +12,11 @@ import type { Report, Unready } from "./types.ts";
 /** A library node says so of its ranges. Released ones can be recognised only by these words. */
 const LAPSING = "its leases keep expiring before it hears that they were renewed";
 /** It goes on saying so for four leases after its last late answer. */
-export const LAPSING_LEASES = 5;
+const LAPSING_LEASES = 5;
+/** The servers have been late once log time has lost this share of the shortest lease. */
+const LOST_SHARE = 1 / 4;
+/** Less than this is never enough, and what is lost at less than this rate does not add up. */
+const LOST = { msMin: 250, rateMin: 0.1 };
 /** Counting the late nodes takes a step for each session. */
 const COUNT_EVERY_MS = 1_000;
 
@@ -22,7 +28,23 @@ export class Lateness {
   /** The nodes whose last report said that their renewals are answered late, or not at all. */
   readonly #complainingIds = new Set<string>();
   #countedAtMs = -Infinity;
-  #sharedAtMs = -Infinity;
+  #excusedAtMs = -Infinity;
+  /** When this server began to observe the shard. It knows nothing of the time before. */
+  #sinceMs = Infinity;
+  #last: Pick<Source, "logTimeMs" | "nowMs"> | undefined;
+  #lostMs = 0;
+
+  observe({ logTimeMs, nowMs, shard }: Source): void {
+    const last = this.#last ?? { logTimeMs, nowMs };
+    // Without sessions a shard may sleep, and then its log time is slow.
+    this.#last = shard.sessions.size > 0 ? { logTimeMs, nowMs } : undefined;
+    this.#sinceMs = Math.min(this.#sinceMs, nowMs);
+    const dueMs = (1 - LOST.rateMin) * (nowMs - last.nowMs);
+    this.#lostMs = Math.max(0, this.#lostMs + dueMs - (logTimeMs - last.logTimeMs));
+    if (this.#lostMs < LOST.msMin) return;
+    const leaseMs = smallest(shard.keyspaces.toValues().map((one) => one.terms.leaseDurationMs));
+    if (this.#lostMs >= LOST_SHARE * leaseMs) [this.#excusedAtMs, this.#lostMs] = [nowMs, 0];
+  }
 
   noteReport({ keyspaces, owner, unready }: Report): void {
     const complains = unready.some(isLapsing) || keyspaces.some((one) => one.hearsNoRenewal);
@@ -34,15 +56,20 @@ export class Lateness {
     this.#complainingIds.delete(nodeId);
   }
 
-  /** How long ago the leader was behind, or most nodes were found to be late. */
+  /** How long ago the servers were late, or most nodes were found to be. */
   excusedAgoMs(source: Source): number {
-    const { behindAtMs = -Infinity, nowMs, shard } = source;
+    const { nowMs, shard } = source;
     if (nowMs - this.#countedAtMs >= COUNT_EVERY_MS) {
       this.#countedAtMs = nowMs;
       const prompt = upNodeIds(source).filter((id) => !this.#complainingIds.has(id));
-      if (isMost(shard.sessions.size - prompt.length, source)) this.#sharedAtMs = nowMs;
+      if (isMost(shard.sessions.size - prompt.length, source)) this.#excusedAtMs = nowMs;
     }
-    return nowMs - Math.max(behindAtMs, this.#sharedAtMs);
+    return nowMs - this.#excusedAtMs;
+  }
+
+  excusesLapses(source: Source, leaseMs: number): boolean {
+    const agoMs = Math.min(this.excusedAgoMs(source), source.nowMs - this.#sinceMs);
+    return agoMs < LAPSING_LEASES * leaseMs;
   }
 
   /** How many nodes complain, if most do. None of them is listed as unready for that. */

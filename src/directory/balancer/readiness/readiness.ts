@@ -14,7 +14,7 @@ import { Condition } from "../blame/condition.ts";
 import { isUnchanged } from "../processes.ts";
 import { Acceptances } from "./acceptances.ts";
 import { Asks } from "./asks.ts";
-import { isLapsing, LAPSING_LEASES, Lateness } from "./lateness.ts";
+import { isLapsing, Lateness } from "./lateness.ts";
 import { lossesIn } from "./losses.ts";
 import { ReportedWaits } from "./reported-waits.ts";
 import { forTerminals, heldCount, ownedRecord, type Source } from "./source.ts";
@@ -185,7 +185,7 @@ export class Readiness {
         record?.keyspaceId === keyspaceId ? one : [],
       );
       let own = counts.get(terms.name) ?? NO_RANGES;
-      if (named.some(isLapsing) && this.#excusesLapses(source, terms.leaseDurationMs)) {
+      if (named.some(isLapsing) && this.lateness.excusesLapses(source, terms.leaseDurationMs)) {
         named = named.filter((one) => !isLapsing(one));
         own = { ...own, ready: own.ready + own.unready - named.length, unready: named.length };
       }
@@ -207,12 +207,6 @@ export class Readiness {
     }
     const hasAnswers = this.asks.noteReport(report, nowMs) || this.toSummon.size > 0;
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
-  }
-
-  /** A new leader cannot know whether the last one was behind. */
-  #excusesLapses(source: Source, leaseMs: number): boolean {
-    const agoMs = Math.min(this.lateness.excusedAgoMs(source), source.nowMs - this.#ledSinceMs);
-    return agoMs < LAPSING_LEASES * leaseMs;
   }
 
   #failingNow(shard: ShardState, { failing }: Condition, named: readonly Unready[]): Unready[] {
@@ -240,6 +234,7 @@ export class Readiness {
   /** Brings everything up to date with the shard's state. */
   observe(source: Source): void {
     const { nowMs, shard } = source;
+    this.lateness.observe(source);
     for (const [nodeId, { incarnation }] of this.processes) {
       const session = shard.sessions.get(nodeId);
       if (session?.incarnation === incarnation) this.#follow(source, session);

@@ -11,7 +11,7 @@ import { LEASE_MS } from "../shape.ts";
 import { Servers } from "./servers.ts";
 import { type Caller, NODE_COUNT, Wires } from "./wires.ts";
 
-export const RANGE_COUNT = 2 * NODE_COUNT;
+export const RANGE_COUNT = 10 * NODE_COUNT;
 const KEYSPACE = "kv";
 const SET_UP_WITHIN_MS = 60_000;
 /** Leaders are spread by then, and nodes have made the connections that they keep. */

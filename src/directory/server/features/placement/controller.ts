@@ -88,7 +88,6 @@ export class PlacementController {
       observations,
       nowMs,
       logTimeMs,
-      behindAtMs: this.#groups.ownDelay.behindAtMs,
       stamp: root.revision + counts.otherChanges + counts.changes,
       advisor: this.#advisor,
       cursors: new Map(),

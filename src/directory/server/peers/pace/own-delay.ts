@@ -27,8 +27,6 @@ export interface LedShard {
 export class OwnDelay {
   /** How long a renewal waited at the last tick. 0 if this server leads no shard with sessions. */
   waitMs = 0;
-  /** The last tick at which this server was behind. */
-  behindAtMs: number = -Infinity;
   /** How long log time has been held since the start. */
   heldMs = 0;
   readonly #shortestLeaseMs: () => number;
@@ -63,7 +61,6 @@ export class OwnDelay {
       this.#leftMs = Math.min(HOLD_MS_MAX, this.#leftMs + passedMs / EARNING_FACTOR);
       return false;
     }
-    this.behindAtMs = nowMs;
     if (this.#leftMs <= 0) return false;
     // Log time gains at most two intervals in a tick, so that is all that a hold takes from it.
     const takenMs = Math.min(passedMs, 2 * plannedMs);
