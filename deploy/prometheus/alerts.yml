@@ -186,6 +186,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.subject }} is much slower than its peers ({{ $labels.kind }})."
           runbook: docs/operate/runbook.md#cadastreserverslow
+      - alert: CadastreRenewalsLate
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"renewalsLate|nodesLate"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Renewals are late at server or shard {{ $labels.subject }} ({{ $labels.kind }})."
+          runbook: docs/operate/runbook.md#cadastrerenewalslate
       - alert: CadastreLinkImpaired
         expr: max by (job, kind, subject) (cadastre_problems{kind=~"linkCut|linkSlow"})
         for: 5m
@@ -264,11 +271,11 @@ groups:
           summary: "The disk of {{ $labels.subject }} is nearly full."
           runbook: docs/operate/runbook.md#cadastredisklow
       - alert: CadastreServerNearLimit
-        expr: max by (job, kind, subject) (cadastre_problems{kind=~"descriptorsLow|memoryLow"})
+        expr: max by (job, kind, subject) (cadastre_problems{kind=~"descriptorsLow|memoryLow|cpuLow"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Server {{ $labels.subject }} is running out of descriptors or memory ({{ $labels.kind }})."
+          summary: "Server {{ $labels.subject }} is running out of descriptors, memory or CPU ({{ $labels.kind }})."
           runbook: docs/operate/runbook.md#cadastreservernearlimit
       - alert: CadastreStoreFails
         expr: max by (job, subject) (cadastre_problems{kind="storeFails"})

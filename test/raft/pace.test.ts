@@ -113,3 +113,16 @@ test("a crowded leader is waited for, unless its connection breaks", () => {
   const leader = readyLeader({}, { voters: [replica(1), replica(2)] });
   expect(ticksUntil(leader, "steppedDown", crowded)).toBe(40);
 });
+
+test("a leader's log time stands still while its host holds it, and then goes on (R3)", () => {
+  const core = readyLeader();
+  const timeAfterTick = (nowMs: number, holdsTime: boolean) => {
+    core.nowMs = nowMs;
+    core.step({ kind: "tick", pace: { ...FAST_PACE, holdsTime } });
+    return core.core.leaderTimeMs ?? NaN;
+  };
+  const heldAtMs = timeAfterTick(1_000, true);
+  expect(timeAfterTick(1_010, true)).toBe(heldAtMs);
+  expect(timeAfterTick(1_020, false)).toBe(heldAtMs);
+  expect(timeAfterTick(1_030, false)).toBe(heldAtMs + 10);
+});

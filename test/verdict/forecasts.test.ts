@@ -11,7 +11,7 @@ import {
   createServerCore,
   type ServerCoreOptions,
 } from "../../src/directory/server/process/server-core.ts";
-import { WAIT } from "../kit/virtual/cluster.ts";
+import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../kit/virtual/nodes.ts";
 
 /** The notices, after checking that every server lists the same ones under `healthy`. */
@@ -51,6 +51,15 @@ test.each([
   const { stdout } = await world.cli("status");
   expect(stdout).toMatch(/^healthy: .*\nnote: server 2 is running out of/);
   expect(stdout).toContain(cause);
+});
+
+test("a shard's leader is low on CPU once it needs over half of it", async () => {
+  let used = 100;
+  const world = await withFacts(() => ({ usage: () => [{ resource: "cpu", used, limit: 200 }] }));
+  expect(await noticesOf(world)).toEqual([]);
+  used = 101;
+  expect(await noticesOf(world)).toEqual([`cpuLow ${await world.cluster.leader(SHARD)}`]);
+  expect((await world.cli("status")).stdout).toContain("uses 0.101 of the 0.2 cores");
 });
 
 test("the certificates that one server knows of are listed by all, within scope", async () => {

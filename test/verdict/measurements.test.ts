@@ -7,7 +7,8 @@ import { MIB } from "../../src/common/base/room.ts";
 import { distrusted } from "../../src/directory/net/connect/handshake.ts";
 import { volatileStanding } from "../../src/directory/net/connect/standing.ts";
 import { QuarantinedPeers } from "../../src/directory/net/connect/quarantined-peers.ts";
-import { cgroupMemory } from "../../src/directory/server/process/usage/cgroup.ts";
+import { cgroupCores, cgroupMemory } from "../../src/directory/server/process/usage/cgroup.ts";
+import { CpuUse } from "../../src/directory/server/process/usage/cpu-use.ts";
 import { heapLimit, UsageGauge } from "../../src/directory/server/process/usage/usage-gauge.ts";
 import type { Clock } from "../../src/directory/replica/ports.ts";
 import { testFolder } from "../kit/folders.ts";
@@ -60,6 +61,54 @@ test.each([
 
 test("a system without cgroups has no such limit", () => {
   expect(cgroupMemory(testFolder())).toBeUndefined();
+  expect(cgroupCores(testFolder())).toBe(Infinity);
+});
+
+test.each([
+  ["max 100000", "max 100000", Infinity],
+  ["max 100000", "20000 100000", 0.2],
+  ["5000 50000", "200000 100000", 0.1],
+])("the CPU quotas %s and %s of version 2 allow %d cores", (parent, own, cores) => {
+  const root = rootWith({
+    "proc/self/cgroup": "0::/pod/server",
+    "sys/fs/cgroup/pod/cpu.max": parent,
+    "sys/fs/cgroup/pod/server/cpu.max": own,
+  });
+  expect(cgroupCores(root)).toBe(cores);
+});
+
+test.each([
+  ["25000", 0.25],
+  ["-1", Infinity],
+])("the CPU quota %s of version 1 allows %d cores", (quota, cores) => {
+  const root = rootWith({
+    "proc/self/cgroup": "6:cpuset:/\n5:cpu,cpuacct:/docker/abc",
+    "sys/fs/cgroup/cpu/cpu.cfs_quota_us": quota,
+    "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000",
+  });
+  expect(cgroupCores(root)).toBe(cores);
+});
+
+test("the CPU figure is that of the quietest part of the last minute", () => {
+  const times = { atMs: 0, usedMs: 0, activeMs: 0 };
+  const cpu = new CpuUse({ ...times });
+  const after = (share: number) => {
+    times.atMs += 20_000;
+    times.usedMs += 20_000 * share;
+    return cpu.note({ ...times }, 0.5)?.used;
+  };
+  const figures = [0.4, 0.1, 0.4, 0.4, 0.3].map(after);
+  expect(figures).toEqual([undefined, undefined, 100, 100, 300]);
+});
+
+test.each([
+  { quota: 0.5, activeMs: 6_000, used: 400, limit: 500 },
+  { quota: 4, activeMs: 6_000, used: 100, limit: 1_000 },
+  { quota: Infinity, activeMs: 60_000, used: 400, limit: 1_000 },
+])("without a quota below one core, only the main thread counts: %j", (given) => {
+  const { activeMs, quota, ...expected } = given;
+  const cpu = new CpuUse({ atMs: 0, usedMs: 0, activeMs: 0 });
+  expect(cpu.note({ atMs: 60_000, usedMs: 24_000, activeMs }, quota)).toEqual(expected);
 });
 
 test.each([

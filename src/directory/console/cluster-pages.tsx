@@ -26,6 +26,7 @@ const SERVER_STATES: ReadonlyMap<string, string> = new Map([
   ["serverStalls", "keeps pausing"],
   ["linkCut", "cut off from a peer"],
   ["linkSlow", "slow link"],
+  ["renewalsLate", "behind with renewals"],
 ]);
 
 interface Moves {

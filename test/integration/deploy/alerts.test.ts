@@ -65,6 +65,8 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["DiskHung", problem("diskHung")],
   ["ServerSlow", problem("diskSlow")],
   ["ServerSlow", problem("serverStalls")],
+  ["RenewalsLate", problem("renewalsLate")],
+  ["RenewalsLate", problem("nodesLate")],
   ["LinkImpaired", problem("linkSlow")],
   ["LinkImpaired", problem("linkCut")],
   ["ClusterSlow", problem("clusterSlow", "disks")],
@@ -82,6 +84,7 @@ const FAULTS: readonly (readonly [string, Samples])[] = [
   ["DiskLow", problem("diskLow", "server 1")],
   ["ServerNearLimit", problem("descriptorsLow")],
   ["ServerNearLimit", problem("memoryLow")],
+  ["ServerNearLimit", problem("cpuLow")],
   ["CertificateExpiring", problem("certificateExpiring")],
   // A server's own metric raises the alert for its certificate, and an idle node raises none.
   ["", { ...problem("certificateExpiring", "server 1"), ...problem("nodeIdle") }],

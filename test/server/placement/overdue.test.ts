@@ -1,6 +1,7 @@
 // The limits of law 50, from both sides: what hangs is moved, and what is only slow is not.
 import { describe, expect, test } from "vitest";
 import { bytesToUtf8 } from "../../../src/common/base/bytes.ts";
+import { ProcessClock } from "../../../src/testing/virtual/process-clock.ts";
 import { SHARD } from "../../kit/virtual/cluster.ts";
 import { Fault } from "../../sim/gray/waits/fault.ts";
 import type { Kind } from "../../sim/gray/waits/points.ts";
@@ -148,6 +149,21 @@ describe("a grant", () => {
     await addFaulty(scene, "ORDER_TAKE");
     await scene.pass(135_000);
     expect(secondsOf(scene)).toEqual([expect.closeTo(127, -1)]);
+  });
+
+  test("is not held against its node for the time that the server stood still", SLOW, async () => {
+    let server: ProcessClock | undefined;
+    const scene = new Scene("heartbeat", { clockOf: (_, at) => (server = new ProcessClock(at)) });
+    await scene.create({ leaseMs: 120_000 });
+    await scene.start("a");
+    await scene.pass(10_000);
+    await addFaulty(scene, "ORDER_TAKE");
+    await scene.pass(MINUTE, () => scene.keysOf("x").length > 0);
+    await scene.cluster.result(there(server).block(40_000));
+    await scene.pass(6_000);
+    expect(await causes(scene)).not.toContain("has not accepted");
+    await scene.pass(30_000);
+    expect(await causes(scene)).toContain("has not accepted");
   });
 
   test("is taken back in time although the shard changes its leader", SLOW, async () => {

@@ -12,8 +12,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { register } from "node:module";
 
-/** Each is named after the profile of the data simulation that is run on its patches. */
-export const PROFILE_FOLDERS = ["data", "moves", "splits", "heartbeats"] as const;
+/** Each is named after the profile of the simulation that is run on its patches. */
+export const PROFILE_FOLDERS = ["data", "moves", "splits", "heartbeats", "overload"] as const;
 
 export interface Mutant {
   readonly id: number;

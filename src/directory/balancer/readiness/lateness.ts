@@ -5,6 +5,9 @@
  */
 
 import { smallest } from "../../../common/base/collections/extremes.ts";
+import type { Session } from "../../machine/shard/state.ts";
+import type { KeyspaceTerms } from "../../machine/shard/types.ts";
+import type { Condition } from "../blame/condition.ts";
 import { upNodeIds } from "../node-view.ts";
 import type { Source } from "./source.ts";
 import type { Report, Unready } from "./types.ts";
@@ -20,13 +23,19 @@ const LOST = { msMin: 250, rateMin: 0.1 };
 /** Counting the late nodes takes a step for each session. */
 const COUNT_EVERY_MS = 1_000;
 
+interface Claim {
+  readonly session: Session;
+  readonly terms: KeyspaceTerms;
+  readonly condition: Condition;
+}
+
 export function isLapsing({ why }: Unready): boolean {
   return why === LAPSING;
 }
 
 export class Lateness {
-  /** The nodes whose last report said that their renewals are answered late, or not at all. */
-  readonly #complainingIds = new Set<string>();
+  /** By node id: since when its reports have said that renewals are answered late, or never. */
+  readonly #complaints = new Map<string, number>();
   #countedAtMs = -Infinity;
   #excusedAtMs = -Infinity;
   /** When this server began to observe the shard. It knows nothing of the time before. */
@@ -46,14 +55,15 @@ export class Lateness {
     if (this.#lostMs >= LOST_SHARE * leaseMs) [this.#excusedAtMs, this.#lostMs] = [nowMs, 0];
   }
 
-  noteReport({ keyspaces, owner, unready }: Report): void {
+  noteReport(source: Source, { keyspaces, owner: { nodeId }, unready }: Report): void {
     const complains = unready.some(isLapsing) || keyspaces.some((one) => one.hearsNoRenewal);
-    if (complains) this.#complainingIds.add(owner.nodeId);
-    else this.#complainingIds.delete(owner.nodeId);
+    if (!complains) return this.forget(nodeId);
+    this.#complaints.set(nodeId, this.#complaints.get(nodeId) ?? source.nowMs);
+    if (this.sharedCount(source) !== undefined) this.#excusedAtMs = source.nowMs;
   }
 
   forget(nodeId: string): void {
-    this.#complainingIds.delete(nodeId);
+    this.#complaints.delete(nodeId);
   }
 
   /** How long ago the servers were late, or most nodes were found to be. */
@@ -61,20 +71,23 @@ export class Lateness {
     const { nowMs, shard } = source;
     if (nowMs - this.#countedAtMs >= COUNT_EVERY_MS) {
       this.#countedAtMs = nowMs;
-      const prompt = upNodeIds(source).filter((id) => !this.#complainingIds.has(id));
+      const prompt = upNodeIds(source).filter((id) => !this.#complaints.has(id));
       if (isMost(shard.sessions.size - prompt.length, source)) this.#excusedAtMs = nowMs;
     }
     return nowMs - this.#excusedAtMs;
   }
 
-  excusesLapses(source: Source, leaseMs: number): boolean {
+  /** Unless the node has failed before, the others get a lease in which to report the same. */
+  excusesLapses(source: Source, { condition, session, terms }: Claim): boolean {
+    const forMs = source.nowMs - (this.#complaints.get(session.nodeId) ?? source.nowMs);
     const agoMs = Math.min(this.excusedAgoMs(source), source.nowMs - this.#sinceMs);
-    return agoMs < LAPSING_LEASES * leaseMs;
+    const leaseMs = terms.leaseDurationMs;
+    return agoMs < LAPSING_LEASES * leaseMs || (forMs < leaseMs && !condition.sickness);
   }
 
   /** How many nodes complain, if most do. None of them is listed as unready for that. */
   sharedCount(source: Source): number | undefined {
-    const { size } = this.#complainingIds;
+    const { size } = this.#complaints;
     return isMost(size, source) ? size : undefined;
   }
 }

@@ -177,7 +177,7 @@ export class Readiness {
     hasNews = this.turns.noteReport(session.nodeId, report.restart, nowMs) || hasNews;
     this.#follow(source, session);
     this.#waits.noteLoads(source, report.keyspaces);
-    this.lateness.noteReport(report);
+    this.lateness.noteReport(source, report);
     for (const [keyspaceId, condition] of process.conditions) {
       const terms = shard.keyspaces.get(keyspaceId)?.terms;
       if (terms === undefined) continue;
@@ -185,11 +185,12 @@ export class Readiness {
         record?.keyspaceId === keyspaceId ? one : [],
       );
       let own = counts.get(terms.name) ?? NO_RANGES;
-      if (named.some(isLapsing) && this.lateness.excusesLapses(source, terms.leaseDurationMs)) {
+      const claim = { session, terms, condition };
+      if (named.some(isLapsing) && this.lateness.excusesLapses(source, claim)) {
         named = named.filter((one) => !isLapsing(one));
         own = { ...own, ready: own.ready + own.unready - named.length, unready: named.length };
       }
-      const reported = { session, terms, counts: own, condition, named };
+      const reported = { ...claim, counts: own, named };
       named.push(...this.#waits.judge(source, reported));
       named.push(
         ...(condition.orders?.overdue.filter((one) => ownedRecord(shard, session, one)) ?? []),

@@ -13,10 +13,11 @@ import type { DataRun } from "../../data/run-data-seed.ts";
 import { must } from "../../properties/must.ts";
 import { SeedFailure } from "../../runner/seed-failure.ts";
 import { LEASE_MS } from "../shape.ts";
-import { RANGE_COUNT, type Setting, Site } from "./site.ts";
+import { Site } from "./site.ts";
 import { lasting, OVERLOADS, type Trigger, TRIGGERS } from "./triggers.ts";
-import { NODE_COUNT } from "./wires.ts";
 
+/** Servers treat a fleet of more than 100 as a large one. */
+const NODE_COUNT = 120;
 const RECOVERY_MS = 30_000;
 /** A fleet that has recovered is watched for so long, since late reports can still move ranges. */
 const CALM_MS = 20_000;
@@ -30,10 +31,10 @@ const SLOW_NODE = { roundTripMs: 9_000, foundWithinMs: 90_000 };
 const BLAMES = new Set(["nodeUnready", "nodeCrashing", "releaseSuspect", "rangeSuspect"]);
 const LINE_MS = 2_000;
 
-export interface OverloadOptions extends Partial<Omit<Setting, "load">> {
+export interface OverloadOptions {
   /** The scenario's name. By default consecutive seeds take the scenarios in turn. */
   readonly fault?: string | undefined;
-  /** The load. */
+  /** The share of its CPU limit that the idle leader uses. */
   readonly severity?: number | undefined;
   readonly print?: ((line: string) => void) | undefined;
   /** Does harm behind the run's back when the fault begins, which must accuse it then. */
@@ -43,14 +44,14 @@ export interface OverloadOptions extends Partial<Omit<Setting, "load">> {
 export async function runOverloadSeed(seed: number, given: OverloadOptions = {}): Promise<DataRun> {
   const prng = Prng.fromSeed(seed * 31 + 5);
   const name = given.fault ?? there(OVERLOADS[seed % OVERLOADS.length]);
-  const drawn = {
-    load: prng.pick([0.2, 0.35, 0.5, 0.5]),
+  const drawnLoad = prng.pick([0.2, 0.35, 0.5, 0.5]);
+  const setting = {
+    nodeCount: NODE_COUNT,
     hasTls: prng.chance(0.7),
     scale: prng.pick([1, 1, 4]),
     periodMs: prng.pick([100, 100, 10]),
   };
-  const setting = { ...drawn, ...given, load: given.severity ?? drawn.load };
-  const { hasTls, load, scale } = setting;
+  const [{ hasTls, scale }, load] = [setting, given.severity ?? drawnLoad];
   const title = `${name} at load ${load}, ${scale * NODE_COUNT} nodes${hasTls ? ", TLS" : ""}`;
   const run = new OverloadRun(new Site(seed, setting), prng);
   try {
@@ -106,9 +107,9 @@ class OverloadRun {
     await site.servers.cluster.clock.run(() => Promise.all(all), 300_000);
     const endedMs = site.nowMs;
     const calmSinceMs = (): number => Math.max(endedMs, site.lapses.at(-1)?.atMs ?? 0);
-    const isServed = (): boolean => site.servedCount === RANGE_COUNT;
+    const isServed = (): boolean => site.servedCount === site.rangeCount;
     while (!isServed() || site.nowMs - calmSinceMs() < CALM_MS) {
-      const what = `${site.servedCount} of ${RANGE_COUNT} ranges are served`;
+      const what = `${site.servedCount} of ${site.rangeCount} ranges are served`;
       const isBack = isServed() || site.nowMs - endedMs < RECOVERY_MS;
       must(
         isBack,
@@ -156,8 +157,8 @@ class OverloadRun {
     this.#say(`${sessions.size} sessions are left`);
     const keptCount = sessions.size - NODE_COUNT / 3;
     must(keptCount === 0, 68, `${keptCount} dead nodes keep their ranges for longer than a lease`);
-    await site.pass(LEASE_MS, () => site.servedCount === RANGE_COUNT);
-    const missing = RANGE_COUNT - site.servedCount;
+    await site.pass(LEASE_MS, () => site.servedCount === site.rangeCount);
+    const missing = site.rangeCount - site.servedCount;
     must(missing === 0, 68, `${missing} ranges of dead nodes are not served a lease later`);
     this.#say("every range is served");
   }
@@ -165,8 +166,8 @@ class OverloadRun {
   async #slowOneNode(): Promise<void> {
     const { site } = this;
     const slow = this.#prng.pick(site.nodes);
-    slow.oneWayMs = SLOW_NODE.roundTripMs / 2;
-    const isFound = (): boolean => site.servedCount - slow.served.size === RANGE_COUNT;
+    slow.outMs = slow.backMs = SLOW_NODE.roundTripMs / 2;
+    const isFound = (): boolean => site.servedCount - slow.served.size === site.rangeCount;
     await site.pass(SLOW_NODE.foundWithinMs, isFound);
     must(isFound(), 68, `${slow.id} is too slow to use its leases, and keeps its ranges`);
     const others = site.moves.filter(({ fromId }) => fromId !== slow.id);

@@ -9,9 +9,9 @@ import { there } from "../../../there.ts";
 import { must } from "../../properties/must.ts";
 import { LEASE_MS } from "../shape.ts";
 import { Servers } from "./servers.ts";
-import { type Caller, NODE_COUNT, Wires } from "./wires.ts";
+import { type Caller, type Fleet, Wires } from "./wires.ts";
 
-export const RANGE_COUNT = 10 * NODE_COUNT;
+const RANGES_PER_NODE = 10;
 const KEYSPACE = "kv";
 const SET_UP_WITHIN_MS = 60_000;
 /** Leaders are spread by then, and nodes have made the connections that they keep. */
@@ -19,12 +19,7 @@ const WARM_UP_MS = 25_000;
 const LOOK_MS = 100;
 const MEASURE_MS = 10_000;
 
-export interface Setting {
-  /** The share of its CPU limit that the idle leader uses. */
-  readonly load: number;
-  readonly hasTls: boolean;
-  /** How many real nodes each simulated one stands for. */
-  readonly scale: number;
+export interface Setting extends Fleet {
   /** Of the CPU limit. A short one is like a slow core. */
   readonly periodMs: number;
 }
@@ -62,6 +57,10 @@ export class Site {
     return this.servers.cluster.clock.nowMs();
   }
 
+  get rangeCount(): number {
+    return RANGES_PER_NODE * this.wires.nodeCount;
+  }
+
   get servedCount(): number {
     return this.nodes.reduce((sum, one) => sum + (one.clock.isKilled ? 0 : one.served.size), 0);
   }
@@ -73,28 +72,29 @@ export class Site {
     return isEnough();
   }
 
-  /** Starts the fleet, measures its idle leader, and sets the limit that makes that `load`. */
+  /** Starts the fleet, measures its idle leader, and sets a limit of which that uses `load`. */
   async start(load: number): Promise<void> {
     const { cluster } = this.servers;
     const operator = cadastreOf(new VirtualClients(cluster).client("operator"), cluster.clock);
-    const terms = { partitions: RANGE_COUNT, data: "none", placement: "manual" } as const;
+    const terms = { partitions: this.rangeCount, data: "none", placement: "manual" } as const;
     await cluster.result(operator.ensureKeyspace(KEYSPACE, { ...terms, leaseMs: LEASE_MS }));
     const joins: Promise<void>[] = [];
-    for (let at = 0; at < NODE_COUNT; at++) {
+    for (let at = 0; at < this.wires.nodeCount; at++) {
       joins.push(this.#join(at));
-      await this.pass(LEASE_MS / 3 / NODE_COUNT);
+      await this.pass(LEASE_MS / 3 / this.wires.nodeCount);
     }
     await cluster.result(Promise.all(joins));
     const { keyspaces } = operator.client;
     await cluster.result(keyspaces.updateKeyspace({ keyspace: KEYSPACE, placement: "auto" }));
     await cluster.result(operator.close());
-    const isServed = await this.pass(SET_UP_WITHIN_MS, () => this.servedCount === RANGE_COUNT);
+    const isServed = await this.pass(SET_UP_WITHIN_MS, () => this.servedCount === this.rangeCount);
     must(isServed, 24, "a calm fleet does not serve every range");
     await this.pass(WARM_UP_MS);
     const cpu = this.servers.cpu(there(this.servers.leader));
     const [usedMs, sentCount] = [cpu.usedMs, this.wires.sent.length];
     await this.pass(MEASURE_MS);
-    this.idleRate = (this.wires.sent.length - sentCount) / NODE_COUNT / (MEASURE_MS / 1_000);
+    this.idleRate =
+      (this.wires.sent.length - sentCount) / this.wires.nodeCount / (MEASURE_MS / 1_000);
     this.share = (cpu.usedMs - usedMs) / MEASURE_MS / load;
     this.servers.limit(this.share);
     this.moves.length = 0;
@@ -110,10 +110,12 @@ export class Site {
   async #join(at: number): Promise<void> {
     const { clock: world, ids } = this.servers.cluster;
     const [id, clock] = [`n${at}`, new ProcessClock(world)];
-    const node = { id, clock, oneWayMs: 0.2, served: new Set<string>() };
+    const node = { id, clock, outMs: 0.2, backMs: 0.2, served: new Set<string>() };
     const endpoints = ids.map((server) => `server-${server}:1`);
     const channels = (address: string) => this.wires.channel(node, address);
-    const client = clientOf(clock, endpoints, channels, { seed: this.#seed * NODE_COUNT + at });
+    const client = clientOf(clock, endpoints, channels, {
+      seed: this.#seed * this.wires.nodeCount + at,
+    });
     const joined = await cadastreOf(client, clock).join({ id, address: `${id}:1`, dataDir: id });
     joined.on("warning", () => {});
     this.nodes.push(node);

@@ -22,8 +22,6 @@ import type { Answer } from "../../../kit/virtual/clients.ts";
 import type { Cpu, Job } from "./cpu.ts";
 import { COST_MS, type Servers } from "./servers.ts";
 
-/** Servers treat a fleet of more than 100 as a large one. */
-export const NODE_COUNT = 120;
 /** The adapter waits a round for a handshake, and one more for each that it has abandoned. */
 const CONNECT = { roundMs: 2_000, roundsMax: 4 };
 /** These share the stream of the renewals, on which a call cannot be cancelled. */
@@ -31,10 +29,19 @@ const STREAMED = new Set(["renew", "accept", "reportLoad", "reportReadiness"]);
 /** Of these, a node may have one open at each server for each shard. */
 const SINGLE = new Set(["renew", "reportReadiness", "openSession"]);
 
+export interface Fleet {
+  readonly nodeCount: number;
+  /** How many real nodes each simulated one stands for. */
+  readonly scale: number;
+  readonly hasTls: boolean;
+}
+
 export interface Caller {
   readonly id: string;
   readonly clock: ProcessClock;
-  oneWayMs: number;
+  /** How long its messages take to a server, and those of a server to it. */
+  outMs: number;
+  backMs: number;
 }
 
 export interface Sent {
@@ -49,15 +56,16 @@ export class Wires {
   /** The calls that were sent while another like them was open at the same server. */
   readonly doubles: Sent[] = [];
   readonly servers: Servers;
-  /** How many real nodes each simulated one stands for. */
   readonly scale: number;
+  readonly nodeCount: number;
   readonly handshakeMs: number;
   readonly connections = new Set<Connection>();
   readonly #openCounts = new Map<string, number>();
 
-  constructor(servers: Servers, { hasTls, scale }: { hasTls: boolean; scale: number }) {
+  constructor(servers: Servers, { hasTls, nodeCount, scale }: Fleet) {
     this.servers = servers;
     this.scale = scale;
+    this.nodeCount = nodeCount;
     this.handshakeMs = hasTls ? COST_MS.tlsHandshake : COST_MS.plainHandshake;
     servers.onDown = (cpu) => {
       for (const one of this.connections) if (one.cpu === cpu) one.toCaller(() => one.close());
@@ -125,7 +133,7 @@ class Connection {
   }
 
   toCaller(run: () => void): void {
-    this.#travel(() =>
+    this.#wires.servers.cluster.clock.after(this.#caller.backMs, () =>
       this.#caller.clock.enter(() => {
         this.bytesRead++;
         if (!this.isClosed) run();
@@ -162,7 +170,7 @@ class Connection {
   }
 
   #travel(run: () => void): void {
-    this.#wires.servers.cluster.clock.after(this.#caller.oneWayMs, run);
+    this.#wires.servers.cluster.clock.after(this.#caller.outMs, run);
   }
 }
 
@@ -299,10 +307,10 @@ class Channel implements ServerChannel {
 }
 
 /** A leader tells the nodes of a larger fleet to report less often. */
-function scaled(answer: Answer, { scale }: Wires): Answer {
+function scaled(answer: Answer, { nodeCount, scale }: Wires): Answer {
   const value = answer.ok ? (answer.value as { nextReportMs?: number }) : undefined;
-  if (value?.nextReportMs !== reportEveryMs(NODE_COUNT)) return answer;
-  return ok({ ...value, nextReportMs: reportEveryMs(scale * NODE_COUNT) });
+  if (value?.nextReportMs !== reportEveryMs(nodeCount)) return answer;
+  return ok({ ...value, nextReportMs: reportEveryMs(scale * nodeCount) });
 }
 
 function lost(mayBeApplied: boolean): Answer {

@@ -1,0 +1,61 @@
+// When a leader holds its log time, and for how long (law 51).
+import { expect, test } from "vitest";
+import { HOLD_MS_MAX, OwnDelay } from "../../../src/directory/server/peers/pace/own-delay.ts";
+import { SHARD } from "../../kit/virtual/cluster.ts";
+
+const TICK_MS = 50;
+
+function leaderWith(leaseMs = 10_000) {
+  const delay = new OwnDelay(0, () => leaseMs);
+  const appendedAtMs: number[] = [];
+  let nowMs = 0;
+  /** Appends an entry at each tick, and returns the time for which log time was held. */
+  const run = (forMs: number, { turnMs = TICK_MS, commitMs = 0, leads = true } = {}): number => {
+    let heldMs = 0;
+    for (const endMs = nowMs + forMs; nowMs < endMs;) {
+      const lastIndex = appendedAtMs.push((nowMs += turnMs));
+      const appliedIndex = appendedAtMs.findLastIndex((atMs) => nowMs - atMs >= commitMs) + 1;
+      const led = leads ? [{ group: SHARD, lastIndex, appliedIndex }] : [];
+      if (delay.tick(led, nowMs, TICK_MS)) heldMs += turnMs;
+    }
+    return heldMs;
+  };
+  return { delay, run };
+}
+
+test("a leader that is busy or throttled, and still commits promptly, holds nothing", () => {
+  expect(leaderWith().run(60_000, { turnMs: 300, commitMs: 1_500 })).toBe(0);
+});
+
+test.each([
+  { leaseMs: 10_000, commitMs: 2_000, isHeld: false },
+  { leaseMs: 10_000, commitMs: 2_100, isHeld: true },
+  { leaseMs: 3_000, commitMs: 700, isHeld: true },
+  { leaseMs: 1_000, commitMs: 500, isHeld: false },
+])("commits that take a fifth of a lease, and half a second, hold time: %j", (given) => {
+  expect(leaderWith(given.leaseMs).run(10_000, given) > 0).toBe(given.isHeld);
+});
+
+test("after a pause time is held for a short while, and the server is not named", () => {
+  const { delay, run } = leaderWith();
+  run(1, { turnMs: 30_000 });
+  expect(run(3_900)).toBe(3_900);
+  expect(delay.lastingWaitMs).toBeUndefined();
+  run(100);
+  expect(run(10_000)).toBe(0);
+});
+
+test("a server that leads no shard with sessions is never behind", () => {
+  const { delay, run } = leaderWith();
+  expect(run(30_000, { turnMs: 3_000, leads: false })).toBe(0);
+  expect(delay.lastingWaitMs).toBeUndefined();
+});
+
+test("a leader that stays behind is named, holds time for a minute, and earns it back", () => {
+  const { delay, run } = leaderWith();
+  expect(run(300_000, { commitMs: 3_050 })).toBe(HOLD_MS_MAX);
+  expect(delay).toMatchObject({ heldMs: HOLD_MS_MAX, lastingWaitMs: 3_000, waitMs: 3_000 });
+  run(41_000);
+  expect(delay.lastingWaitMs).toBeUndefined();
+  expect(run(60_000, { commitMs: 3_050 })).toBeCloseTo(10_000, -3);
+});
