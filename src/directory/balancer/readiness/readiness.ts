@@ -47,6 +47,8 @@ interface Process {
   };
   /** No report is expected before this time. */
   restsUntilMs?: number | undefined;
+  /** Its last report named lapses that are not held against it. */
+  isExcused?: boolean;
   fault?: (ServiceFault & { readonly sinceMs: number }) | undefined;
 }
 
@@ -168,7 +170,7 @@ export class Readiness {
       counts,
       atMs: nowMs,
     };
-    process.restsUntilMs = undefined;
+    [process.restsUntilMs, process.isExcused] = [undefined, false];
     const unready = report.unready.map((one) => ({
       one: { ...one, why: forTerminals(one.why) },
       record: ownedRecord(shard, session, one),
@@ -187,6 +189,7 @@ export class Readiness {
       let own = counts.get(terms.name) ?? NO_RANGES;
       const claim = { session, terms, condition };
       if (named.some(isLapsing) && this.lateness.excusesLapses(source, claim)) {
+        process.isExcused = true;
         named = named.filter((one) => !isLapsing(one));
         own = { ...own, ready: own.ready + own.unready - named.length, unready: named.length };
       }

@@ -106,9 +106,10 @@ class OverloadRun {
     });
     await site.servers.cluster.clock.run(() => Promise.all(all), 300_000);
     const endedMs = site.nowMs;
-    const calmSinceMs = (): number => Math.max(endedMs, site.lapses.at(-1)?.atMs ?? 0);
+    let unservedAtMs = endedMs;
     const isServed = (): boolean => site.servedCount === site.rangeCount;
-    while (!isServed() || site.nowMs - calmSinceMs() < CALM_MS) {
+    while (!isServed() || site.nowMs - unservedAtMs < CALM_MS) {
+      if (!isServed()) unservedAtMs = site.nowMs;
       const what = `${site.servedCount} of ${site.rangeCount} ranges are served`;
       const isBack = isServed() || site.nowMs - endedMs < RECOVERY_MS;
       must(
@@ -118,6 +119,7 @@ class OverloadRun {
       );
       await site.pass(500);
     }
+    this.#say(`the fleet was back after ${((unservedAtMs - endedMs) / 1_000).toFixed(1)} s`);
     const isLeaderFault = triggers.length === 1 && !["slow", "pause"].includes(triggers.join());
     must(!isLeaderFault || site.lapses.length === 0, 65, `${site.lapses.length} leases lapsed`);
     const movedCount = site.moves.length;

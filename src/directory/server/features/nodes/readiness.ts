@@ -13,6 +13,8 @@ import { sourceOf } from "../moves/reading.ts";
 import type { Handler } from "../serving.ts";
 
 const BUSY_REPORT_MS = 100;
+/** A node that reports lapses never rests, so after an overload the whole fleet would not. */
+const EXCUSED_REPORT_MS = 3_000;
 
 export const reportReadiness: Handler<"reportReadiness"> = async (groups, report) => {
   const found = shardOf(groups, report.group);
@@ -32,11 +34,13 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
   const offer = readiness.turns.offerTo(nodeId);
   const mayRest =
     report.mayRest === true && !isBusy && !offer && source.root.version >= GROWTH_VERSION;
+  const isExcused = readiness.processes.get(nodeId)?.isExcused === true;
+  const routineMs = Math.max(answer.nextReportMs, isExcused ? EXCUSED_REPORT_MS : 0);
   return ok({
     ...answer,
     restMs: mayRest ? readiness.grantRest(source, nodeId) : undefined,
     turnTicket: offer?.ticket,
-    nextReportMs: isBusy || offer?.isUsed ? BUSY_REPORT_MS : answer.nextReportMs,
+    nextReportMs: isBusy || offer?.isUsed ? BUSY_REPORT_MS : routineMs,
     asks: asks.slice(0, ITEMS_MAX).map((ask) => {
       const { askId, epoch, rangeId } = ask;
       return { askId, rangeId, epoch, isOptional: isOptional(ask) };
