@@ -63,7 +63,9 @@ export function servicesOf(overrides: Overrides): ApiServices {
 
 export async function startHarness(
   overrides: Overrides,
-  options: Partial<Pick<GrpcServerOptions, "limits" | "listen" | "proposalDelayMs">> = {},
+  options: Partial<
+    Pick<GrpcServerOptions, "heartbeat" | "limits" | "listen" | "proposalDelayMs">
+  > = {},
 ): Promise<Harness> {
   const logged: string[] = [];
   const fatal: InvariantError[] = [];

@@ -331,12 +331,15 @@ test("a forwarded renewal that finds another leader goes back, own ones go on to
 /** A server whose shard group is scripted: what the forwarded handler does with a command. */
 function server(world: BatcherBench): {
   handle: (request: ShardRequest) => Promise<unknown>;
+  manners: object[];
   proposed: Uint8Array[];
 } {
   const machine = new ShardMachine(GROUP);
   const proposed: Uint8Array[] = [];
-  const proposeEncoded = (command: Uint8Array): Promise<unknown> => {
+  const manners: object[] = [];
+  const proposeEncoded = (command: Uint8Array, _: number, manner: object): Promise<unknown> => {
     proposed.push(command);
+    manners.push(manner);
     return Promise.resolve({ kind: "failed", outcome: "unknown", reason: "leaderChanged" });
   };
   const access = {
@@ -354,7 +357,7 @@ function server(world: BatcherBench): {
   const handler = forwardedHandler(groups, new Map([[GROUP, world.batcher]]));
   const handle = (request: ShardRequest): Promise<unknown> =>
     handler({ group: GROUP, command: machine.encodeRequest(request), timeoutMs: 500 });
-  return { handle, proposed };
+  return { handle, manners, proposed };
 }
 
 test("forwarded renewals share the leader's next entry, and come back as the machine's answer", async () => {
@@ -373,6 +376,16 @@ test("forwarded renewals share the leader's next entry, and come back as the mac
     value: { revision: 101, result: { answers: [{ kind: "extended" }, { kind: "viewTooOld" }] } },
   });
   expect(proposed).toEqual([]);
+});
+
+test("a large forwarded command waits without its decoded form", async () => {
+  const { handle, manners } = server(new BatcherBench());
+  for (const length of [1, 1_000]) {
+    const ranges = Array.from({ length }, () => ({ rangeId: "1.2.3", epoch: 1 }));
+    const command = { kind: "accept", nodeId: "a", incarnation: 1, ranges };
+    await handle({ requestId: undefined, command } as unknown as ShardRequest);
+  }
+  expect(manners).toMatchObject([{ request: { command: {} } }, { request: undefined }]);
 });
 
 test("other commands are proposed here, with what came of them; a follower refuses all", async () => {

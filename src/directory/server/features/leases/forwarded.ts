@@ -14,6 +14,12 @@ import { keepsLease } from "../../groups/urgent-commands.ts";
 import { NOT_LEADER } from "../../peers/dispatcher.ts";
 import type { RenewalBatcher } from "./renewal-batcher.ts";
 
+/**
+ * A larger command gets a log entry of its own, and so waits without its decoded form. Each
+ * follower bounds the heap that its own callers take, but the leader would hold that of them all.
+ */
+const PACKED_BYTES_MAX = 4 * 1024;
+
 export function forwardedHandler(
   groups: ClusterGroups,
   renewals: ReadonlyMap<GroupId, RenewalBatcher>,
@@ -38,7 +44,7 @@ export function forwardedHandler(
       return propose(groups, shard.access, call, {
         isUrgent,
         isAbandoned: call.isAbandoned,
-        request: request.value,
+        request: call.command.length <= PACKED_BYTES_MAX ? request.value : undefined,
       });
     }
     return renew(shard.access, batcher, command.renewals, call.timeoutMs);

@@ -32,6 +32,7 @@ import {
   DEFAULT_CONNECTION_LIMITS,
 } from "./client-connections.ts";
 import type { Crowding } from "./crowding.ts";
+import { DecodedRequests } from "./decoded-requests.ts";
 import { earlyRefusal } from "./early-refusal.ts";
 import { serveDirectly } from "./direct-unary.ts";
 import { http2ServerOf, interceptStreams } from "./http2-internals.ts";
@@ -62,7 +63,9 @@ export interface GrpcServerOptions extends BugReports {
   /** See `AdmissionHost`. */
   readonly proposalDelayMs?: () => number;
   /** `connectionsMax` is lowered to what the descriptor limit allows. */
-  readonly limits?: Partial<GrpcLimits & ConnectionLimits & { readonly connectionsMax: number }>;
+  readonly limits?: Partial<
+    GrpcLimits & ConnectionLimits & Record<"connectionsMax" | "decodedBytesMax", number>
+  >;
 }
 
 export interface GrpcServer {
@@ -83,6 +86,7 @@ export interface GrpcServer {
 /** What all methods of the port have in common. */
 interface Shared {
   readonly admission: Admission;
+  readonly decoded: DecodedRequests;
   readonly slices: CallSlices;
   readonly streams: Set<OpenStream>;
 }
@@ -118,12 +122,18 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     callDelayMs: () => slices.delayMs,
   });
   const streams = new Set<OpenStream>();
+  const shared = {
+    admission,
+    decoded: new DecodedRequests(limits.decodedBytesMax),
+    slices,
+    streams,
+  };
   const server = new Server({
     ...SERVER_OPTIONS,
     "grpc.max_concurrent_streams": limits.streamsPerConnectionMax,
   });
-  const methods = addMethods(server, options, { admission, slices, streams });
-  addDuplexMethods(server, options, { methods, admission, slices, streams });
+  const methods = addMethods(server, options, shared);
+  addDuplexMethods(server, options, { methods, ...shared });
   addStandardServices(server, { health: options.health, admission, reports: options, streams });
   const injector = new Injector(server);
   interceptStreams(http2ServerOf(server), serveDirectly.bind(undefined, methods));
@@ -148,7 +158,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     load: () => ({
       calls: admission.calls,
       watches: admission.watches,
-      refusedCalls: admission.refusedCalls,
+      refusedCalls: admission.refusedCalls + shared.decoded.refusedCount,
     }),
     close: (graceMs) =>
       (closing ??= closeServer({ server, injector }, listener, streams, graceMs).then(() =>
@@ -163,8 +173,7 @@ function addDuplexMethods(
   shared: Parameters<typeof mutationStreamHandler>[0] & Shared,
 ): void {
   const { heartbeat: open, security, services } = options;
-  const { admission, slices, streams } = shared;
-  const duplex = { service: services.directory, admission, reports: options, streams };
+  const duplex = { ...shared, service: services.directory, reports: options };
   const deny = security && denyBeat.bind(undefined, security);
   const bothWays = { requestStream: true, responseStream: true };
   server.addService(
@@ -178,7 +187,7 @@ function addDuplexMethods(
       lookups: lookupStreamHandler(duplex),
       watches: watchManyHandler(duplex),
       mutations: mutationStreamHandler(shared),
-      heartbeat: heartbeatHandler({ ...duplex, open, services, deny, slices }),
+      heartbeat: heartbeatHandler({ ...duplex, open, services, deny }),
     },
   );
 }
@@ -206,7 +215,7 @@ async function listenForClients(...[address, onConnection]: Parameters<Listen>):
 function addMethods(
   server: Server,
   options: GrpcServerOptions,
-  { admission, slices, streams }: Shared,
+  { admission, decoded, slices, streams }: Shared,
 ): ReadonlyMap<unknown, UnaryMethod> {
   const methods = new Map<unknown, UnaryMethod>();
   const definitions: Record<string, MethodDefinition<Buffer, Buffer>> = {};
@@ -217,7 +226,7 @@ function addMethods(
     definitions[row.path] = bytesMethod(row.path, { responseStream: row.kind === "serverStream" });
     const common = { row, service, admission, reports: options };
     if (row.kind === "unary") {
-      const method = { ...common, admissionClass: callClassOf(row), slices };
+      const method = { ...common, admissionClass: callClassOf(row), decoded, slices };
       methods.set(row.path, method);
       handlers[row.path] = unaryHandler(method);
     } else {

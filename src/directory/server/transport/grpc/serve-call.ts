@@ -14,6 +14,7 @@ import { systemClock } from "../system.ts";
 import type { Admission, AdmissionClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";
 import type { CallSlices } from "./call-slices.ts";
+import type { DecodedRequests } from "./decoded-requests.ts";
 
 const WAITED_TOO_LONG = refusal(
   "OVERLOADED",
@@ -27,22 +28,25 @@ export interface UnaryMethod {
   readonly admission: Admission;
   readonly admissionClass: AdmissionClass;
   readonly reports: BugReports;
-  /** The JSON API has none, because it admits only a few calls. */
+  /** The JSON API has neither of these, because it admits only a few small calls. */
   readonly slices?: CallSlices;
+  readonly decoded?: DecodedRequests;
 }
 
 /** Never rejects. */
 export async function serveCall(
-  { admission, admissionClass, reports, row, service, slices }: UnaryMethod,
+  { admission, admissionClass, decoded, reports, row, service, slices }: UnaryMethod,
   bytes: Uint8Array,
   arrived: CallContext,
 ): Promise<Result<Buffer, Refusal>> {
   const full = admission.enter(admissionClass, arrived);
   if (full !== undefined) return failed(full);
+  const isLeaseTraffic = admissionClass === "keepsRanges";
   let extraCalls = 0;
+  let charge: number | undefined;
   try {
     let context = arrived;
-    const turn = slices?.turn(admissionClass === "keepsRanges");
+    const turn = slices?.turn(isLeaseTraffic);
     if (turn !== undefined) {
       context = countdown({ clock: systemClock }, arrived);
       await turn;
@@ -51,6 +55,8 @@ export async function serveCall(
     }
     const request = row.decodeRequest(bytes);
     if (!request.ok) return request;
+    charge = decoded?.admit(request.value, isLeaseTraffic);
+    if (decoded !== undefined && charge === undefined) return failed(decoded.noRoom);
     extraCalls = (row.parts?.count(request.value) ?? 1) - 1;
     admission.countExtra(extraCalls);
     const mask = row.masker?.(bytes);
@@ -66,6 +72,7 @@ export async function serveCall(
   } catch (error) {
     return failed(bugToRefusal(error, row.path, reports));
   } finally {
+    decoded?.release(charge ?? 0);
     admission.countExtra(-extraCalls);
     admission.leave(admissionClass);
   }

@@ -4,6 +4,7 @@
  */
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { ok, type Result } from "../../../../../common/base/result.ts";
 import type { Refusal } from "../../../../../common/wire/api.ts";
 import type { ApiServices, Caller } from "../../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../../common/wire/refusal.ts";
@@ -17,6 +18,7 @@ import {
 import type { Admission } from "../admission.ts";
 import { type BugReports, bugToRefusal } from "../bugs.ts";
 import type { CallSlices } from "../call-slices.ts";
+import type { DecodedRequests } from "../decoded-requests.ts";
 import { DuplexStream } from "./duplex-stream.ts";
 import type { OpenStream } from "./watch-handler.ts";
 
@@ -27,6 +29,7 @@ export interface HeartbeatOptions {
   /** Checks a beat against the caller's credential. A server without TLS has no check. */
   readonly deny: ((beat: Beat, caller: Caller | undefined) => Refusal | undefined) | undefined;
   readonly admission: Admission;
+  readonly decoded: DecodedRequests;
   readonly slices: CallSlices;
   readonly reports: BugReports;
   readonly streams: Set<OpenStream>;
@@ -39,10 +42,13 @@ const TOO_EARLY = refusal(
   "a beat came before the last one's answer; send one at a time",
 );
 
+/** Of each list. So few take less of the heap than their stream does. */
+export const TICKETS_WITHOUT_ROOM = 16;
+
 export function heartbeatHandler(
   options: HeartbeatOptions,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
-  const { admission, deny, open, reports, services, slices, streams } = options;
+  const { admission, decoded, deny, open, reports, services, slices, streams } = options;
   return (call) => {
     let node: HeartbeatStream | undefined;
     const onOver = (): void => node?.close();
@@ -62,12 +68,18 @@ export function heartbeatHandler(
       const turn = slices.turn(true);
       if (turn !== undefined) await turn;
       if (stream.isOver) return;
-      const beat = HEARTBEAT.decodeRequest(bytes);
-      if (!beat.ok) return stream.refuse(beat.error);
-      const denied = deny?.(beat.value, meter.caller);
-      if (denied !== undefined) return stream.refuse(denied);
-      node ??= open({ caller: meter.caller, services, ring, onBug });
-      const answer = await node.beat(beat.value);
+      const admitted = admitBeat(bytes, decoded);
+      if (!admitted.ok) return stream.refuse(admitted.error);
+      const { beat, charge } = admitted.value;
+      let answer;
+      try {
+        const denied = deny?.(beat, meter.caller);
+        if (denied !== undefined) return stream.refuse(denied);
+        node ??= open({ caller: meter.caller, services, ring, onBug });
+        answer = await node.beat(beat);
+      } finally {
+        decoded.release(charge);
+      }
       meter.keepRequest(-bytes.length);
       isBusy = false;
       if (!answer.ok) return stream.refuse(answer.error);
@@ -80,6 +92,24 @@ export function heartbeatHandler(
       if (!isBusy) stream.finish();
     });
   };
+}
+
+/**
+ * A beat is never refused for its size, because it carries a renewal. Without room it loses most of
+ * its tickets, which the node lists again in its next beat.
+ */
+function admitBeat(
+  bytes: Buffer,
+  decoded: DecodedRequests,
+): Result<{ readonly beat: Beat; readonly charge: number }, Refusal> {
+  const read = HEARTBEAT.decodeRequest(bytes);
+  if (!read.ok) return read;
+  const beat = read.value;
+  const charge = decoded.admit([beat.done, beat.refused], true);
+  if (charge !== undefined) return ok({ beat, charge });
+  const done = beat.done.slice(0, TICKETS_WITHOUT_ROOM);
+  const refused = beat.refused.slice(0, TICKETS_WITHOUT_ROOM);
+  return ok({ beat: { ...beat, done, refused }, charge: 0 });
 }
 
 function ignore(): void {}

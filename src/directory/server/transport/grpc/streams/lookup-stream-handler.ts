@@ -15,6 +15,7 @@ import {
 } from "../../../../../common/wire/streams/lookup-stream.ts";
 import type { Admission } from "../admission.ts";
 import { type BugReports, bugToRefusal } from "../bugs.ts";
+import type { DecodedRequests } from "../decoded-requests.ts";
 import { DuplexStream } from "./duplex-stream.ts";
 import type { OpenStream } from "./watch-handler.ts";
 
@@ -26,6 +27,7 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
 export interface LookupStreamOptions {
   readonly service: Pick<DirectoryService, "lookupBatch">;
   readonly admission: Admission;
+  readonly decoded: DecodedRequests;
   readonly reports: BugReports;
   readonly streams: Set<OpenStream>;
 }
@@ -46,7 +48,7 @@ class LookupStream {
   /** Taken, and not yet written. */
   #batches = 0;
   /** For as long as the connection has enough: as bytes they would be a hundred times larger. */
-  readonly #answers: StreamedRoutes[] = [];
+  readonly #answers: { readonly answer: StreamedRoutes; readonly charge: number }[] = [];
   #unsentBytes = 0;
   /** Nothing more is taken: the client has asked all ("end"), or the server is to close. */
   #ending: Refusal | "end" | undefined;
@@ -60,7 +62,10 @@ class LookupStream {
     this.#stream = DuplexStream.open(this.#call, {
       ...this.#options,
       admissionClass: "lookupStream",
-      onOver: () => this.#aborter.abort(),
+      onOver: () => {
+        this.#aborter.abort();
+        this.#goOn();
+      },
       onClosing: (reason) => this.#endWith(reason),
     });
     if (this.#stream === undefined) return;
@@ -84,9 +89,14 @@ class LookupStream {
     if (!this.#hasRoom) this.#call.pause();
     const { meter } = this.#stream;
     meter.keepRequest(bytes.length);
-    void this.#answer(request.value).then((answer) => {
+    const { decoded } = this.#options;
+    const charge = decoded.admit(request.value, false);
+    const lookups =
+      charge === undefined ? { ...request.value, batch: failed(decoded.noRoom) } : request.value;
+    void this.#answer(lookups).then((answer) => {
       meter.keepRequest(-bytes.length);
-      this.#answers.push(answer);
+      // An answer is about as large as its batch, so the charge lasts until it is encoded.
+      this.#answers.push({ answer, charge: charge ?? 0 });
       this.#goOn();
     });
   }
@@ -108,12 +118,17 @@ class LookupStream {
   }
 
   #goOn(): void {
-    if (this.#stream?.isOver !== false) return;
+    const { decoded } = this.#options;
+    if (this.#stream?.isOver !== false) {
+      for (const { charge } of this.#answers.splice(0)) decoded.release(charge);
+      return;
+    }
     while (this.#unsentBytes <= UNSENT_BYTES_MAX) {
-      const answer = this.#answers.shift();
-      if (answer === undefined) break;
+      const next = this.#answers.shift();
+      if (next === undefined) break;
       this.#batches--;
-      this.#write(answer);
+      decoded.release(next.charge);
+      this.#write(next.answer);
     }
     if (this.#ending === undefined) {
       if (this.#hasRoom && this.#call.isPaused()) this.#call.resume();

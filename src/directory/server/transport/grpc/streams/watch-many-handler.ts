@@ -78,7 +78,7 @@ class SharedStream {
     const watch = this.#watches.get(step.id);
     switch (step.kind) {
       case "start": {
-        if (watch === undefined) return this.#start(step.id, step.request);
+        if (watch === undefined) return this.#start(step.id, step.request, bytes.length);
         const message = `id ${step.id} belongs to an open watch; give each watch its own id`;
         return this.#stream.refuse(refusal("INVALID", message, { field: "id" }));
       }
@@ -89,7 +89,7 @@ class SharedStream {
     }
   }
 
-  #start(id: number, request: Result<WatchRequest, Refusal>): void {
+  #start(id: number, request: Result<WatchRequest, Refusal>, requestBytes: number): void {
     if (!request.ok) return this.#end(id, request.error);
     const { admission, reports, service } = this.#options;
     const meter = meterOf(this.#call);
@@ -119,7 +119,11 @@ class SharedStream {
     const row = METHODS.directory.watch;
     const pump = new FramePump(sink, { rules: WATCH_RULES, row, service: service.watch, reports });
     this.#watches.set(id, { pump, untaken });
-    void pump.run(request.value).then(leave);
+    meter.keepRequest(requestBytes);
+    void pump.run(request.value).then(() => {
+      meter.keepRequest(-requestBytes);
+      leave();
+    });
   }
 
   #end(id: number, reason: Refusal, onFlushed?: () => void): void {
