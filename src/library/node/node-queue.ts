@@ -88,10 +88,14 @@ export class NodeQueue extends RequestQueue {
    * Frees the place of a running long poll, so that idle clients cannot keep all others out. A
    * limit that the user has set stays strict. Returns what to call when the poll ends.
    */
-  exemptLongPoll(): (() => void) | undefined {
+  exemptLongPoll(key: string | undefined): (() => void) | undefined {
     if (this.#parts.maxInFlight !== undefined || this.idleCount >= LONG_POLLS_MAX) return undefined;
     this.idleCount++;
-    return () => void this.idleCount--;
+    if (key !== undefined) this.keyShares.add(key, -1);
+    return () => {
+      this.idleCount--;
+      if (key !== undefined) this.keyShares.add(key, 1);
+    };
   }
 
   /** Something has happened to a range that requests may have been waiting for. */

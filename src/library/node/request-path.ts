@@ -11,7 +11,6 @@
  * so a former owner never answers from its memory. A proxy streams, and does step 5 at each write.
  */
 
-import { bytesToHex } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
@@ -20,7 +19,7 @@ import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { runInChain } from "../call-chain.ts";
-import { type CheckedClaim, foreignClaim, operationIdToText } from "../claim.ts";
+import { type CheckedClaim, foreignClaim, keyToHeader, operationIdToText } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
@@ -82,17 +81,19 @@ export class RequestPath {
   /** Starts a request in its turn, or rejects it with OVERLOADED. */
   enter<T>(arrival: Arrival, patience: Patience, start: Start<T>): Promise<Result<T, Refusal>> {
     const { host, observer, queue } = this.#parts;
-    const [operation, arrivedAtMs] = [operationOf(arrival), host.clock.nowMs()];
+    const key = keyOf(arrival);
+    const operation = operationOf(arrival, key);
+    const arrivedAtMs = host.clock.nowMs();
     return observer.request(
       arrival,
       () => start(arrivedAtMs),
-      (observed) => queue.run(observed, patience, operation),
+      (observed) => queue.run(observed, patience, operation, key),
     );
   }
 
   /** See {@link NodeQueue.exemptLongPoll}. */
-  exemptLongPoll(): (() => void) | undefined {
-    return this.#parts.queue.exemptLongPoll();
+  exemptLongPoll(arrival: Arrival): (() => void) | undefined {
+    return this.#parts.queue.exemptLongPoll(keyOf(arrival));
   }
 
   /** As `enter`, for servers. An exception becomes a warning here, and INTERNAL for the client. */
@@ -304,14 +305,20 @@ export class RequestPath {
   }
 }
 
-/** The request has not been checked yet. A caller may use one id for several keys. */
-function operationOf({ claim, headers }: Arrival): string | undefined {
+/** Names the key with its keyspace. The request has not been checked yet. */
+function keyOf({ claim, headers }: Arrival): string | undefined {
+  const given = claim?.key ?? headers?.["cadastre-key"];
+  const key = given instanceof Uint8Array ? keyToHeader(given) : given;
+  const keyspace = claim?.keyspace ?? headers?.["cadastre-keyspace"];
+  return typeof key === "string" && typeof keyspace === "string" ? `${keyspace}/${key}` : undefined;
+}
+
+/** A caller may use one id for several keys. */
+function operationOf({ claim, headers }: Arrival, key: string | undefined): string | undefined {
   const id = claim?.operationId
     ? operationIdToText(claim.operationId)
     : headers?.["cadastre-operation"];
-  const given = claim?.key ?? headers?.["cadastre-key"];
-  const key = given instanceof Uint8Array ? bytesToHex(given) : given;
-  return typeof id === "string" && typeof key === "string" ? `${id} ${key}` : undefined;
+  return typeof id === "string" && key !== undefined ? `${id} ${key}` : undefined;
 }
 
 function refuseParted(): never {

@@ -5,6 +5,7 @@
  *   - drops a waiting request whose caller has given up, or soon will;
  *   - refuses new requests while older ones have been waiting for long;
  *   - refuses new requests beyond a limit that shrinks while handlers hold up the event loop;
+ *   - refuses new requests for a key that would leave other keys no room;
  *   - spreads the retries of those that it refuses, because refusing takes processor time too.
  *
  * How long a handler takes plays no part: one that waits for a database costs nothing (law 40).
@@ -16,6 +17,7 @@ import { type OptionCheck, optionCheck } from "../../../common/base/text/unknown
 import { localRefusal } from "../../client/errors.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
+import { KeyShares } from "./key-shares.ts";
 
 const warnOfUnknown: OptionCheck = optionCheck<RequestQueueOptions>("RequestQueue", {
   clock: true,
@@ -60,6 +62,11 @@ export interface Patience {
   readonly isAbandoned?: (() => boolean) | undefined;
 }
 
+interface Place {
+  readonly key: string | undefined;
+  attempts: number;
+}
+
 /** One for each process that serves requests. The wrappers of `cadastre.join` have their own. */
 export class RequestQueue {
   /** Requests in flight that only wait for news, and count toward no limit. */
@@ -69,6 +76,7 @@ export class RequestQueue {
    * on, so a slow process that refused early would spend all its time on the repeats.
    */
   protected isRelay = false;
+  protected readonly keyShares: KeyShares = new KeyShares();
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #turn: TurnClock;
@@ -81,7 +89,7 @@ export class RequestQueue {
   /** Oldest first. */
   readonly #waiting = new Set<{ readonly sinceMs: number }>();
   /** The places in flight that repeats can share, by operation. */
-  #places = new Map<string | undefined, { attempts: number }>();
+  #places = new Map<string | undefined, Place>();
   /** When the caller that was refused last will come back, less the shortest delay. */
   #lastRetryAtMs = -Infinity;
 
@@ -95,23 +103,26 @@ export class RequestQueue {
 
   /**
    * Answers what `request` does, or OVERLOADED without having started it. Give the `operation` id
-   * if a repeat only waits for the first attempt: the attempts then count as one request.
+   * if a repeat only waits for the first attempt: the attempts then count as one request. Give the
+   * `key` so that the requests for one key cannot keep all others out.
    */
   async run<Value>(
     request: () => Promise<Result<Value, Refusal>>,
     patience: Patience = {},
     operation?: string,
+    key?: string,
   ): Promise<Result<Value, Refusal>> {
     const { timeoutMs = Infinity, isAbandoned } = patience;
     const arrivedMs = this.#clock.nowMs();
     const ahead = this.#busyCount;
     let place = this.#places.get(operation);
     if (place === undefined || place.attempts >= ATTEMPTS_MAX) {
-      const overload = this.#overload(arrivedMs);
+      const overload = this.#overload(arrivedMs, key);
       if (overload !== undefined) return this.#refuse(overload);
       const isFirst = operation !== undefined && place === undefined;
-      place = { attempts: 0 };
+      place = { key, attempts: 0 };
       this.#inFlight++;
+      if (key !== undefined) this.keyShares.add(key, 1);
       if (isFirst) this.#places.set(operation, place);
     }
     place.attempts++;
@@ -126,6 +137,7 @@ export class RequestQueue {
     } finally {
       if (--place.attempts === 0) {
         this.#inFlight--;
+        if (place.key !== undefined) this.keyShares.add(place.key, -1);
         if (this.#places.get(operation) === place) {
           // V8 would keep replacing the table of an old Map in the old generation.
           if (this.#places.size === 1) this.#places = new Map();
@@ -140,14 +152,17 @@ export class RequestQueue {
     return this.#inFlight - this.idleCount;
   }
 
-  #overload(nowMs: number): string | undefined {
+  #overload(nowMs: number, key: string | undefined): string | undefined {
     const { atMs, limit, turnMs } = this.#lowered;
     const risen = limit * 2 ** (Math.max(0, nowMs - atMs) / LIMIT_DOUBLES_MS);
-    if (this.#busyCount >= Math.min(this.#maxInFlight, risen)) {
+    const freePlaces = Math.min(this.#maxInFlight, risen) - this.#busyCount;
+    const isOverShare = key !== undefined && this.keyShares.isOverShare(key, freePlaces, nowMs);
+    if (freePlaces <= 0) {
       const busy = `, and its event loop was busy for ${Math.round(turnMs)} ms`;
       const cause = this.#busyCount < this.#maxInFlight ? busy : "";
       return `this node has ${this.#busyCount} requests in flight${cause}; back off`;
     }
+    if (isOverShare) return "this key has too many of the node's requests in flight; back off";
     if (this.#waiting.size === 0) return undefined;
     const [oldest] = this.#waiting;
     const waitMs = this.isRelay ? RELAY_WAIT_MS_MAX : WAIT_MS_MAX;

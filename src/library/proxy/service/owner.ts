@@ -70,7 +70,7 @@ export class Owner {
         async (admitted) => {
           call.ownerId = this.nodeId;
           let endExemption: (() => void) | undefined;
-          const onLongPoll = (): void => void (endExemption ??= path.exemptLongPoll());
+          const onLongPoll = (): void => void (endExemption ??= path.exemptLongPoll(arrival));
           const options = { admitted, operation, onAccepted: waiter?.onAccepted, onLongPoll };
           const outcome = await this.service.send(call, options).outcome;
           endExemption?.();
