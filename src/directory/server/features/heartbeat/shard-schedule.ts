@@ -10,7 +10,8 @@ import type { RoundResult } from "./round.ts";
 import type { Cursor } from "./token.ts";
 
 export const RETRY_MS = 250;
-const WAITING_RETRY_MS = 1_000;
+/** For a node that waits for the leases of its earlier process. */
+export const WAITING_RETRY_MS = 1_000;
 /** A shard that is down for everyone should not keep its nodes changing servers. */
 export const UNLEASED_STUCK_MS = 60_000;
 

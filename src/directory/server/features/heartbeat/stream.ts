@@ -31,7 +31,7 @@ import { type Agent, drain, JoinQueue, readToken, register } from "./membership.
 import { isRunningElsewhere, takenText } from "./predecessor.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
-import { RETRY_MS, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
+import { RETRY_MS, ShardSchedule, type StartedRound, WAITING_RETRY_MS } from "./shard-schedule.ts";
 import { readTickets, type Tickets } from "./tickets.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 import { isStale, listUnrenewed, staleAtMs, UNHEARD, UnheardLog } from "./unheard.ts";
@@ -152,8 +152,11 @@ class NodeStream implements HeartbeatStream {
     if (!next.ok) return next;
     const ending = { drained: state !== "running", closed: state === "stopped" };
     const { host, joins } = this.#agent;
-    const waitMs = given.length === 0 ? joins.takeTurn(node.nodeId, host.clock.nowMs()) : 0;
-    const nextMs = state === "running" && !isTaken ? waitMs : RETRY_MS;
+    // Each try surveys all shards, so nodes that must try again share the pace of new ones.
+    const needsTurn = given.length === 0 || isTaken;
+    const turnMs = needsTurn ? joins.takeTurn(node.nodeId, host.clock.nowMs()) : 0;
+    const waitMs = isTaken ? Math.max(turnMs, WAITING_RETRY_MS) : turnMs;
+    const nextMs = state === "running" ? waitMs : RETRY_MS;
     const notice = isTaken ? takenText(node.nodeId) : "";
     const pace = { nextMs, timeoutMs: TIMEOUT_MS_MAX };
     return ok({ ...this.#bare(beat, next.value), notice, ...pace, ...ending });
