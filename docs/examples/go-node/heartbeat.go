@@ -6,23 +6,24 @@ import (
 	"context"
 	"errors"
 	"log"
-	"math/rand"
 	"time"
 
 	pb "cadastre/gen/cadastre/v1"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
-const ticketsMax = 10_000
+const (
+	ticketsMax = 10_000
+	prompt     = 500 * time.Millisecond
+)
 
 // Rule 1: run beats at one server after another, and returns when the node has left.
-func (n *node) run(servers []string, security grpc.DialOption) {
-	random := rand.New(rand.NewSource(time.Now().UnixNano()))
+func (n *node) run(servers []string) {
+	n.standByAt = time.Now().Add(between(2*time.Second, 10*time.Second))
 	for at := random.Intn(len(servers)); ; at++ {
 		server := servers[at%len(servers)]
-		err := n.beatAt(server, security)
+		err := n.beatAt(server, servers)
 		switch status.Code(err) {
 		case codes.OK:
 			return
@@ -34,19 +35,20 @@ func (n *node) run(servers []string, security grpc.DialOption) {
 		}
 		n.logChange(server, err.Error())
 		n.backoff = atMost(2*n.backoff+100*time.Millisecond, time.Second)
-		time.Sleep(time.Duration(random.Float64() * float64(n.backoff)))
+		time.Sleep(between(0, n.backoff))
 	}
 }
 
-func (n *node) beatAt(server string, security grpc.DialOption) error {
+func (n *node) beatAt(server string, servers []string) error {
 	ctx, hangUp := context.WithCancel(context.Background())
-	defer hangUp()
+	defer hangUp() // The server then drops a beat that still waits there.
 	watchdog := time.AfterFunc(n.timeout, hangUp)
-	stream, err := openStream(ctx, server, security)
+	stream, err := openStream(ctx, n.connectionTo(server))
 	if err != nil {
 		return err
 	}
 	for {
+		sentAt := time.Now()
 		stream.SendMsg(n.nextBeat()) // If this fails, the inbox closes with the reason.
 		answer := <-stream.inbox
 		for answer.GetBell() {
@@ -60,12 +62,23 @@ func (n *node) beatAt(server string, security grpc.DialOption) error {
 		}
 		n.logChange(server, answer.Notice)
 		n.apply(answer)
+		if time.Since(sentAt) <= prompt && time.Now().After(n.standByAt) {
+			n.standBy(servers)
+		}
 		select {
 		case <-stream.inbox: // A bell has come, or the stream has ended.
 		case <-n.news:
 		case <-time.After(time.Duration(answer.NextMs) * time.Millisecond):
 		}
 		watchdog.Reset(n.timeout)
+	}
+}
+
+// standBy connects to all servers while answers are prompt, so that a failover need not.
+func (n *node) standBy(servers []string) {
+	n.standByAt = time.Now().Add(between(30*time.Second, 90*time.Second))
+	for _, server := range servers {
+		go checkHealth(n.connectionTo(server))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log"
+	"math/rand"
 	"net"
 	"net/http"
 	"os"
@@ -22,8 +23,13 @@ import (
 
 	pb "cadastre/gen/cadastre/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
+	health "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
 )
+
+var random = rand.New(rand.NewSource(time.Now().UnixNano()))
 
 type node struct {
 	clusterID atomic.Value
@@ -35,6 +41,9 @@ type node struct {
 	patience  time.Duration // The timeout may grow to this.
 	backoff   time.Duration
 	logged    map[string]string
+	security  grpc.DialOption
+	conns     map[string]*grpc.ClientConn
+	standByAt time.Time
 
 	sync.Mutex // It guards all below, and is never held during I/O.
 	state      pb.NodeState
@@ -68,6 +77,8 @@ func main() {
 		timeout:  10 * time.Second,
 		patience: 30 * time.Second,
 		logged:   map[string]string{},
+		security: security,
+		conns:    map[string]*grpc.ClientConn{},
 		ranges:   ranges{leases: map[string]uint64{}},
 		running:  map[*request]bool{},
 		outcomes: map[*pb.OwnedRange]bool{},
@@ -75,7 +86,7 @@ func main() {
 	go n.stopOnSignals()
 	go func() { check((&http.Server{Handler: n, ReadTimeout: time.Minute}).Serve(listener)) }()
 	log.Printf("node %s listens on %s", id, address)
-	n.run(strings.Split(endpoints, ","), security)
+	n.run(strings.Split(endpoints, ","))
 }
 
 // Rule 6: the node drains for up to 20 s, and stops for up to 5 s. Another signal skips a wait.
@@ -123,6 +134,32 @@ func atMost(wanted, limit time.Duration) time.Duration {
 	return wanted
 }
 
+func between(least, most time.Duration) time.Duration {
+	return least + time.Duration(random.Float64()*float64(most-least))
+}
+
+// connectionTo keeps each connection, because a new one costs a slow server more than many beats.
+func (n *node) connectionTo(server string) *grpc.ClientConn {
+	if n.conns[server] == nil {
+		redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
+		redial.Backoff.MaxDelay = 2 * time.Second
+		// This ends a connection that the network has dropped. A busy server still answers pings.
+		pings := keepalive.ClientParameters{Time: 30 * time.Second, Timeout: 5 * time.Second}
+		conn, err := grpc.Dial(server, n.security, grpc.WithNoProxy(),
+			grpc.WithConnectParams(redial), grpc.WithKeepaliveParams(pings))
+		check(err)
+		n.conns[server] = conn
+	}
+	return n.conns[server]
+}
+
+// checkHealth makes gRPC connect. The result does not matter.
+func checkHealth(conn *grpc.ClientConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	health.NewHealthClient(conn).Check(ctx, &health.HealthCheckRequest{})
+}
+
 // A stream delivers its messages on a channel. Once that is closed, err says why.
 type stream struct {
 	grpc.ClientStream
@@ -131,20 +168,14 @@ type stream struct {
 }
 
 // openStream makes a connection that lasts until ctx is cancelled.
-func openStream(ctx context.Context, server string, security grpc.DialOption) (*stream, error) {
-	conn, err := grpc.Dial(server, security, grpc.WithNoProxy())
-	if err != nil {
-		return nil, err
-	}
+func openStream(ctx context.Context, conn *grpc.ClientConn) (*stream, error) {
 	kind := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	call, err := conn.NewStream(ctx, kind, "/cadastre.v1.Ownership/Heartbeat")
 	if err != nil {
-		conn.Close()
 		return nil, err
 	}
 	s := &stream{ClientStream: call, inbox: make(chan *pb.HeartbeatResponse)}
 	go func() {
-		defer conn.Close()
 		defer close(s.inbox)
 		for {
 			message := &pb.HeartbeatResponse{}

@@ -14,6 +14,7 @@ from ranges import Ranges, now_ms
 
 FINAL = "INVALID_ARGUMENT PERMISSION_DENIED FAILED_PRECONDITION NOT_FOUND ALREADY_EXISTS".split()
 TICKETS_MAX = 10_000
+PROMPT_MS = 500
 STALLED = (
     "this process was stalled for %.1f s, and loses its ranges if their leases end meanwhile; "
     "run work that holds the GIL in another process, or give the keyspace a longer lease"
@@ -39,34 +40,39 @@ class Node:
         self.outcomes = {}  # Maps a range to "done" or "refused", until an update replaces it.
         self.token, self.has_news, self.logged = b"", False, {}
         self.timeout_ms, self.timeout_ms_max = 10_000, 30_000
+        self.sent_ms, self.stand_by_ms, self.checks = 0, now_ms() + random.uniform(2000, 10_000), []
 
-    def run(self, servers, dial):
-        """Rule 1: beats at one server after another, and returns when the node has left."""
+    def run(self, channels):
+        """Rule 1: beats at one server after another, and returns when the node has left.
+
+        The channels stay open, because a new connection costs a slow server more than many beats.
+        """
         threading.Thread(target=report_stalls, daemon=True).start()
         backoff = 0.1
-        for server in itertools.cycle(random.sample(servers, len(servers))):
+        for server in itertools.cycle(random.sample(list(channels), len(channels))):
             beats, inbox = queue.SimpleQueue(), queue.SimpleQueue()
-            with dial(server) as channel:
-                call = channel.stream_stream("/cadastre.v1.Ownership/Heartbeat")
-                stream = call(iter(beats.get, None))
-                threading.Thread(target=self._read, args=(stream, inbox), daemon=True).start()
-                try:
-                    while answer := self._exchange(beats, inbox):
-                        self._log(server, answer.notice)
-                        if answer.closed:
-                            return
-                        with self.lock:
-                            self._apply(answer)
-                            pause, backoff = answer.next_ms / 1000, 0.1
-                            self.lock.wait_for(lambda: self.has_news or inbox.qsize(), pause)
-                    self._log(server, f"{stream.code().name}: {stream.details()}")
-                    if stream.code().name in FINAL:
-                        sys.exit(1)
-                except queue.Empty:
-                    self._log(server, "no answer in time")
-                    self.timeout_ms = min(1.5 * self.timeout_ms, self.timeout_ms_max)
-                finally:
-                    beats.put(None)
+            call = channels[server].stream_stream("/cadastre.v1.Ownership/Heartbeat")
+            stream = call(iter(beats.get, None))
+            threading.Thread(target=self._read, args=(stream, inbox), daemon=True).start()
+            try:
+                while answer := self._exchange(beats, inbox):
+                    self._log(server, answer.notice)
+                    if answer.closed:
+                        return
+                    self._stand_by(channels[other] for other in channels if other != server)
+                    with self.lock:
+                        self._apply(answer)
+                        pause, backoff = answer.next_ms / 1000, 0.1
+                        self.lock.wait_for(lambda: self.has_news or inbox.qsize(), pause)
+                self._log(server, f"{stream.code().name}: {stream.details()}")
+                if stream.code().name in FINAL:
+                    sys.exit(1)
+            except queue.Empty:
+                self._log(server, "no answer in time")
+                self.timeout_ms = min(1.5 * self.timeout_ms, self.timeout_ms_max)
+            finally:
+                stream.cancel()  # The server then drops a beat that still waits there.
+                beats.put(None)
             time.sleep(random.uniform(0, backoff))
             backoff = min(2 * backoff, 1)
 
@@ -75,6 +81,15 @@ class Node:
         with self.lock:
             self.state, self.has_news = max(self.state, state), True
             self.lock.notify()
+
+    def _stand_by(self, others):
+        """Connects to the other servers while answers are prompt, so a failover need not."""
+        if now_ms() < self.stand_by_ms or now_ms() - self.sent_ms > PROMPT_MS:
+            return
+        self.stand_by_ms = now_ms() + random.uniform(30_000, 90_000)
+        calls = (other.unary_unary("/grpc.health.v1.Health/Check") for other in others)
+        # gRPC cancels a call whose future is not kept.
+        self.checks = [call.future(b"", timeout=20) for call in calls]
 
     def _read(self, stream, inbox):
         message = True
@@ -89,7 +104,8 @@ class Node:
 
     def _exchange(self, beats, inbox):
         """Sends a beat. Returns its answer, or None if the stream has ended."""
-        beat = pb.HeartbeatRequest(node=self.identity, token=self.token, clock_ms=now_ms())
+        self.sent_ms = now_ms()
+        beat = pb.HeartbeatRequest(node=self.identity, token=self.token, clock_ms=self.sent_ms)
         with self.lock:
             self.has_news = False
             # Rules 5 and 6: a release and a stop wait for the running requests.

@@ -118,7 +118,13 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def dial(address):
-    options = [("grpc.enable_http_proxy", 0)]
+    options = [
+        ("grpc.enable_http_proxy", 0),
+        ("grpc.max_reconnect_backoff_ms", 2_000),
+        # These end a connection that the network has dropped. A busy server still answers pings.
+        ("grpc.keepalive_time_ms", 30_000),
+        ("grpc.keepalive_timeout_ms", 5_000),
+    ]
     if not ca:
         return grpc.insecure_channel(address, options)
     pems = (Path(file).read_bytes() for file in (ca, cert_key, cert))
@@ -159,4 +165,5 @@ signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
 for work in stop_on_signals, server.serve_forever:
     threading.Thread(target=work, daemon=True).start()
 print(f"node {node_id} listens on {address}", flush=True)
-node.run(endpoints.split(","), dial)
+with contextlib.ExitStack() as stack:
+    node.run({address: stack.enter_context(dial(address)) for address in endpoints.split(",")})

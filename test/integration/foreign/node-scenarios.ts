@@ -21,6 +21,7 @@ const CLEAN_EXIT = { code: 0, signal: null };
 
 export const SCENARIOS: readonly [string, (command: Command) => Promise<void>][] = [
   ["it serves through a failover, a drain, a shard split and lost servers", survivesFaults],
+  ["it connects to all servers while calm, and not when answers are late", keepsConnections],
   ["it answers with the client's signals, and its store checks epochs", checksRequests],
   ["a blocked store delays a release and no beat, and a lapse is uncertain", outlastsItsStore],
   ["it passes over an old server, and exits on an error that cannot pass", sortsErrors],
@@ -38,14 +39,21 @@ async function ask({ port }: ExampleNode, key: string, epoch: number, more = {})
 /** Relays connections to the servers, to learn which of them a node uses. */
 async function relayTo(cluster: RealCluster) {
   let lastId = 0;
+  let connectionCount = 0;
   const relays = cluster.servers.map(({ grpc, id }) =>
     net.createServer((socket) => {
-      lastId = id;
+      connectionCount++;
+      // Only a beat names the keyspace.
+      socket.on("data", (chunk: Buffer) => (lastId = chunk.includes("fruit") ? id : lastId));
       pipeline(socket, net.connect(Number(grpc.split(":")[1]), "127.0.0.1"), socket, () => {});
     }),
   );
   const endpoints = await Promise.all(relays.map(listen));
-  return { env: { CADASTRE_ENDPOINTS: endpoints.join() }, serverInUse: () => lastId };
+  return {
+    env: { CADASTRE_ENDPOINTS: endpoints.join() },
+    serverInUse: () => lastId,
+    connectionCount: () => connectionCount,
+  };
 }
 
 async function survivesFaults(command: Command): Promise<void> {
@@ -105,6 +113,23 @@ async function survivesFaults(command: Command): Promise<void> {
   await site.ownersAre("n2");
   await keepsServing();
   expect(await expiries()).toBe(expired);
+}
+
+async function keepsConnections(command: Command): Promise<void> {
+  const cluster = await RealCluster.start(3);
+  const [site, relay] = [new Site(command, cluster), await relayTo(cluster)];
+  await site.createKeyspace();
+  const n1 = await site.start("n1", relay.env);
+  await site.ownersAre("n1");
+  await until(() => relay.connectionCount() === 3, WAIT_MS);
+  expect(n1.stderr()).not.toContain("no answer in time");
+
+  for (const { id } of cluster.servers) cluster.signal(id, "SIGSTOP");
+  await until(() => n1.stderr().match(/no answer in time/g)?.length === 2, WAIT_MS);
+  for (const { id } of cluster.servers) cluster.signal(id, "SIGCONT");
+  const keepsServing = await site.startLoad();
+  await keepsServing();
+  expect(relay.connectionCount()).toBe(3);
 }
 
 /** Node n1 owns only the upper half of the positions, in which "abc" has the value "red". */
