@@ -17,7 +17,7 @@ const BACKGROUND_STATUS_MS = 2_000;
 const STATUS_INTERVAL_MS = 10_000;
 /** How often it is asked who is there while the known servers are of no use, at first. */
 const SEARCH_INTERVAL_MS = 1_000;
-/** The interval doubles up to this, so that slow servers are not kept busy with searches. */
+/** The interval grows up to this, so that slow servers are not kept busy with searches. */
 const SEARCH_INTERVAL_MS_MAX = 10_000;
 /** After so long without a search, the next one belongs to another outage. */
 const FORGET_MS = 30_000;
@@ -71,7 +71,7 @@ export class ServerSearch {
     if (!isRemoved && nowMs - this.#confirmedAtMs < MEMBERSHIP_POLL_MS) return;
     const intervalMs = Math.max(SEARCH_INTERVAL_MS, this.#searchIntervalMs);
     if (!this.#takeTurn(intervalMs)) return;
-    this.#searchIntervalMs = Math.min(SEARCH_INTERVAL_MS_MAX, 2 * intervalMs);
+    this.#searchIntervalMs = Math.min(SEARCH_INTERVAL_MS_MAX, 4 * intervalMs);
     this.#searchedAtMs = nowMs;
     for (const address of servers.members.searched) {
       // A silent one gets a probe from its channel, and must not get more (law 51).

@@ -53,7 +53,8 @@ export async function reportLoads(
     line.emptyCount = 0;
     let answer = await client.ownership.reportLoad(report, options);
     // A follower's answer has told the client who leads.
-    if (!answer.isLeader) answer = await client.ownership.reportLoad(report, options);
+    if (!answer.isLeader && answer.header.leaderServerId !== undefined)
+      answer = await client.ownership.reportLoad(report, options);
     if (answer.isLeader) line.emptyCount = emptyCount;
     line.rangesWanted = Math.min(REPORT_RANGES_MAX, answer.rangesWanted ?? Infinity);
     for (const rangeId of answer.middlesWanted ?? []) measures?.onMiddleWanted(rangeId);

@@ -115,7 +115,8 @@ export class ReadinessReports {
       await lateness.untilTurn(this.#sentAtMs, stopped, () => this.#isUrgent);
       // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
-      if (answer?.isLeader === false) answer = await this.#send();
+      if (answer?.isLeader === false && answer.header.leaderServerId !== undefined)
+        answer = await this.#send();
       if (answer?.isLeader !== true) {
         if (clock.nowMs() - heardMs > ASK_LIFE_MS) {
           this.#follow([]);
