@@ -8,8 +8,7 @@
  *   3. The spare answers and the first still does not: the spare takes over. What waited ends as
  *      if the connection had been lost, and its caller tries again.
  *
- * Anything that arrives on the first connection ends the check and closes the spare. Checks have a
- * budget, so that slow servers are not kept busy with them.
+ * Anything that arrives on the first connection ends the check. Checks have a budget (law 51).
  */
 
 import { type Link, LinkedList } from "../../common/base/collections/linked-list.ts";
@@ -97,6 +96,7 @@ export class RedialingChannel implements ServerChannel {
       current: () => this.#current,
       dial: () => options.channels(address),
       replace: (spare) => this.#replace(spare),
+      isRenewing: () => this.isRenewing,
     });
     this.services = byMethod<ApiServices>((named) =>
       named.row.kind === "unary"
@@ -126,8 +126,8 @@ export class RedialingChannel implements ServerChannel {
   }
 
   /** A call has failed, and the address may be a load balancer's, with better servers behind it. */
-  seekLeader(): void {
-    this.#leaderSearch.begin();
+  seekLeader(after?: "late"): void {
+    this.#leaderSearch.begin(after);
   }
 
   /** A status read that leaves nothing behind to keep the process alive, so it dials no spare. */

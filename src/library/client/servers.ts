@@ -195,19 +195,20 @@ export class Servers {
     else this.#leaders.set(header.group, header.leaderServerId);
   }
 
-  /**
-   * It did not answer, or can't at present: others are asked first for a while. `isQuiet`: nothing
-   * may be sent for it, because a renewal is only late, or a poll must keep no process alive.
-   */
-  noteFailure(address: string, refusal: Refusal, isQuiet = false): void {
+  /** It did not answer, or can't at present: others are asked first for a while. */
+  noteFailure(address: string, refusal: Refusal, isPoll = false): void {
     if (isRedialled(refusal)) return;
     if (isRemoved(refusal)) this.#onLost(true);
-    this.#failedFor.set(address, refusal.metadata["group"]);
-    this.#failedAt.set(address, this.#clock.nowMs());
-    if (this.#lastGood === address) this.#lastGood = undefined;
-    if (isQuiet) return;
-    const stated = [...this.members.stated.values()];
-    if (stated.length > 1 && !stated.includes(address)) this.#channels.get(address)?.seekLeader();
+    this.#avoid(address, refusal.metadata["group"]);
+    // A poll must leave nothing behind that keeps the process alive.
+    if (!isPoll) this.#balanced(address)?.seekLeader();
+  }
+
+  /** A call that leases depend on is still waiting for it, and goes to another server too. */
+  noteLate(address: string): void {
+    this.#avoid(address, undefined);
+    // With an endpoint for each server, the copies of the call reach them all.
+    if (this.members.endpoints.length < this.count) this.#balanced(address)?.seekLeader("late");
   }
 
   /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */
@@ -253,6 +254,18 @@ export class Servers {
   close(): void {
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
+  }
+
+  #avoid(address: string, forGroup: string | undefined): void {
+    this.#failedFor.set(address, forGroup);
+    this.#failedAt.set(address, this.#clock.nowMs());
+    if (this.#lastGood === address) this.#lastGood = undefined;
+  }
+
+  /** The channel, if the address may be a load balancer's. */
+  #balanced(address: string): RedialingChannel | undefined {
+    const stated = [...this.members.stated.values()];
+    return stated.length > 1 && !stated.includes(address) ? this.#channels.get(address) : undefined;
   }
 
   /** The server was not to blame, and whatever forgot this connection may have forgotten all. */

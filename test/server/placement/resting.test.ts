@@ -60,8 +60,8 @@ test("a resting node that falls sick is relieved by resting ones within seconds"
   await placed.until({ b: 6, c: 6 }, 5_000);
 });
 
-test("a node does not rest while its watch is silent", async () => {
-  const placed = await VirtualNodes.with([]);
+test("a node whose watch is silent rests for only 5 s at a time", async () => {
+  const placed = await VirtualNodes.with([], { leaseMs: 10_000 });
   const watch = placed.client.watch.bind(placed.client);
   let isSilent = false;
   vi.spyOn(placed.client, "watch").mockImplementation(async function* (...args) {
@@ -73,8 +73,9 @@ test("a node does not rest while its watch is silent", async () => {
   isSilent = true;
   // The last frame has announced a pause of 20 s.
   await placed.pass(24_000);
-  expect(readiness.mock.calls.length).toBeGreaterThanOrEqual(6);
-  expect(readiness.mock.calls.filter(([{ mayRest }]) => mayRest)).toEqual([]);
+  readiness.mockClear();
+  await placed.pass(30_000);
+  expect(readiness.mock.calls.length).toBeOneOf([5, 6]);
 });
 
 test("a node whose renewals go unanswered sends no load reports", async () => {

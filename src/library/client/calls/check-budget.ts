@@ -61,7 +61,7 @@ export class CheckBudget {
     this.#fullAtMs -= CHECK_EVERY_MS;
   }
 
-  /** The old connection has answered after a dial, so its server is slow and needs no handshakes. */
+  /** The old connection has answered after a dial, so its server is only slow. */
   noteNeedlessDial(): void {
     const atMs = this.#clock.nowMs() + NEEDLESS_PAUSE_MS + CHECK_EVERY_MS;
     this.#fullAtMs = Math.max(this.#fullAtMs, atMs);

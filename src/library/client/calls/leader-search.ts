@@ -28,6 +28,8 @@ export interface LeaderSearchOptions {
   readonly current: () => ServerChannel;
   readonly dial: () => ServerChannel;
   readonly replace: (spare: ServerChannel) => void;
+  /** A renewal is waiting there. It is not repeated, so it causes no further search. */
+  readonly isRenewing?: () => boolean;
 }
 
 export class LeaderSearch {
@@ -41,10 +43,12 @@ export class LeaderSearch {
     this.#with = options;
   }
 
-  begin(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
+  /** After an answer that is only late, a search begins only if there has been none for a while. */
+  begin(after?: "late"): void {
     const { clock } = this.#with;
+    const isTooSoon = after === "late" && clock.nowMs() - this.#endedAtMs < WAIT_MS_MAX;
+    if (this.#isRunning || isTooSoon) return;
+    this.#isRunning = true;
     if (clock.nowMs() - this.#endedAtMs > FORGET_MS) this.#missCount = 0;
     // A user's own channel may throw, which its calls report.
     const compared = this.#compare().catch(() => false);
@@ -52,6 +56,8 @@ export class LeaderSearch {
       this.#missCount = isSettled ? 0 : this.#missCount + 1;
       this.#endedAtMs = clock.nowMs();
       this.#isRunning = false;
+      const isWanted = !isSettled && !this.#closed.signal.aborted && this.#with.isRenewing?.();
+      if (isWanted === true) this.begin();
     });
   }
 

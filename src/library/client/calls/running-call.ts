@@ -258,9 +258,10 @@ export class RunningCall<Answer extends Headed> {
     const isSilent = this.#hedgesIfBusy || servers.isSilent(front.address, this.#hedgeMs);
     if (this.#lease !== undefined && this.#isRoundOver()) this.#beginRound();
     if (!isSilent || this.#isRoundOver()) return this.#planHedge(front);
-    if (this.#lease === undefined) this.#hedgeMs = Infinity;
-    servers.noteFailure(front.address, noAnswer(front, "timedOut"), this.#lease !== undefined);
     this.#front = undefined;
+    if (this.#lease !== undefined) return servers.noteLate(front.address);
+    this.#hedgeMs = Infinity;
+    servers.noteFailure(front.address, noAnswer(front, "timedOut"));
   }
 
   #isRoundOver(): boolean {

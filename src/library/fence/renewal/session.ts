@@ -274,7 +274,7 @@ export class GroupSession {
       cancel = afterListening(this.#with, intervalMs + 1, () => {
         if (this.#sender.catchUp() || this.#with.stopped.aborted) return;
         plan(count + 1);
-        const what = `no server has answered the renewal within ${Math.round(count * intervalMs)} ms`;
+        const what = `no server answered the renewal within ${Math.round(count * intervalMs)} ms`;
         this.#noteNotRenewed("UNCERTAIN", `${what}; check the servers and the network`);
       });
     };
