@@ -9,10 +9,10 @@ import type { CallContext, Unary } from "../../../../common/wire/api-services.ts
 import { ANSWER_BYTES_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import type { MethodRow } from "../../../../common/wire/rpc.ts";
-import { countdown } from "../../peers/countdown.ts";
 import { systemClock } from "../system.ts";
 import type { Admission, AdmissionClass } from "./admission.ts";
 import { type BugReports, bugToRefusal } from "./bugs.ts";
+import { DelayedContext } from "./call-context.ts";
 import type { CallSlices } from "./call-slices.ts";
 import type { DecodedRequests } from "./decoded-requests.ts";
 
@@ -48,8 +48,9 @@ export async function serveCall(
     let context = arrived;
     const turn = slices?.turn(isLeaseTraffic);
     if (turn !== undefined) {
-      context = countdown({ clock: systemClock }, arrived);
+      const sinceMs = systemClock.nowMs();
       await turn;
+      context = new DelayedContext(arrived, systemClock.nowMs() - sinceMs);
       if (context.timeoutMs <= 0 || context.isAbandoned?.() === true)
         return failed(WAITED_TOO_LONG);
     }
