@@ -4,35 +4,35 @@ import { once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { failed, ok } from "../../../src/common/base/result.ts";
-import { REQUEST_BYTES_MAX } from "../../../src/common/wire/limits.ts";
-import { methodRows, publicServices } from "../../../src/common/wire/methods.ts";
-import { protoMethodsOf } from "../../../src/common/wire/protobuf/schema.ts";
-import { refusal } from "../../../src/common/wire/refusal.ts";
-import type { MethodRow } from "../../../src/common/wire/rpc.ts";
+import { failed, ok } from "../../../../src/common/base/result.ts";
+import { REQUEST_BYTES_MAX } from "../../../../src/common/wire/limits.ts";
+import { methodRows, publicServices } from "../../../../src/common/wire/methods.ts";
+import { protoMethodsOf } from "../../../../src/common/wire/protobuf/schema.ts";
+import { refusal } from "../../../../src/common/wire/refusal.ts";
+import type { MethodRow } from "../../../../src/common/wire/rpc.ts";
 import {
   type Beat,
   BELL,
   HEARTBEAT,
   TICKETS_MAX,
-} from "../../../src/common/wire/streams/heartbeat.ts";
-import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
-import { MUTATION_STREAM } from "../../../src/common/wire/streams/mutation-stream.ts";
-import { WATCH_MANY } from "../../../src/common/wire/streams/watch-many.ts";
+} from "../../../../src/common/wire/streams/heartbeat.ts";
+import { LOOKUP_STREAM } from "../../../../src/common/wire/streams/lookup-stream.ts";
+import { MUTATION_STREAM } from "../../../../src/common/wire/streams/mutation-stream.ts";
+import { WATCH_MANY } from "../../../../src/common/wire/streams/watch-many.ts";
 import {
   chargeOf,
   DecodedRequests,
   heapBytesOf,
   SMALL_REQUEST_BYTES,
-} from "../../../src/directory/server/transport/grpc/decoded-requests.ts";
-import { TICKETS_WITHOUT_ROOM } from "../../../src/directory/server/transport/grpc/streams/heartbeat-handler.ts";
-import { collectGarbage } from "../../collect-garbage.ts";
-import { beatOf, valueOf } from "../../heartbeat/rig.ts";
-import { latch } from "../../kit/virtual/time.ts";
-import { there } from "../../there.ts";
-import { samplesOf } from "../../wire/arbitraries/arbitraries.ts";
-import { startHarness, until, WATCH } from "./harness.ts";
-import { rawCall, type RawCall } from "./raw-call.ts";
+} from "../../../../src/directory/server/transport/grpc/decoded-requests.ts";
+import { TICKETS_WITHOUT_ROOM } from "../../../../src/directory/server/transport/grpc/streams/heartbeat-handler.ts";
+import { collectGarbage } from "../../../collect-garbage.ts";
+import { beatOf, valueOf } from "../../../heartbeat/rig.ts";
+import { latch } from "../../../kit/virtual/time.ts";
+import { there } from "../../../there.ts";
+import { samplesOf } from "../../../wire/arbitraries/arbitraries.ts";
+import { startHarness, until, WATCH } from "../harness.ts";
+import { rawCall, type RawCall } from "../raw-call.ts";
 
 const SERVED = failed(refusal("NOT_FOUND", "the service was reached"));
 const NO_ROOM = { reason: "OVERLOADED", metadata: { what: "bytes of decoded requests" } };
@@ -82,7 +82,7 @@ test("each stream of requests has a test below", () => {
   const all = publicServices().flatMap((service) => protoMethodsOf(service));
   const paths = all.filter(({ streamsRequests }) => streamsRequests).map(({ path }) => path);
   const tested = [HEARTBEAT, LOOKUP_STREAM, MUTATION_STREAM, WATCH_MANY].map(({ path }) => path);
-  expect(paths.toSorted()).toEqual(tested.toSorted());
+  expect(new Set(paths)).toEqual(new Set(tested));
 });
 
 test("no large request takes more of the heap than it is charged", () => {
