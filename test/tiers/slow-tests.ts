@@ -21,7 +21,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/library/fence src/library/node src/library/replication src/library/work src/testing
       test/sim test/invariants`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
-      sim/heartbeats/mutants week`,
+      sim/gray/overload/mutants sim/heartbeats/mutants week`,
     hasSeeds: true,
   },
   {

@@ -31,6 +31,7 @@ export function serverMetrics(): string {
     ...new FakePort().metrics(),
     serverCount: 3,
     clusterVersion: 2,
+    ownDelay: { waitMs: 0, heldMs: 0 },
     vitals: { pendingSyncMs: 0, pausedPercent: 0, links: [{ serverId: 2, roundTripMs: 1 }] },
     disk: { freeBytes: 1, reserveBytes: 1 },
     verdict: {

@@ -37,8 +37,6 @@ export interface OverloadOptions {
   /** The share of its CPU limit that the idle leader uses. */
   readonly severity?: number | undefined;
   readonly print?: ((line: string) => void) | undefined;
-  /** Does harm behind the run's back when the fault begins, which must accuse it then. */
-  readonly plant?: ((site: Site) => void) | undefined;
 }
 
 export async function runOverloadSeed(seed: number, given: OverloadOptions = {}): Promise<DataRun> {
@@ -56,7 +54,6 @@ export async function runOverloadSeed(seed: number, given: OverloadOptions = {})
   const run = new OverloadRun(new Site(seed, setting), prng);
   try {
     await run.site.start(load);
-    given.plant?.(run.site);
     await run.suffer(name);
   } catch (error) {
     const { message, stack } = error instanceof Error ? error : new Error(String(error));
@@ -122,6 +119,10 @@ class OverloadRun {
     this.#say(`the fleet was back after ${((unservedAtMs - endedMs) / 1_000).toFixed(1)} s`);
     const isLeaderFault = triggers.length === 1 && !["slow", "pause"].includes(triggers.join());
     must(!isLeaderFault || site.lapses.length === 0, 65, `${site.lapses.length} leases lapsed`);
+    const endedCount = site.wires.sent.filter(
+      ({ atMs, kind }) => kind === "openSession" && atMs > this.#beganMs,
+    ).length;
+    must(triggers.includes("pause") || endedCount === 0, 65, "the servers' delay ended sessions");
     const movedCount = site.moves.length;
     must(movedCount === 0, 66, `${movedCount} ranges moved between sound nodes`);
     const blamed = (await site.problems()).filter(({ kind }) => BLAMES.has(kind));
