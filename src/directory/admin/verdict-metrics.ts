@@ -76,7 +76,7 @@ export const VITALS_SERIES: readonly Series[] = [
   {
     name: "cadastre_renewal_wait_seconds",
     type: "gauge",
-    help: "How long a renewal waits for this leader's event loop or log, or 0.",
+    help: "How long a renewal waits for this leader's event loop, queue or log, or 0.",
     samples: ({ ownDelay }) => (ownDelay ? [{ labels: {}, value: ownDelay.waitMs / 1_000 }] : []),
   },
   {

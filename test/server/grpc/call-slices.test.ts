@@ -51,6 +51,15 @@ test("a burst is served a slice in each turn, and then nothing stays planned", a
   expect(await endTurn()).toEqual(["other"]);
 });
 
+test("the wait of lease traffic is measured apart from that of other calls", () => {
+  const { burst, clock, slices } = loop();
+  burst(SLICE_MS + 1, "other");
+  clock.ms += 500;
+  burst(1, "lease");
+  clock.ms += 300;
+  expect([slices.delayMs, slices.leaseDelayMs]).toEqual([800, 300]);
+});
+
 test("lease traffic overtakes a backlog, and leaves it one call in each slice", async () => {
   const { burst, endTurn } = loop();
   burst(1_000, "other");

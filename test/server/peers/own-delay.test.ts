@@ -10,13 +10,16 @@ function leaderWith(leaseMs = 10_000) {
   const appendedAtMs: number[] = [];
   let nowMs = 0;
   /** Appends an entry at each tick, and returns the time for which log time was held. */
-  const run = (forMs: number, { turnMs = TICK_MS, commitMs = 0, leads = true } = {}): number => {
+  const run = (
+    forMs: number,
+    { turnMs = TICK_MS, commitMs = 0, queuedMs = 0, leads = true } = {},
+  ): number => {
     let heldMs = 0;
     for (const endMs = nowMs + forMs; nowMs < endMs;) {
       const lastIndex = appendedAtMs.push((nowMs += turnMs));
       const appliedIndex = appendedAtMs.findLastIndex((atMs) => nowMs - atMs >= commitMs) + 1;
       const led = leads ? [{ group: SHARD, lastIndex, appliedIndex }] : [];
-      if (delay.tick(led, nowMs, TICK_MS)) heldMs += turnMs;
+      if (delay.tick(led, { nowMs, plannedMs: TICK_MS, queuedMs })) heldMs += turnMs;
     }
     return heldMs;
   };
@@ -34,6 +37,11 @@ test.each([
   { leaseMs: 1_000, commitMs: 500, isHeld: false },
 ])("commits that take a fifth of a lease, and half a second, hold time: %j", (given) => {
   expect(leaderWith(given.leaseMs).run(10_000, given) > 0).toBe(given.isHeld);
+});
+
+test("renewals that wait for their turn hold time, although turns and commits are quick", () => {
+  expect(leaderWith().run(10_000, { queuedMs: 1_999 })).toBe(0);
+  expect(leaderWith().run(10_000, { queuedMs: 2_000 })).toBe(10_000);
 });
 
 test("after a pause time is held for a short while, and the server is not named", () => {

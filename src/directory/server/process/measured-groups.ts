@@ -30,7 +30,9 @@ export interface MeasuredGroups extends ServerGroups {
   tick(takesPart: boolean, plannedMs: number): void;
 }
 
-export function startMeasured(options: Omit<GroupsOptions, "pace" | "ownDelay">): MeasuredGroups {
+export function startMeasured(
+  options: Omit<GroupsOptions, "pace" | "ownDelay"> & { readonly leaseDelayMs?: () => number },
+): MeasuredGroups {
   const { clock, config, servers } = options;
   const { self } = servers;
   const others = (): readonly ServerId[] => servers.others;
@@ -57,7 +59,12 @@ export function startMeasured(options: Omit<GroupsOptions, "pace" | "ownDelay">)
     const { groups, host } = started;
     vitals.tick(plannedMs);
     const usual = pace.tick(loadOf(groups), takesPart, plannedMs);
-    const holdsTime = ownDelay.tick(ledShards(groups), clock.nowMs(), plannedMs);
+    const queuedMs = options.leaseDelayMs?.() ?? 0;
+    const holdsTime = ownDelay.tick(ledShards(groups), {
+      nowMs: clock.nowMs(),
+      plannedMs,
+      queuedMs,
+    });
     const measured = holdsTime ? { ...usual, holdsTime } : usual;
     if (groups.rootState.version < IDLE_GROUPS_VERSION) return host.tick(measured);
     const sleepTicks = pace.allowSleep(takesPart && host.isIdle ? ticksPerSleep(config.raft) : 1);

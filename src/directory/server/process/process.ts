@@ -272,6 +272,7 @@ class ServerProcess implements RunningServer {
       drain: this.#drain.signal,
       wallNowMs: Date.now,
       patienceMs: () => this.#grpc?.crowding.patienceMs,
+      leaseDelayMs: () => this.#grpc?.slices.leaseDelayMs ?? 0,
       revocations: this.#security?.revocations,
       backupPorts: backupPorts(this.#config, participation, this.#restart, opened.fence),
     });

@@ -56,6 +56,8 @@ export interface ServerCoreOptions extends Omit<
   readonly rememberedStoreOf?: (server: ServerId) => string | undefined;
   /** Of this server's data directory. */
   readonly storeUuid?: string;
+  /** How long the oldest lease call has waited in the transport. By default none waits. */
+  readonly leaseDelayMs?: () => number;
   readonly productVersion: string;
   readonly tls?: ClusterFacts["tls"];
   readonly disk?: ClusterFacts["disk"];

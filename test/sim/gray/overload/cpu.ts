@@ -15,7 +15,8 @@ export interface Job {
   /** Is asked when the job's turn has come. */
   readonly costMs: () => number;
   readonly run: () => void;
-  readonly isLeaseTraffic?: boolean;
+  /** Set for lease traffic: when it arrived. */
+  readonly leaseCallAtMs?: number | undefined;
 }
 
 const PHASES = ["timers", "inputs", "calls", "handshakes", "afterReading"] as const;
@@ -53,6 +54,11 @@ export class Cpu implements Clock, Timers {
     return this.#state === "killed";
   }
 
+  get leaseDelayMs(): number {
+    const oldest = this.#waiting.calls.find((one) => one.leaseCallAtMs !== undefined);
+    return this.nowMs() - (oldest?.leaseCallAtMs ?? this.nowMs());
+  }
+
   nowMs(): MonotonicMs {
     return this.#world.nowMs();
   }
@@ -81,8 +87,8 @@ export class Cpu implements Clock, Timers {
     this.#add("inputs", { costMs: () => costMs, run });
   }
 
-  call(call: Job): void {
-    this.#add("calls", call);
+  call(call: Job, isLeaseTraffic: boolean): void {
+    this.#add("calls", { ...call, leaseCallAtMs: isLeaseTraffic ? this.nowMs() : undefined });
   }
 
   accept(handshake: Job): void {
@@ -177,6 +183,6 @@ export class Cpu implements Clock, Timers {
 
 /** Takes the oldest call of this kind, or else the oldest of the other. */
 function takeFirst(calls: Job[], isLeaseTraffic: boolean): Job[] {
-  const at = calls.findIndex((one) => one.isLeaseTraffic === isLeaseTraffic);
+  const at = calls.findIndex((one) => (one.leaseCallAtMs !== undefined) === isLeaseTraffic);
   return calls.splice(Math.max(0, at), 1);
 }

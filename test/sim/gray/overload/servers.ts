@@ -103,6 +103,7 @@ function costlyCore(cpu: Cpu, options: ServerCoreOptions): ServerCore {
     new Promise((resolve) => cpu.receive(2 * COST_MS.peerMessage, resolve));
   const core = createServerCore({
     ...options,
+    leaseDelayMs: () => cpu.leaseDelayMs,
     transport: {
       send: (to, envelope) => {
         cpu.spend(COST_MS.peerMessage);

@@ -128,8 +128,10 @@ class Connection {
     else this.#waiting.push(run);
   }
 
-  toServer({ costMs, ...call }: Job): void {
-    this.#travel(() => this.cpu.call({ ...call, costMs: () => costMs() * this.#wires.scale }));
+  toServer({ costMs, run }: Job, isLeaseTraffic: boolean): void {
+    this.#travel(() =>
+      this.cpu.call({ run, costMs: () => costMs() * this.#wires.scale }, isLeaseTraffic),
+    );
   }
 
   toCaller(run: () => void): void {
@@ -264,7 +266,7 @@ class Channel implements ServerChannel {
               connection.toCaller(() => end(scaled(answer, this.#wires)));
           });
         };
-        connection.toServer({ costMs, run, isLeaseTraffic: named.row.admission !== "other" });
+        connection.toServer({ costMs, run }, named.row.admission !== "other");
       });
     });
   }
@@ -297,7 +299,7 @@ class Channel implements ServerChannel {
       if (ended.signal.aborted) return;
       this.#wires.count(this.#caller, named.method);
       const run = (): void => void (ended.signal.aborted || pump(connection));
-      connection.toServer({ costMs: () => COST_MS.watch, run, isLeaseTraffic: false });
+      connection.toServer({ costMs: () => COST_MS.watch, run }, false);
     });
     return {
       next: () => inbox.next(),

@@ -1,8 +1,8 @@
 /**
  * Tells when a leader is behind with its renewals, and holds its log time then (law 51). A renewal
- * waits for the event loop, and then for its entry to be committed and applied. Both waits are
- * measured on the clock, so they also show a CPU limit and followers that are behind. What the
- * nodes do is no evidence, because nodes that are silent together may be dead.
+ * waits for the event loop, for its turn among the calls, and for its entry to be applied. These
+ * waits are measured on the clock, so they also show a CPU limit and followers that are behind.
+ * What the nodes do is no evidence, because nodes that are silent together may be dead.
  */
 
 import type { GroupId } from "../../../../common/base/brands.ts";
@@ -22,6 +22,14 @@ export interface LedShard {
   readonly group: GroupId;
   readonly lastIndex: number;
   readonly appliedIndex: number;
+}
+
+interface Tick {
+  readonly nowMs: number;
+  /** How long after the last one it was due. */
+  readonly plannedMs: number;
+  /** How long the oldest lease call has waited for its turn. */
+  readonly queuedMs: number;
 }
 
 export class OwnDelay {
@@ -50,11 +58,12 @@ export class OwnDelay {
   }
 
   /** Returns whether log time stands still until the next tick. */
-  tick(led: readonly LedShard[], nowMs: number, plannedMs: number): boolean {
+  tick(led: readonly LedShard[], { nowMs, plannedMs, queuedMs }: Tick): boolean {
     const passedMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     const oldestMs = this.#oldestUnappliedMs(led, nowMs);
-    this.waitMs = led.length === 0 ? 0 : Math.max(passedMs - plannedMs, nowMs - oldestMs);
+    // A pause has aged the queue and the entries too, so the waits are not added up.
+    this.waitMs = led.length === 0 ? 0 : Math.max(passedMs - plannedMs, queuedMs, nowMs - oldestMs);
     if (this.waitMs >= WAIT_MS_MIN && this.waitMs >= LEASE_SHARE * this.#shortestLeaseMs())
       this.#extendSpell(nowMs);
     if (led.length === 0 || nowMs >= this.#spell.untilMs) {

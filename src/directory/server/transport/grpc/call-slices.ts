@@ -46,6 +46,12 @@ export class CallSlices {
     return oldest === undefined ? 0 : this.#host.nowMs() - oldest.sinceMs;
   }
 
+  /** The same for lease traffic. */
+  get leaseDelayMs(): number {
+    const oldest = this.#leaseCalls.first;
+    return oldest === undefined ? 0 : this.#host.nowMs() - oldest.sinceMs;
+  }
+
   /**
    * Undefined: the call may start at once. Otherwise this resolves in a later turn, and the call
    * must then check that its caller still waits. Lease traffic overtakes the other calls.

@@ -76,6 +76,7 @@ export interface GrpcServer {
   /** The open connections of clients, and the most that are admitted. */
   readonly connections: () => { readonly used: number; readonly limit: number };
   readonly crowding: Pick<Crowding, "patienceMs">;
+  readonly slices: Pick<CallSlices, "leaseDelayMs">;
   /**
    * Takes no new calls, ends watches, lets unary calls finish for up to graceMs and then cuts them.
    * A second call answers the same promise. Never rejects.
@@ -154,6 +155,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
   return {
     address: listener.address,
     crowding: connections.crowding,
+    slices,
     connections: () => ({ used: connections.count, limit: connectionsMax }),
     load: () => ({
       calls: admission.calls,
