@@ -59,7 +59,7 @@ test("a shard's leader is low on CPU once it needs over half of it", async () =>
   expect(await noticesOf(world)).toEqual([]);
   used = 101;
   expect(await noticesOf(world)).toEqual([`cpuLow ${await world.cluster.leader(SHARD)}`]);
-  expect((await world.cli("status")).stdout).toContain("uses 0.101 of the 0.2 cores");
+  expect((await world.cli("status")).stdout).toContain("uses 0.101 of its 0.2 cores");
 });
 
 test("the certificates that one server knows of are listed by all, within scope", async () => {

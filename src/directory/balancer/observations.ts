@@ -8,13 +8,13 @@
 import type { Revision } from "../../common/base/brands.ts";
 import type { ShardEvent } from "../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
+import { Returns } from "./blame/returns.ts";
 import { Attempts } from "./copies/attempts.ts";
 import { Rooms } from "./copies/room.ts";
 import { Homes } from "./homes.ts";
 import { MisplacedGrants } from "./misplaced.ts";
 import { Outages } from "./outages.ts";
 import { isUnchanged, type Moment, Processes } from "./processes.ts";
-import { Returns } from "./returns.ts";
 import { TUNING } from "./types.ts";
 
 /** When there are more, every other one of the older half goes. */

@@ -38,7 +38,7 @@ function* leaderFindings(status: ClusterStatus): Generator<Finding> {
   const isLeader = groups.some(({ group, role }) => group !== ROOT_GROUP && role === "leader");
   if (cpu === undefined || !isLeader || 2 * cpu.used <= cpu.limit) return;
   const [used, limit] = [cpu.used / 1_000, cpu.limit / 1_000];
-  const cause = `it leads a shard, and at its quietest uses ${used} of the ${limit} cores that it can`;
+  const cause = `it leads a shard, and at its quietest uses ${used} of its ${limit} cores`;
   yield { kind: "cpuLow", subject, cause };
 }
 

@@ -4,7 +4,7 @@
  * returning, ranges wait for their owners. Nodes that have died never begin such a wait.
  */
 
-import type { Ending, Moment, Run } from "./processes.ts";
+import type { Ending, Moment, Run } from "../processes.ts";
 
 /** Both are in log time, which stands still while the leader is behind. */
 const MEMORY_MS = 60_000;
