@@ -11,7 +11,7 @@ import type { SimWorld } from "../world.ts";
 /** Linux waits this long before it sends a lost packet again, and twice as long each next time. */
 const RESEND_MS = 200;
 /** The peer transport gives a stream up that is silent for this long, and dials again. */
-const STREAM_SILENCE_MS = 2_000;
+export const STREAM_SILENCE_MS = 2_000;
 /** A throttled process is looked at this often. */
 const SLICE_MS = 5;
 

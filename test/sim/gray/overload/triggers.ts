@@ -1,6 +1,7 @@
 /** What can push a fleet into overload. Each trigger ends by itself, and resolves then. */
 
 import type { ServerId } from "../../../../src/common/base/brands.ts";
+import { STREAM_SILENCE_MS } from "../injections.ts";
 import type { Site } from "./site.ts";
 
 const FAULT_MS = 30_000;
@@ -17,8 +18,11 @@ export const TRIGGERS = {
     atLeader(site, async (id) => {
       const cpu = site.servers.cpu(id);
       cpu.freeze();
-      await lasting(site, FAULT_MS);
+      await lasting(site, STREAM_SILENCE_MS);
+      site.servers.cluster.cutOff(id);
+      await lasting(site, FAULT_MS - STREAM_SILENCE_MS);
       cpu.thaw();
+      site.servers.cluster.rejoin(id);
     }),
   stop: (site) =>
     atLeader(site, async (id) => {
