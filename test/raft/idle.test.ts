@@ -6,16 +6,18 @@ import { ticksPerSleep } from "../../src/directory/raft/idle.ts";
 import type { Heartbeat } from "../../src/directory/raft/messages.ts";
 import type { Output } from "../../src/directory/raft/output.ts";
 import { there } from "../there.ts";
-import { CheckedCore, heartbeat, heartbeatReply, readyLeader, replica } from "./checked-core.ts";
+import { accepted, CheckedCore, heartbeat, heartbeatReply, readyLeader, replica } from "./checked-core.ts";
 import { raftConfig } from "./raft-config.ts";
 
 /** The defaults of a server. An idle heartbeat comes after 8 ticks, which is 7 later than usual. */
 const TIMING = { electionTimeoutTicksMin: 12, electionTimeoutTicksMax: 24 };
 const IDLE_MS = 350;
+const CALM: Tick = { mayIdle: false, mayCalm: true };
 const IDLE_HEARTBEAT = heartbeat({ term: 1, idleMs: IDLE_MS });
 
 interface Tick {
   readonly mayIdle?: boolean;
+  readonly mayCalm?: boolean;
   readonly sleepTicks?: number;
   readonly afterMs?: number;
   readonly answering?: readonly number[];
@@ -31,9 +33,9 @@ function answer(core: CheckedCore, output: Output, peers = [2, 3]): Heartbeat | 
 }
 
 function tick(core: CheckedCore, how: Tick = {}): Heartbeat | undefined {
-  const { afterMs = 50, answering = [2, 3], mayIdle = true, sleepTicks } = how;
+  const { afterMs = 50, answering = [2, 3], mayIdle = true, mayCalm, sleepTicks } = how;
   core.nowMs += afterMs;
-  return answer(core, core.step({ kind: "tick", mayIdle, sleepTicks }), [...answering]);
+  return answer(core, core.step({ kind: "tick", mayIdle, mayCalm, sleepTicks }), [...answering]);
 }
 
 /** One sign for each tick: "h" for a heartbeat, "i" for an idle one, and "." for none. */
@@ -92,6 +94,31 @@ test("an unanswered heartbeat is repeated at each tick, and the host must not sl
   expect(late.core.isIdle).toBe(false);
   expect(pattern(late, 3)).toBe("i..");
   expect(late.core.isIdle).toBe(true);
+});
+
+test("a calm group has a heartbeat every 250 ms, and its host must not sleep", () => {
+  const core = settledLeader();
+  expect(pattern(core, 20, CALM)).toBe("i....i....i....i....");
+  expect(tick(core, CALM)?.idleMs).toBe(200);
+  expect(core.core.isIdle).toBe(false);
+});
+
+test("an entry ends the calm until every follower has it, and the next tick begins it anew", () => {
+  const core = settledLeader();
+  pattern(core, 2, CALM);
+  core.propose("a");
+  expect(pattern(core, 2, CALM)).toBe("hh");
+  const { lastIndex } = core.status;
+  core.persistAll();
+  for (const peer of [2, 3]) core.receive(peer, accepted({ term: 1, matchIndex: lastIndex }));
+  core.step({ kind: "applied", index: lastIndex });
+  expect(pattern(core, 6, CALM)).toBe("i....i");
+});
+
+test("a calm leader repeats an unanswered heartbeat at each tick", () => {
+  const core = settledLeader();
+  pattern(core, 1, CALM);
+  expect(pattern(core, 10, { ...CALM, answering: [2] })).toBe("....iiiihh");
 });
 
 test("a read round takes the place of an idle heartbeat", () => {

@@ -5,6 +5,9 @@
  * than usual the next one comes. The wait for a heartbeat, and the leader's wait for its quorum,
  * begin only after that time, and an unanswered heartbeat is repeated at the usual interval. So an
  * idle group tolerates as long a stall, and as many lost heartbeats, as a busy one.
+ *
+ * A group in which leases run is never idle, because its log time must keep pace. It is *calm* from
+ * a tick at which it has nothing to do until its next entry, and spaces its heartbeats the same way.
  */
 
 import type { TickInput } from "./input.ts";
@@ -14,6 +17,9 @@ import type { RaftConfig } from "./types.ts";
 /** Log time must gain less than the guard time in one sleep, even if the timer is a little late. */
 const SLEEP_MS_MAX = 200;
 
+/** As far as routine renewals' entries are apart, so that one heartbeat follows each of them. */
+const CALM_HEARTBEAT_MS = 250;
+
 type Timing = Pick<RaftConfig, "electionTimeoutTicksMin" | "heartbeatTicks" | "tickMs">;
 
 /** The most tick intervals that may pass between two ticks of an idle replica. */
@@ -21,28 +27,37 @@ export function ticksPerSleep(config: Timing): number {
   return Math.max(1, Math.min(thirdOfTimeout(config), Math.floor(SLEEP_MS_MAX / config.tickMs)));
 }
 
-/** Whether the leader's heartbeats are further apart than `heartbeatTicks`. */
 export function leadsIdleGroup({ config }: RaftState, leader: LeaderRole): boolean {
   return leader.quietTicks >= config.electionTimeoutTicksMin;
 }
 
 /**
- * How much later than usual the leader's next heartbeat comes. The whole interval is two thirds of
- * the shortest election timeout, so a read lease lasts from one heartbeat to the next (R31).
+ * How much later than usual the leader's next heartbeat comes. The whole interval is at most two
+ * thirds of the shortest election timeout, so a read lease lasts from one to the next (R31).
  */
 export function addedHeartbeatTicks(state: RaftState, leader: LeaderRole): number {
-  if (!leadsIdleGroup(state, leader)) return 0;
-  return 2 * thirdOfTimeout(state.config) - state.config.heartbeatTicks;
+  const { heartbeatTicks, tickMs } = state.config;
+  const idleTicks = 2 * thirdOfTimeout(state.config);
+  if (leadsIdleGroup(state, leader)) return idleTicks - heartbeatTicks;
+  if (!leader.isCalm) return 0;
+  return Math.max(0, Math.min(idleTicks, Math.floor(CALM_HEARTBEAT_MS / tickMs)) - heartbeatTicks);
 }
 
-/** Called at each of the leader's ticks. An append or a transfer resets the count by itself. */
+/** The group has work, so heartbeats come at the usual interval. */
+export function endQuiet(leader: LeaderRole): void {
+  leader.quietTicks = 0;
+  leader.isCalm = false;
+}
+
+/** Called at each of the leader's ticks. An append or a transfer ends the quiet by itself. */
 export function countQuietTick(state: RaftState, leader: LeaderRole, tick: TickInput): void {
-  const isQuiet = tick.mayIdle === true && isSettled(state, leader);
-  if (!isQuiet) leader.quietTicks = 0;
-  if (!isQuiet || leadsIdleGroup(state, leader)) return;
-  leader.quietTicks++;
-  if (!leadsIdleGroup(state, leader)) return;
-  // Heartbeats keep their usual interval until every follower has answered an idle one.
+  const addedTicks = addedHeartbeatTicks(state, leader);
+  const isQuiet = isSettled(state, leader);
+  leader.isCalm = isQuiet && tick.mayCalm === true;
+  if (!isQuiet || tick.mayIdle !== true) leader.quietTicks = 0;
+  else if (!leadsIdleGroup(state, leader)) leader.quietTicks++;
+  if (addedHeartbeatTicks(state, leader) <= addedTicks) return;
+  // Heartbeats keep their usual interval until every follower has answered one that tells of more.
   for (const progress of leader.progress) progress.owesAnswer = true;
 }
 

@@ -31,6 +31,8 @@ export interface TickInput {
   readonly pace?: Pace | undefined;
   /** Nothing waits for log time, and every member understands idle heartbeats. Default: false. */
   readonly mayIdle?: boolean | undefined;
+  /** Every member understands idle heartbeats, but no tick may be skipped. Default: false. */
+  readonly mayCalm?: boolean | undefined;
   /**
    * While the core is idle, the next tick may come only after this many intervals, which is at most
    * `ticksPerSleep` its config. Once it is not, the host ticks at each interval again. Default: 1.

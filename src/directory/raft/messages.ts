@@ -110,7 +110,7 @@ export interface Heartbeat {
    * tells the commit index, and wants no answer.
    */
   readonly round: number;
-  /** The group is idle: the next heartbeat comes this much later than usual (R33). Never 0. */
+  /** The group has no work: the next heartbeat comes this much later than usual (R33). Never 0. */
   readonly idleMs?: number;
 }
 

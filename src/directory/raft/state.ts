@@ -67,6 +67,8 @@ export interface LeaderRole {
   heartbeatElapsedTicks: number;
   /** Ticks for which the group has had nothing to do, up to the shortest election timeout. */
   quietTicks: number;
+  /** It had nothing to do at the last tick or since, in a group that may not idle. */
+  isCalm: boolean;
   /** Bytes of the entries above the commit index. */
   uncommittedBytes: number;
   readonly reads: ReadRounds;

@@ -121,7 +121,7 @@ export class Replica<Request, Answer, Event> {
 
   /** Deadlines are checked at ticks, so a replica with waiting readers needs every tick. */
   get isIdle(): boolean {
-    return this.core.isIdle && !this.#applier.hasWaiters;
+    return this.core.isIdle && !this.#applier.hasWaiters && !this.#expiry.hasDeadline;
   }
 
   get pendingProposals(): number {
@@ -163,8 +163,10 @@ export class Replica<Request, Answer, Event> {
     const nowMs = this.#now();
     this.expire();
     this.snapshots.tick(this.appliedIndex);
-    const mayIdle = idling !== undefined && this.#expiry.hasNoDeadline;
-    this.#post({ kind: "tick", nowMs, pace, mayIdle, sleepTicks: idling?.sleepTicks });
+    const leads = idling !== undefined && this.core.isLeaderReady;
+    const mayCalm = leads && this.#expiry.hasDeadline;
+    const mayIdle = leads && !mayCalm;
+    this.#post({ kind: "tick", nowMs, pace, mayIdle, mayCalm, sleepTicks: idling?.sleepTicks });
     this.#expiry.tick(nowMs);
   }
 

@@ -161,7 +161,9 @@ export class ServerObserver {
       trace.note(stepToNumbers(step), () => stepToText(step));
       properties.onStep(step);
       idleChecker.onStep(step);
-      if (hasIdleHeartbeat(output)) checkMayIdle(version(), replica.machine.nextDueMs());
+      const leadsIdle = after.role === "leader" && core.isIdle;
+      if (hasIdleHeartbeat(output)) checkMayAnnounce(version());
+      if (leadsIdle) checkMayIdle(replica.machine.nextDueMs());
       countStep(trace, step);
       const isLeader = after.role === "leader";
       if (isLeader && after.commitIndex > before.commitIndex) {
@@ -237,8 +239,11 @@ export class ServerObserver {
   }
 }
 
-function checkMayIdle(version: number, dueMs: number | undefined): void {
+function checkMayAnnounce(version: number): void {
   assert(version >= IDLE_GROUPS_VERSION, "R33: no group idles before every server can follow");
+}
+
+function checkMayIdle(dueMs: number | undefined): void {
   assert(dueMs === undefined, "R33: no group idles while a lease runs");
 }
 

@@ -90,6 +90,7 @@ function leaderForm(role: LeaderRole): string {
     Number(role.isReady),
     role.heartbeatElapsedTicks,
     role.quietTicks,
+    Number(role.isCalm),
     role.uncommittedBytes,
     ...role.clock.parts,
     reads.round,

@@ -51,6 +51,7 @@ export function becomeLeader(state: RaftState, { isTransfer }: CandidateRole): v
     isReady: false,
     heartbeatElapsedTicks: 0,
     quietTicks: 0,
+    isCalm: false,
     uncommittedBytes: state.log.bytesAfter(state.commitIndex),
     reads: newReadRounds(),
     lease: state.config.leaseReads ? { roundsBeganMs: [] } : undefined,

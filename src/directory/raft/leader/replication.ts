@@ -11,7 +11,7 @@ import { assert, defined } from "../../../common/base/assert.ts";
 import type { LogIndex, ReplicaId } from "../../../common/base/brands.ts";
 import { advanceLeaderCommit } from "./commit.ts";
 import { noticeCommit } from "./heartbeat.ts";
-import { addedHeartbeatTicks } from "../idle.ts";
+import { addedHeartbeatTicks, endQuiet } from "../idle.ts";
 import type { AppendEntries, AppendEntriesReply, HeartbeatReply } from "../messages.ts";
 import { appendToLog } from "../log/own-log.ts";
 import type { Progress } from "./progress.ts";
@@ -27,7 +27,7 @@ export function appendAsLeader(
   leader: LeaderRole,
   entries: readonly Entry[],
 ): void {
-  leader.quietTicks = 0;
+  endQuiet(leader);
   appendToLog(state, entries);
   for (const entry of entries) leader.uncommittedBytes += entryBytes(entry);
   let shared: AppendEntries | undefined;
@@ -44,7 +44,7 @@ export function onAppendEntriesReply(
   if (progress === undefined) return;
   progress.answered();
   // The append has ended the follower's longer wait for a heartbeat.
-  leader.quietTicks = 0;
+  endQuiet(leader);
   const { result } = reply;
   if (result.kind === "rejected") {
     // Where the logs agree may lie below our base: then a snapshot is what it needs.

@@ -6,6 +6,7 @@
  */
 
 import type { ReplicaId } from "../../../common/base/brands.ts";
+import { endQuiet } from "../idle.ts";
 import type { TransferInput } from "../input.ts";
 import { exchangeTicks } from "../pace.ts";
 import type { Progress } from "./progress.ts";
@@ -37,7 +38,7 @@ export function transfer(state: RaftState, input: Omit<TransferInput, "kind" | "
   // the election that it starts passes every promise (R31).
   role.lease = undefined;
   role.transfer = { target: progress.peer, orResigns, elapsedTicks: 0 };
-  role.quietTicks = 0;
+  endQuiet(role);
   outbox.transition({ kind: "transferStarted", term, target: progress.peer });
   tellWhenCaughtUp(state, role);
 }

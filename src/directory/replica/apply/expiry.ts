@@ -37,9 +37,9 @@ export class Expiry<Request> {
     this.#propose = propose;
   }
 
-  /** This replica leads, and no lease, session or move of its group waits for log time. */
-  get hasNoDeadline(): boolean {
-    return this.#core.isLeaderReady && this.#machine.nextDueMs() === undefined;
+  /** A lease, a session or a move of its group waits for log time. */
+  get hasDeadline(): boolean {
+    return this.#machine.nextDueMs() !== undefined;
   }
 
   tick(nowMs: MonotonicMs): void {
