@@ -142,6 +142,15 @@ test("a follower's timeout begins after the announced silence, in its own ticks"
   expect(timeoutOf(IDLE_MS, 100)).toBe(timeoutOf(undefined, 100) + 4);
 });
 
+test("a calm leader's silence delays the shortest timeout, and not the longest", () => {
+  const core = new CheckedCore({ term: 1 }, TIMING);
+  const ticks = Array.from({ length: 100 }, () => {
+    core.receive(2, heartbeat({ term: 1, idleMs: 200 }));
+    return ticksUntil(core, "preCandidate");
+  });
+  expect([Math.min(...ticks), Math.max(...ticks)]).toEqual([4 + 13, 24]);
+});
+
 test("the ticks that a follower slept through do not count after its leader's death", () => {
   const delayAfter = (sleptMs: number): number => {
     const core = new CheckedCore({ term: 1 }, TIMING);

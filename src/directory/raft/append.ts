@@ -44,8 +44,8 @@ export function onHeartbeat(state: RaftState, from: ReplicaId, heartbeat: Heartb
   }
   const follower = followLeader(state, from);
   if (heartbeat.idleMs !== undefined) {
-    follower.isLeaderIdle = true;
     follower.electionElapsedTicks = -Math.ceil(heartbeat.idleMs / state.config.tickMs);
+    follower.announcedTicks = -follower.electionElapsedTicks;
   }
   advanceFollowerCommit(state, heartbeat.commitIndex);
   const { round } = heartbeat;

@@ -14,6 +14,7 @@
 import { assert } from "../../common/base/assert.ts";
 import type { LogIndex, ReplicaId, Term } from "../../common/base/brands.ts";
 import { membersOf, votersOf } from "./configuration.ts";
+import { longestTimeoutTicks } from "./idle.ts";
 import { becomeLeader } from "./leader/leadership.ts";
 import { mayStand } from "./membership.ts";
 import type {
@@ -43,7 +44,7 @@ import {
 const UNREACHABLE_TIMEOUT_TICKS_MAX = 4;
 
 export function tickElection(state: RaftState, role: FollowerRole | CandidateRole): void {
-  const { electionTimeoutTicksMin, electionTimeoutTicksMax } = state.config;
+  const { electionTimeoutTicksMin } = state.config;
   if (role.kind === "follower") tickForwardedReads(state, role);
   // The time that its own vote takes to the disk is not held against the others.
   if (state.electionRounds > 0 && !isVoteDurable(state)) return;
@@ -51,7 +52,7 @@ export function tickElection(state: RaftState, role: FollowerRole | CandidateRol
   if (role.electionTimeoutTicks === undefined) {
     if (role.electionElapsedTicks <= electionTimeoutTicksMin) return;
     const shortest = electionTimeoutTicksMin + 1;
-    role.electionTimeoutTicks = state.prng.nextInteger(shortest, electionTimeoutTicksMax);
+    role.electionTimeoutTicks = state.prng.nextInteger(shortest, longestTimeoutTicks(state));
   }
   const countedTicks = role.electionElapsedTicks - addedElectionTicks(state);
   if (countedTicks < role.electionTimeoutTicks) return;
@@ -73,7 +74,7 @@ export function tickElection(state: RaftState, role: FollowerRole | CandidateRol
 /** The connection to the leader broke: believe it gone, and stand soon if nobody else does. */
 export function onLeaderUnreachable(state: RaftState, role: FollowerRole): void {
   role.leaderId = undefined;
-  role.isLeaderIdle = false;
+  role.announcedTicks = 0;
   role.electionElapsedTicks = 0;
   role.electionTimeoutTicks = state.prng.nextInteger(1, UNREACHABLE_TIMEOUT_TICKS_MAX);
   refuseReadsOf(state, role);

@@ -43,6 +43,18 @@ export function addedHeartbeatTicks(state: RaftState, leader: LeaderRole): numbe
   return Math.max(0, Math.min(idleTicks, Math.floor(CALM_HEARTBEAT_MS / tickMs)) - heartbeatTicks);
 }
 
+/**
+ * The upper end of the draw. A silence as short as a calm leader's is taken off it, so a frozen
+ * leader of running leases is replaced no later than that of a busy group.
+ */
+export function longestTimeoutTicks({ config, role }: RaftState): number {
+  const { electionTimeoutTicksMin: min, electionTimeoutTicksMax: max } = config;
+  const announcedTicks = role.kind === "follower" ? role.announcedTicks : 0;
+  if (announcedTicks * config.tickMs >= CALM_HEARTBEAT_MS) return max;
+  // Most of the spread stays, because it keeps two followers from standing at once.
+  return max - Math.min(announcedTicks, Math.floor((max - min) / 3));
+}
+
 /** The group has work, so heartbeats come at the usual interval. */
 export function endQuiet(leader: LeaderRole): void {
   leader.quietTicks = 0;
@@ -67,7 +79,7 @@ export function isIdle(state: RaftState): boolean {
   if (role.kind === "leader") {
     return leadsIdleGroup(state, role) && role.progress.every(({ owesAnswer }) => !owesAnswer);
   }
-  if (role.kind !== "follower" || !role.isLeaderIdle) return false;
+  if (role.kind !== "follower" || role.announcedTicks === 0) return false;
   return role.forwardedReads.length === 0 && role.electionElapsedTicks <= thirdOfTimeout(config);
 }
 

@@ -43,7 +43,7 @@ export function followLeader(state: RaftState, leaderId: ReplicaId): FollowerRol
   if (role.kind === "follower" && role.leaderId === leaderId) {
     role.electionElapsedTicks = 0;
     role.electionTimeoutTicks = undefined;
-    role.isLeaderIdle = false;
+    role.announcedTicks = 0;
     return role;
   }
   const known = role.kind === "follower" ? role.leaderId : undefined;

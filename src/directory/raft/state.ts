@@ -33,8 +33,8 @@ export interface FollowerRole {
    * silence that an idle leader has announced.
    */
   electionElapsedTicks: number;
-  /** The leader's last message was an idle heartbeat. */
-  isLeaderIdle: boolean;
+  /** The silence that the leader's last message has announced. */
+  announcedTicks: number;
   /** Drawn when the stickiness window has passed: most timeouts never get that far. */
   electionTimeoutTicks: number | undefined;
   /** Reads that the leader has been asked about, oldest first. */
@@ -246,7 +246,7 @@ export function newFollower(leaderId: ReplicaId | undefined): FollowerRole {
     kind: "follower",
     leaderId,
     electionElapsedTicks: 0,
-    isLeaderIdle: false,
+    announcedTicks: 0,
     electionTimeoutTicks: undefined,
     forwardedReads: [],
   };

@@ -61,14 +61,15 @@ test("no group idles before cluster version 6", async () => {
   expect(Math.min(...heartbeats)).toBeGreaterThanOrEqual(20);
 });
 
-test("while a session runs, only the root idles, and no server sleeps", async () => {
+test("while a session runs, the root idles, the shard is calm, and no server sleeps", async () => {
   const { cluster, rates } = await idleCluster();
   await join(cluster, await cluster.leader(SHARD), "n1");
   await rates(2);
   const { heartbeats, ticks } = await rates(3);
   expect(ticks).toBe(20);
   expect(heartbeats[ROOT]).toBeLessThan(4);
-  expect(heartbeats[SHARD]).toBeGreaterThanOrEqual(20);
+  expect(heartbeats[SHARD]).toBeGreaterThanOrEqual(4);
+  expect(heartbeats[SHARD]).toBeLessThan(8);
 });
 
 test.each([0, 60, 120, 180])("a sleeping server keeps a reader's deadline (+%i ms)", async (ms) => {

@@ -70,7 +70,7 @@ function followerForm(role: FollowerRole): string {
   const numbers = [
     voteNumber(role.leaderId),
     role.electionElapsedTicks,
-    Number(role.isLeaderIdle),
+    role.announcedTicks,
     role.electionTimeoutTicks ?? -1,
   ];
   for (const read of role.forwardedReads) numbers.push(read.readId, read.waitedTicks);
