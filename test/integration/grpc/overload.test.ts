@@ -99,11 +99,12 @@ test("a crowded server starts only lease traffic from a stream whose refusals ar
   expect(await starts(flood, commit)).toBe(false);
   expect(await starts(flood, [METHODS.ownership.openSession, session])).toBe(true);
 
-  for (const answer of waiting.splice(0, 2)) answer();
-  await until(() => server.load().calls === CROWDED_CALLS - 1);
+  // Its two unsent refusals take the room of two calls.
+  for (const answer of waiting.splice(0, 4)) answer();
+  await until(() => server.load().calls === CROWDED_CALLS - 3);
   expect([await starts(flood, commit), await starts(flood, commit)]).toEqual([true, false]);
   // The unsent outcomes of this stream are not refusals.
-  expect(await starts(other, commit)).toBe(true);
+  for (let more = 0; more < 3; more++) expect(await starts(other, commit)).toBe(true);
 
   expect(await flood.read(3)).toEqual(["OVERLOADED", "OVERLOADED", "OVERLOADED"]);
   expect(await starts(flood, commit)).toBe(true);

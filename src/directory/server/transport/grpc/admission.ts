@@ -185,11 +185,13 @@ export class Admission {
 
   /**
    * Like {@link refusalFor}, for an ordinary mutation on a stream. Its answer would wait behind the
-   * stream's unsent refusals, which drain only while turns of the event loop are short.
+   * stream's unsent refusals, which drain only while turns of the event loop are short. So they
+   * count toward the crowd: the further a stream is behind, the less work it may add to a turn.
    */
   refusalOnStream(timeoutMs: number, unsentRefusals: number): Refusal | undefined {
     const refused = this.refusalFor("mutation", timeoutMs);
-    if (refused !== undefined || unsentRefusals === 0 || !this.isCrowded) return refused;
+    if (refused !== undefined || unsentRefusals === 0) return refused;
+    if (!this.isCrowded && this.#calls + unsentRefusals < CROWDED_CALLS) return undefined;
     this.#refusedCalls++;
     return TOO_SLOW;
   }
