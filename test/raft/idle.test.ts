@@ -6,7 +6,14 @@ import { ticksPerSleep } from "../../src/directory/raft/idle.ts";
 import type { Heartbeat } from "../../src/directory/raft/messages.ts";
 import type { Output } from "../../src/directory/raft/output.ts";
 import { there } from "../there.ts";
-import { accepted, CheckedCore, heartbeat, heartbeatReply, readyLeader, replica } from "./checked-core.ts";
+import {
+  accepted,
+  CheckedCore,
+  heartbeat,
+  heartbeatReply,
+  readyLeader,
+  replica,
+} from "./checked-core.ts";
 import { raftConfig } from "./raft-config.ts";
 
 /** The defaults of a server. An idle heartbeat comes after 8 ticks, which is 7 later than usual. */

@@ -7,7 +7,7 @@
  * idle group tolerates as long a stall, and as many lost heartbeats, as a busy one.
  *
  * A group in which leases run is never idle, because its log time must keep pace. It is *calm* from
- * a tick at which it has nothing to do until its next entry, and spaces its heartbeats the same way.
+ * a tick without work until its next entry, and spaces its heartbeats in the same way.
  */
 
 import type { TickInput } from "./input.ts";

@@ -163,9 +163,7 @@ export class Replica<Request, Answer, Event> {
     const nowMs = this.#now();
     this.expire();
     this.snapshots.tick(this.appliedIndex);
-    const leads = idling !== undefined && this.core.isLeaderReady;
-    const mayCalm = leads && this.#expiry.hasDeadline;
-    const mayIdle = leads && !mayCalm;
+    const { mayCalm, mayIdle } = this.#expiry.rest(idling !== undefined);
     this.#post({ kind: "tick", nowMs, pace, mayIdle, mayCalm, sleepTicks: idling?.sleepTicks });
     this.#expiry.tick(nowMs);
   }

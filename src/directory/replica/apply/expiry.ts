@@ -42,6 +42,13 @@ export class Expiry<Request> {
     return this.#machine.nextDueMs() !== undefined;
   }
 
+  /** How a leader may rest, if its cluster allows any rest: with a deadline, it keeps ticking. */
+  rest(isAllowed: boolean): { readonly mayCalm: boolean; readonly mayIdle: boolean } {
+    const mayRest = isAllowed && this.#core.isLeaderReady;
+    const mayCalm = mayRest && this.hasDeadline;
+    return { mayCalm, mayIdle: mayRest && !mayCalm };
+  }
+
   tick(nowMs: MonotonicMs): void {
     if (this.#isUnderWay || !this.#core.isLeaderReady) return;
     const dueMs = this.#machine.nextDueMs();

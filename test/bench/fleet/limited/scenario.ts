@@ -202,7 +202,7 @@ function titleOf({ nodeCount, program, withTls }: Shape): string {
 }
 
 function idleText({ leader, nodes, messages }: Idle, nodeCount: number): string {
-  const cpu = `the leader uses ${round(100 * leader)} % of a core, the nodes ${round(100 * nodes)} %`;
+  const cpu = `CPU of the leader ${round(100 * leader)} %, of the nodes ${round(100 * nodes)} %`;
   return `idle: ${cpu}; ${messagesText(messages, nodeCount)}`;
 }
 
