@@ -45,7 +45,7 @@ export class FakeNetwork {
   readonly clock = new VirtualClock(1_000);
   readonly calls: RecordedCall[] = [];
   /** The dials that were made without a call, and the addresses that they have reached. */
-  readonly dials: { address: string; atMs: number }[] = [];
+  readonly dials: { address: string; channel: object }[] = [];
   readonly connected = new Set<string>();
   readonly closed: string[] = [];
   readonly handlers = new Map<string, Handler>();
@@ -122,7 +122,7 @@ export class FakeNetwork {
     const close = (): void => void this.closed.push(address);
     const standBy = (): boolean => {
       const isNew = !this.connected.has(address);
-      if (isNew) this.dials.push({ address, atMs: this.clock.nowMs() });
+      if (isNew) this.dials.push({ address, channel: services });
       if (this.handlers.has(address)) this.connected.add(address);
       return isNew;
     };

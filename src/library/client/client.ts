@@ -67,6 +67,11 @@ export function currentEndpoints(client: Client): readonly string[] {
   return SERVERS.get(client)?.seeds ?? [];
 }
 
+/** Another thread has renewed this node's leases, so this client's calls are a node's too. */
+export function noteRenewedElsewhere(client: Client, leaseMs: number, tookMs: number): void {
+  if (!client.closed.aborted) SERVERS.get(client)?.noteRenewed(leaseMs, tookMs);
+}
+
 /**
  * A client of one cluster. Its methods mirror the gRPC services. Each retries by the rules of
  * errors.proto until its deadline, and then throws a {@link CoordinationError}. The client rejects

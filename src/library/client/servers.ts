@@ -211,6 +211,12 @@ export class Servers {
     if (this.members.endpoints.length < this.count) this.#balanced(address)?.seekLeader("late");
   }
 
+  /** For a renewal that has gone through none of these channels. */
+  noteRenewed(leaseMs: number, tookMs: number): void {
+    this.#checks.noteLease(leaseMs);
+    this.#standby.onRenewed(tookMs, this.addresses);
+  }
+
   /** Who begins a watch anew for its silence must not be led to the same few servers for ever. */
   noteSilentWatch(address: string): void {
     this.#silentAt.set(address, this.#clock.nowMs());

@@ -91,6 +91,13 @@ test("a calm node connects to every server, and again to one that has restarted"
   expect(network.connected).toContain("b:1");
 });
 
+test("with a renewal thread, the holder's own client connects to every server too", async () => {
+  const { network, pass } = await world(true);
+  network.connected.add = () => network.connected;
+  await pass(14_000);
+  expect(new Set(network.dials.map(({ channel }) => channel)).size).toBe(2 * ADDRESSES.length);
+});
+
 test("a server that stays down is dialled ever more rarely", async () => {
   const { directory, network, pass } = await world();
   directory.cut(["b:1"]);

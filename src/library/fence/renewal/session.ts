@@ -9,7 +9,7 @@
 import type { MonotonicMs, Revision } from "../../../common/base/brands.ts";
 import { largest, smallest } from "../../../common/base/collections/extremes.ts";
 import { leaseCall } from "../../client/calls/lease-call.ts";
-import { afterListening } from "../../client/calls/own-time.ts";
+import { noteRenewedElsewhere } from "../../client/client.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { DELAYS, Retry } from "../../client/retry.ts";
 import { Waker } from "../../client/wait.ts";
@@ -23,6 +23,7 @@ import type { LeaseKeeper } from "../leases/lease.ts";
 import type { SentRenewal } from "../leases/lease-steps.ts";
 import { type EventRange, refusedEvent } from "../seat-events.ts";
 import { AskedRenewals } from "./asked-renewals.ts";
+import { whileOverdue } from "./overdue.ts";
 import {
   DirectSender,
   type FailedRenewal,
@@ -259,27 +260,14 @@ export class GroupSession {
     const attemptMs = intervalMs / 3;
     const limits = { deadlineMs: intervalMs, attemptMs, intervalMs, leaseMs, mayWaitMs };
     lateness.onSent(limits);
-    const stopTelling = this.#tellWhileOverdue(intervalMs);
+    const stopTelling = whileOverdue(this.#with, this.#sender, intervalMs, (message) =>
+      this.#noteNotRenewed("UNCERTAIN", message),
+    );
     // A process that hangs for longer than half a lease is renewed by nobody.
     const failed = await this.#sender.send(sent, { ...limits, patienceMs: leaseMs / 2 });
     stopTelling();
     lateness.onEnded();
     return failed;
-  }
-
-  /** After each interval without an answer, the directory counts as away (law 14). */
-  #tellWhileOverdue(intervalMs: number): () => void {
-    let cancel: (() => void) | undefined;
-    const plan = (count: number): void => {
-      cancel = afterListening(this.#with, intervalMs + 1, () => {
-        if (this.#sender.catchUp() || this.#with.stopped.aborted) return;
-        plan(count + 1);
-        const what = `no server answered the renewal within ${Math.round(count * intervalMs)} ms`;
-        this.#noteNotRenewed("UNCERTAIN", `${what}; check the servers and the network`);
-      });
-    };
-    plan(1);
-    return () => cancel?.();
   }
 
   #noteNotRenewed(reason: Reason, message: string): void {
@@ -290,11 +278,12 @@ export class GroupSession {
   }
 
   #onRenewed(sent: SentRenewal, answer: RenewAnswer, heardMs: MonotonicMs | undefined): void {
-    const { clock, emit, group, stopped } = this.#with;
+    const { client, clock, emit, group, openSender, stopped } = this.#with;
     if (stopped.aborted) return;
     this.#isRenewed = true;
     this.#isClusterAway = false;
     const tookMs = Math.round((heardMs ?? clock.nowMs()) - sent.firstSentMs);
+    if (openSender !== undefined) noteRenewedElsewhere(client, this.shortestLeaseMs(), tookMs);
     this.#retry.reset();
     const events = this.#on.step({ kind: "renewed", sent, answer }, heardMs);
     this.#repair.onRenewed(answer);
