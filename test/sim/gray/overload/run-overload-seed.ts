@@ -18,6 +18,9 @@ import { lasting, OVERLOADS, type Trigger, TRIGGERS } from "./triggers.ts";
 
 /** Servers treat a fleet of more than 100 as a large one. */
 const NODE_COUNT = 120;
+/** The first seeds run each trigger alone, and do so in the hardest setting. */
+const HARDEST = { load: 0.5, hasTls: true, scale: 4 };
+const HARDEST_SEEDS = Object.keys(TRIGGERS).length;
 const RECOVERY_MS = 30_000;
 /** A fleet that has recovered is watched for so long, since late reports can still move ranges. */
 const CALM_MS = 20_000;
@@ -42,14 +45,14 @@ export interface OverloadOptions {
 export async function runOverloadSeed(seed: number, given: OverloadOptions = {}): Promise<DataRun> {
   const prng = Prng.fromSeed(seed * 31 + 5);
   const name = given.fault ?? there(OVERLOADS[seed % OVERLOADS.length]);
-  const drawnLoad = prng.pick([0.2, 0.35, 0.5, 0.5]);
-  const setting = {
-    nodeCount: NODE_COUNT,
+  const drawn = {
+    load: prng.pick([0.2, 0.35, 0.5, 0.5]),
     hasTls: prng.chance(0.7),
     scale: prng.pick([1, 1, 4]),
     periodMs: prng.pick([100, 100, 10]),
   };
-  const [{ hasTls, scale }, load] = [setting, given.severity ?? drawnLoad];
+  const setting = { ...drawn, ...(seed < HARDEST_SEEDS && HARDEST), nodeCount: NODE_COUNT };
+  const [{ hasTls, scale }, load] = [setting, given.severity ?? setting.load];
   const title = `${name} at load ${load}, ${scale * NODE_COUNT} nodes${hasTls ? ", TLS" : ""}`;
   const run = new OverloadRun(new Site(seed, setting), prng);
   try {
