@@ -42,9 +42,9 @@ export class Takers {
   }
 
   /** The steps of the last plan have been applied or have failed. */
-  beginPlan({ nowMs, observations, shard }: ViewSource): void {
+  beginPlan({ nowMs, observations, shard }: ViewSource, isPaused: boolean): void {
     const scaled = Math.floor(shard.sessions.size / SESSIONS_PER_TAKER);
-    this.#countMax = Math.max(TAKERS_MAX, scaled);
+    this.#countMax = isPaused ? 0 : Math.max(TAKERS_MAX, scaled);
     for (const nodeId of this.#plannedIds) this.#earlierIds.add(nodeId);
     this.#plannedIds.clear();
     for (const nodeId of this.#earlierIds) {

@@ -18,6 +18,7 @@ import { upNodeIds } from "../node-view.ts";
 import { isUnchanged } from "../processes.ts";
 import { type ClusterView, TUNING } from "../types.ts";
 import { automaticKeyspaces, clusterView, type ViewSource } from "../view.ts";
+import { LateNodes } from "./late-nodes.ts";
 import { Settlement } from "./settled.ts";
 
 export const AGENDA_TUNING = {
@@ -61,6 +62,7 @@ interface Seen {
 
 export class Agenda {
   readonly sweep: Sweep = { evenCount: 0 };
+  readonly lateNodes: LateNodes = new LateNodes();
   #awake = new Set<number>();
   /** By keyspace id. The one that was examined longest ago is first. */
   readonly #resting = new Map<number, Counts<ReadonlyMap<string, number> | undefined>>();
@@ -125,6 +127,7 @@ export class Agenda {
     if (isQuiet && nowMs - before.atMs < AGENDA_TUNING.msPerSession * shard.sessions.size)
       return false;
     const upIds = upNodeIds(source);
+    this.lateNodes.note(source, upIds);
     this.#seen = { stamp, ownStamp: source.stamp, atMs: nowMs, upIds };
     const areSame =
       before?.upIds.length === upIds.length && upIds.every((id, at) => id === before.upIds[at]);

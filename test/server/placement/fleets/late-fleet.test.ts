@@ -1,9 +1,11 @@
 // How the planner leaves time for the renewals of a large fleet (decision 0113), on virtual time.
 import { expect, test, vi } from "vitest";
 import { Agenda } from "../../../../src/directory/balancer/agenda/agenda.ts";
+import { LateNodes, PAUSE_MS_MAX } from "../../../../src/directory/balancer/agenda/late-nodes.ts";
 import { Blame } from "../../../../src/directory/balancer/blame/blame.ts";
 import { TUNING } from "../../../../src/directory/balancer/types.ts";
 import { Executor } from "../../../../src/directory/server/features/placement/executor.ts";
+import { localError } from "../../../../src/library/client/errors.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
 import { pass } from "../../../kit/virtual/time.ts";
@@ -19,11 +21,11 @@ async function fleetOf(count: number, capacityOf = (_at: number) => 1) {
   await placed.create({ partitions: RANGES, leaseMs: 10_000, placement: "manual" });
   await placed.pass(10_000);
   const { groups } = placed.cluster.core(await placed.cluster.leader(SHARD));
-  const { keyspaces } = there(groups.shards.get(SHARD)).state;
+  const { keyspaces, sessions } = there(groups.shards.get(SHARD)).state;
   const keyspace = there(keyspaces.toValues()[0]);
   const place = () =>
     placed.run(placed.client.keyspaces.updateKeyspace({ keyspace: "kv", placement: "auto" }));
-  return { groups, place, placed, ownedCount: () => RANGES - keyspace.unownedCount };
+  return { groups, place, placed, sessions, ownedCount: () => RANGES - keyspace.unownedCount };
 }
 
 /** The renewals of the first nodes arrive 8 s apart, each node's at its own moment. */
@@ -35,6 +37,95 @@ function makeLate({ client: { ownership }, cluster: { clock } }: VirtualNodes, c
     return renew(request, options);
   });
 }
+
+test("paced grants wait while many renewals are late, and go on soon after", LONG, async () => {
+  const { ownedCount, place, placed } = await fleetOf(150);
+  const renewals = makeLate(placed, 80);
+  await placed.pass(20_000);
+  await place();
+  await placed.pass(20_000);
+  expect(ownedCount()).toBe(0);
+  renewals.mockRestore();
+  await placed.cluster.until(() => ownedCount() === RANGES, 16_000);
+});
+
+test("nodes that keep losing their sessions are late too", LONG, async () => {
+  const { ownedCount, place, placed, sessions } = await fleetOf(150);
+  const { ownership } = placed.client;
+  const renew = ownership.renew.bind(ownership);
+  const { clock } = placed.cluster;
+  const startMs = clock.nowMs();
+  // One node after another begins to have its renewals arrive when its session has ended.
+  vi.spyOn(ownership, "renew").mockImplementation(async (request, options) => {
+    const { nodeId } = request.owner;
+    const at = Number(nodeId.slice(1));
+    if (at >= 120 || clock.nowMs() < startMs + 85 * at) return renew(request, options);
+    while (sessions.has(nodeId)) await pass(clock, 100);
+    throw localError("NO_SESSION", "ended");
+  });
+  await placed.pass(30_000);
+  await place();
+  await placed.pass(10_000);
+  expect(ownedCount()).toBe(0);
+});
+
+test("after an outage, grants wait until the nodes have stopped returning", LONG, async () => {
+  const { ownedCount, place, placed, sessions } = await fleetOf(150);
+  const { ownership } = placed.client;
+  const { clock } = placed.cluster;
+  const [renew, open] = [ownership.renew.bind(ownership), ownership.openSession.bind(ownership)];
+  const backMs = clock.nowMs() + 15_000;
+  vi.spyOn(ownership, "renew").mockImplementation(async (...args) => {
+    if (clock.nowMs() < backMs - 2_000) await pass(clock, backMs - 2_000 - clock.nowMs());
+    return renew(...args);
+  });
+  // They return in threes, five times a second.
+  vi.spyOn(ownership, "openSession").mockImplementation(async (request, options) => {
+    const turn = Math.floor(Number(request.owner.nodeId.slice(1)) / 3);
+    await pass(clock, Math.max(0, backMs + 200 * turn - clock.nowMs()));
+    return open(request, { ...options, deadlineMs: 5_000 });
+  });
+  await placed.pass(14_000);
+  expect(sessions.size).toBe(0);
+  await place();
+  await placed.cluster.until(() => ownedCount() > 0, 20_000);
+  expect(sessions.size).toBe(150);
+});
+
+test("nodes that stay late hold grants up for a minute at most", LONG, async () => {
+  const { ownedCount, place, placed } = await fleetOf(150);
+  makeLate(placed, 80);
+  await placed.pass(20_000);
+  await place();
+  await placed.pass(PAUSE_MS_MAX - 1_000);
+  expect(ownedCount()).toBe(0);
+  await placed.cluster.until(() => ownedCount() > 0, 2_000);
+});
+
+test("grants never pause in a fleet of 100 nodes", LONG, async () => {
+  const { ownedCount, place, placed } = await fleetOf(100);
+  makeLate(placed, 50);
+  await placed.pass(20_000);
+  await place();
+  await placed.cluster.until(() => ownedCount() > 0, 300);
+});
+
+test("a lull in the lateness does not begin another minute of pauses", () => {
+  const late = new LateNodes();
+  const ids = ["a", "b", "c"];
+  const sessions = new Map(ids.map((id) => [id, { nodeId: id, incarnation: 1 }]));
+  const pausedAt: number[] = [];
+  for (let second = 0; second < 130; second++) {
+    const source = {
+      nowMs: 1_000 * second,
+      shard: { sessions },
+      observations: { ageMs: () => 1e6 },
+    };
+    late.note(source, second % 7 === 0 ? [] : ids);
+    if (late.pausesGrants(source)) pausedAt.push(second);
+  }
+  expect(pausedAt.filter((second) => second > 57 && second < 122)).toEqual([58, 59, 60, 121]);
+});
 
 test.each([
   { unowned: 700, isPaced: false },
@@ -62,14 +153,14 @@ test("a paced plan has 1,000 grants among 250 nodes too", LONG, async () => {
   expect(Math.max(...counts)).toBe(TUNING.grantsMax);
 });
 
-test.each(["many are late", "many have died", "many have restarted"])(
+test.each(["two are late", "many have died", "many have restarted"])(
   "grants do not wait if %s",
   LONG,
   async (what) => {
     const { ownedCount, place, placed } = await fleetOf(150);
-    if (what === "many are late") makeLate(placed, 80);
+    if (what === "two are late") makeLate(placed, 2);
     else for (let at = 0; at < 40; at++) await placed.kill(`n${at}`);
-    await placed.pass(what === "many are late" ? 20_000 : 7_500);
+    await placed.pass(what === "two are late" ? 20_000 : 7_500);
     if (what === "many have restarted") for (let at = 0; at < 40; at++) await placed.join(`n${at}`);
     await place();
     await placed.cluster.until(() => ownedCount() > 0, 300);

@@ -17,7 +17,7 @@ import { plan, type Policy } from "../../../balancer/planner.ts";
 import { isUnchanged } from "../../../balancer/processes.ts";
 import { Readiness } from "../../../balancer/readiness/readiness.ts";
 import { queueForTurns } from "../../../balancer/readiness/turn-demands.ts";
-import { Takers } from "../../../balancer/takers.ts";
+import { hasLargeOutage, Takers } from "../../../balancer/takers.ts";
 import { TUNING } from "../../../balancer/types.ts";
 import type { ViewSource } from "../../../balancer/view.ts";
 import type { Logger } from "../../../replica/ports.ts";
@@ -205,7 +205,10 @@ export class PlacementController {
     const { cursors } = source;
     const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
     const round = { number: this.#round++, source, copies, ...kept };
-    this.#takers.beginPlan(source);
+    const mayPause = cluster.keyspaces.some(
+      (one) => one.unownedCount > 0 && hasLargeOutage(cluster, one),
+    );
+    this.#takers.beginPlan(source, mayPause && this.#agenda.lateNodes.pausesGrants(source));
     const draft = plan(cluster, round, this.#policiesDueAtMs);
     const { isPaced, steps, waiting } = draft;
     queueForTurns(source, draft);
