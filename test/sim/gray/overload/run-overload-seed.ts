@@ -25,7 +25,7 @@ const RECOVERY_MS = 30_000;
 /** A fleet that has recovered is watched for so long, since late reports can still move ranges. */
 const CALM_MS = 20_000;
 /** In any such time, a node sends at most so many times what it sends when idle. */
-const BUDGET = { withinMs: 2 * LEASE_MS, factor: 5 };
+const BUDGET = { withinMs: 2 * LEASE_MS, factor: 5, watchesMax: 5 };
 /** The first two follow from grants and not from lateness, and the last reaches no server. */
 const UNBUDGETED = new Set(["accept", "release", "refused"]);
 /** The last renewal, and then the expiry, may wait so long for their entries. */
@@ -144,6 +144,8 @@ class OverloadRun {
       for (const { atMs } of own) {
         const within = own.filter((one) => one.atMs >= atMs && one.atMs < atMs + BUDGET.withinMs);
         if (within.length > worst.length) worst = within;
+        const watchCount = within.filter(({ kind }) => kind === "watch").length;
+        must(watchCount <= BUDGET.watchesMax, 67, `${id} begins ${watchCount} watches in 20 s`);
       }
     }
     const factor = worst.length / (idleRate * (BUDGET.withinMs / 1_000));

@@ -39,7 +39,7 @@ export class Site {
   readonly moves: { readonly atMs: number; readonly fromId: string }[] = [];
   /** The servers that a trigger has killed, frozen or stopped. */
   readonly harmedIds = new Set<ServerId>();
-  /** The share of a core that each server may use in calm times. */
+  /** The share of a core that each server may use. */
   share = 1;
   /** What one idle node sends in a second. */
   idleRate = 0;

@@ -31,9 +31,9 @@ export const TRIGGERS = {
       site.servers.cluster.restart(id);
     }),
   slow: async (site) => {
-    site.servers.limit(site.share / 4);
+    site.servers.limit((site.share /= 4));
     await lasting(site, FAULT_MS);
-    site.servers.limit(site.share);
+    site.servers.limit((site.share *= 4));
   },
   pause: async (site) => {
     for (const { clock } of site.nodes) clock.pause();

@@ -260,7 +260,7 @@ class Channel implements ServerChannel {
         const costMs = (): number =>
           isStreamed || isAbandoned() ? COST_MS.streamed : COST_MS.unary;
         const run = (): void => {
-          if (isAbandoned()) return;
+          if (isAbandoned() || clock.nowMs() >= endMs + this.#caller.outMs) return;
           void this.#serve(named)(request, context).then((answer) => {
             if (!connection.cpu.isKilled)
               connection.toCaller(() => end(scaled(answer, this.#wires)));
