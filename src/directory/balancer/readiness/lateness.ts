@@ -7,7 +7,6 @@
 import { smallest } from "../../../common/base/collections/extremes.ts";
 import type { Session } from "../../machine/shard/state.ts";
 import type { KeyspaceTerms } from "../../machine/shard/types.ts";
-import type { Condition } from "../blame/condition.ts";
 import { upNodeIds } from "../node-view.ts";
 import type { Source } from "./source.ts";
 import type { Report, Unready } from "./types.ts";
@@ -26,7 +25,7 @@ const COUNT_EVERY_MS = 1_000;
 interface Claim {
   readonly session: Session;
   readonly terms: KeyspaceTerms;
-  readonly condition: Condition;
+  readonly condition: { readonly sickness: object | undefined };
 }
 
 export function isLapsing({ why }: Unready): boolean {
