@@ -5,6 +5,7 @@
  * read.
  */
 
+import { leaseCall } from "../client/calls/lease-call.ts";
 import { asCoordinationError } from "../client/errors.ts";
 import { DELAYS, Retry } from "../client/retry.ts";
 import type { KeyspaceRecord } from "../../common/wire/api.ts";
@@ -88,7 +89,9 @@ export class KnownKeyspaces {
     const retry = new Retry(DELAYS.reread, this.#host, signal);
     while (!signal.aborted) {
       try {
-        const read = await keyspacesByName(client, { names, signal, withCounts: this.#withCounts });
+        // A grant is waiting, and a late read must not be begun again and again (law 51).
+        const how = { ...leaseCall({ signal }), names, withCounts: this.#withCounts };
+        const read = await keyspacesByName(client, how);
         for (const name of names ?? this.#records.keys())
           if (!read.has(name)) this.#records.delete(name);
         for (const [name, one] of read) this.#records.set(name, this.#withPartitions(one));
