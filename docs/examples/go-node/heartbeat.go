@@ -23,7 +23,13 @@ func (n *node) run(servers []string) {
 	n.standByAt = time.Now().Add(between(2*time.Second, 10*time.Second))
 	for at := random.Intn(len(servers)); ; at++ {
 		server := servers[at%len(servers)]
+		// The network may have dropped all connections, or a balancer's may lead nowhere.
+		if n.failures >= 2 && time.Now().After(n.redialAt) {
+			n.connectionTo(server).Close()
+			n.conns[server], n.redialAt = nil, time.Now().Add(time.Minute)
+		}
 		err := n.beatAt(server, servers)
+		n.failures++
 		switch status.Code(err) {
 		case codes.OK:
 			return
@@ -62,6 +68,7 @@ func (n *node) beatAt(server string, servers []string) error {
 		}
 		n.logChange(server, answer.Notice)
 		n.apply(answer)
+		n.failures = 0
 		if time.Since(sentAt) <= prompt && time.Now().After(n.standByAt) {
 			n.standBy(servers)
 		}

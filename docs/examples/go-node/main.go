@@ -44,6 +44,8 @@ type node struct {
 	security  grpc.DialOption
 	conns     map[string]*grpc.ClientConn
 	standByAt time.Time
+	redialAt  time.Time
+	failures  int // Streams in a row that have ended since the last answer.
 
 	sync.Mutex // It guards all below, and is never held during I/O.
 	state      pb.NodeState

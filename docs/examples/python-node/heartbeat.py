@@ -15,6 +15,7 @@ from ranges import Ranges, now_ms
 FINAL = "INVALID_ARGUMENT PERMISSION_DENIED FAILED_PRECONDITION NOT_FOUND ALREADY_EXISTS".split()
 TICKETS_MAX = 10_000
 PROMPT_MS = 500
+REDIAL_EVERY_MS = 60_000
 STALLED = (
     "this process was stalled for %.1f s, and loses its ranges if their leases end meanwhile; "
     "run work that holds the GIL in another process, or give the keyspace a longer lease"
@@ -42,14 +43,18 @@ class Node:
         self.timeout_ms, self.timeout_ms_max = 10_000, 30_000
         self.sent_ms, self.stand_by_ms, self.checks = 0, now_ms() + random.uniform(2000, 10_000), []
 
-    def run(self, channels):
+    def run(self, channels, dial):
         """Rule 1: beats at one server after another, and returns when the node has left.
 
         The channels stay open, because a new connection costs a slow server more than many beats.
         """
         threading.Thread(target=report_stalls, daemon=True).start()
-        backoff = 0.1
+        backoff, failures, redial_ms = 0.1, 0, 0
         for server in itertools.cycle(random.sample(list(channels), len(channels))):
+            # The network may have dropped all connections, or a balancer's may lead nowhere.
+            if failures >= 2 and now_ms() >= redial_ms:
+                channels[server].close()
+                channels[server], redial_ms = dial(server), now_ms() + REDIAL_EVERY_MS
             beats, inbox = queue.SimpleQueue(), queue.SimpleQueue()
             call = channels[server].stream_stream("/cadastre.v1.Ownership/Heartbeat")
             stream = call(iter(beats.get, None))
@@ -62,7 +67,7 @@ class Node:
                     self._stand_by(channels[other] for other in channels if other != server)
                     with self.lock:
                         self._apply(answer)
-                        pause, backoff = answer.next_ms / 1000, 0.1
+                        pause, backoff, failures = answer.next_ms / 1000, 0.1, 0
                         self.lock.wait_for(lambda: self.has_news or inbox.qsize(), pause)
                 self._log(server, f"{stream.code().name}: {stream.details()}")
                 if stream.code().name in FINAL:
@@ -74,7 +79,7 @@ class Node:
                 stream.cancel()  # The server then drops a beat that still waits there.
                 beats.put(None)
             time.sleep(random.uniform(0, backoff))
-            backoff = min(2 * backoff, 1)
+            backoff, failures = min(2 * backoff, 1), failures + 1
 
     def hurry(self, state=pb.NODE_RUNNING):
         """Asks for a beat now. Rule 6: the state only moves forward."""

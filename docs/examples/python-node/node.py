@@ -120,6 +120,7 @@ class Handler(BaseHTTPRequestHandler):
 def dial(address):
     options = [
         ("grpc.enable_http_proxy", 0),
+        ("grpc.use_local_subchannel_pool", 1),
         ("grpc.max_reconnect_backoff_ms", 2_000),
         # These end a connection that the network has dropped. A busy server still answers pings.
         ("grpc.keepalive_time_ms", 30_000),
@@ -165,5 +166,9 @@ signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
 for work in stop_on_signals, server.serve_forever:
     threading.Thread(target=work, daemon=True).start()
 print(f"node {node_id} listens on {address}", flush=True)
-with contextlib.ExitStack() as stack:
-    node.run({address: stack.enter_context(dial(address)) for address in endpoints.split(",")})
+channels = {address: dial(address) for address in endpoints.split(",")}
+try:
+    node.run(channels, dial)
+finally:
+    for channel in channels.values():
+        channel.close()

@@ -12,6 +12,7 @@ import { httpsGet } from "../../kit/processes/https.ts";
 import { holdFor, quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
 import { Pki } from "../../tls/pki.ts";
+import { startRelay } from "../net/relay.ts";
 import { type Command, type ExampleNode, listen, Site, tlsEnv } from "./node-site.ts";
 
 const LEASE_MS = 10_000;
@@ -21,7 +22,8 @@ const CLEAN_EXIT = { code: 0, signal: null };
 
 export const SCENARIOS: readonly [string, (command: Command) => Promise<void>][] = [
   ["it serves through a failover, a drain, a shard split and lost servers", survivesFaults],
-  ["it connects to all servers while calm, and not when answers are late", keepsConnections],
+  ["it connects to all servers while calm, and once more when answers are late", keepsConnections],
+  ["it replaces a connection when the network has forgotten them all", outlastsForgetting],
   ["it answers with the client's signals, and its store checks epochs", checksRequests],
   ["a blocked store delays a release and no beat, and a lapse is uncertain", outlastsItsStore],
   ["it passes over an old server, and exits on an error that cannot pass", sortsErrors],
@@ -125,11 +127,29 @@ async function keepsConnections(command: Command): Promise<void> {
   expect(n1.stderr()).not.toContain("no answer in time");
 
   for (const { id } of cluster.servers) cluster.signal(id, "SIGSTOP");
-  await until(() => n1.stderr().match(/no answer in time/g)?.length === 2, WAIT_MS);
+  await until(() => n1.stderr().match(/no answer in time/g)?.length === 3, WAIT_MS);
+  await quietWindow(1_500);
   for (const { id } of cluster.servers) cluster.signal(id, "SIGCONT");
   const keepsServing = await site.startLoad();
   await keepsServing();
-  expect(relay.connectionCount()).toBe(3);
+  expect(relay.connectionCount()).toBe(4);
+}
+
+async function outlastsForgetting(command: Command): Promise<void> {
+  const cluster = await RealCluster.start(3);
+  const site = new Site(command, cluster);
+  const relays = await Promise.all(cluster.servers.map(({ grpc }) => startRelay(grpc)));
+  await site.createKeyspace();
+  const endpoints = relays.map(({ address }) => address).join();
+  const n1 = await site.start("n1", { CADASTRE_ENDPOINTS: endpoints });
+  await site.ownersAre("n1");
+  const accepted = (): number => relays.reduce((sum, one) => sum + one.accepted(), 0);
+  await until(() => accepted() === 3, WAIT_MS);
+  for (const relay of relays) relay.forget();
+  await until(() => accepted() === 4, WAIT_MS);
+  expect(n1.stderr().match(/no answer in time/g)).toHaveLength(2);
+  const keepsServing = await site.startLoad();
+  await keepsServing();
 }
 
 /** Node n1 owns only the upper half of the positions, in which "abc" has the value "red". */
