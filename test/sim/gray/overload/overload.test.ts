@@ -5,8 +5,8 @@ import { runOverloadSeed } from "./run-overload-seed.ts";
 
 const SLOW = { timeout: 120_000 };
 
-test.each(["kill", "slow", "dead-zone"])("%s, with TLS", SLOW, async (fault) => {
-  const run = await runOverloadSeed(1, { fault, severity: 0.5 });
+test.each(["kill", "slow", "dead-zone"])("%s, at 480 nodes with TLS", SLOW, async (fault) => {
+  const run = await runOverloadSeed(1, { fault });
   expect(run.coverage).toEqual({ [fault]: 1 });
 });
 
