@@ -48,7 +48,7 @@ test("names follow the conventions: _total for counters only, no other units tha
     expect(name).toMatch(/^cadastre_[a-z_]+$/);
     expect([name, name.endsWith("_total")]).toEqual([name, type === "counter"]);
     const isTime =
-      type === "histogram" || /_(timestamp|interval|patience|pending|round_trip)_/.test(name);
+      type === "histogram" || /_(timestamp|interval|patience|pending|round_trip|wait)_/.test(name);
     expect([name, name.endsWith("_seconds")]).toEqual([name, isTime]);
   }
 });

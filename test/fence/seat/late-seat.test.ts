@@ -83,7 +83,7 @@ test("a watch that no server can serve is begun twice in a lease", async () => {
 test("a calm node connects to every server, and again to one that has restarted", async () => {
   const { network, pass } = await world();
   await pass(15_000);
-  expect([...network.connected].toSorted()).toEqual(ADDRESSES);
+  expect(network.connected).toEqual(new Set(ADDRESSES));
   await pass(120_000);
   expect(network.dials).toHaveLength(ADDRESSES.length);
   network.connected.delete("b:1");
