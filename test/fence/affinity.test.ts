@@ -2,6 +2,7 @@
 // 14). Whoever hears from the directory, or has not asked it for a while, stops as everybody does.
 import { expect, test } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
+import { slowWays } from "../client/slow-ways.ts";
 import { ADDRESSES, FakeDirectory, type SeatedWorld } from "./fake-directory.ts";
 import { LEASE_MS } from "./service-model.ts";
 
@@ -35,6 +36,23 @@ test("an owner serves on beyond its lease while nobody answers it, and counts wh
   expect(seat.affineCount).toBe(4);
   expect(directory.kinds().filter((kind) => kind === "affine")).toHaveLength(1);
   expect(directory.kinds()).not.toContain("expired");
+});
+
+test.each([0.65, 0.8])("an answer after %d of the lease does not end that", async (share) => {
+  const directory = new FakeDirectory();
+  Object.assign(directory.model, { servesOn: true, leaseMs: 10_000 });
+  let wayMs = 2;
+  slowWays(directory.network, () => wayMs);
+  const [seat] = await Promise.all([directory.seat(), directory.pass(300)]);
+  await directory.grant(0);
+  await directory.pass(1_000);
+  wayMs = share * 10_000;
+  const before = directory.network.callsOf("renew").length;
+  while (directory.network.callsOf("renew").length === before) await directory.pass(50);
+  wayMs = Infinity;
+  await directory.clock.advance(60_000);
+  expect(directory.kinds()).not.toContain("expired");
+  expect(admits({ directory, seat })).toBe(true);
 });
 
 test("in an exclusive keyspace it stops", async () => {

@@ -10,6 +10,7 @@ import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
 import { until } from "../../kit/processes/waiting.ts";
+import { quietWindow } from "../../kit/processes/waiting.ts";
 import { framed, rawSession, rawStream, silentSocket, UNFINISHED_UPLOAD } from "./crowding.ts";
 import { frameOf, HEADER, LOOKUP, nextNumber, startHarness, WATCH } from "./harness.ts";
 
@@ -169,6 +170,23 @@ test("watches that nobody reads are reset when others need their room", async ()
   await until(() => frames === 2, "both have a frame");
   expect(await nextNumber(watchOn(channel()))).toBe(3);
   await until(() => unread.some(({ stream }) => stream.closed), "an unread watch is reset");
+});
+
+test("a stream that nobody reads is reset when decoded requests need their room", async () => {
+  let [frames, lookups] = [0, 0];
+  const directory = {
+    ...oneFrame(() => frameOf(++frames, 60_000)),
+    lookup: () => (lookups++, new Promise<never>(() => {})),
+  };
+  const limits = { decodedBytesMax: 100, unreadMsMax: 100 };
+  const { server } = await startHarness({ directory }, { limits });
+  const { stream } = rawStream(rawSession(server.address, 0), watch.path);
+  stream.end(framed(watch.encodeRequest(WATCH)));
+  await until(() => frames === 1, "it has a frame");
+  await quietWindow(400);
+  expect(stream.closed).toBe(false);
+  rawStream(rawSession(server.address), lookup.path).stream.end(framed(LOOKUP_BYTES));
+  await until(() => lookups === 1 && stream.closed, "the unread stream is reset");
 });
 
 test("large answers that nobody reads are refused beyond the limit; small ones are sent", async () => {

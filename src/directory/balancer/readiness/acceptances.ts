@@ -161,9 +161,8 @@ export class Acceptances {
       const ageOf = ({ count, oldest }: Tally): number =>
         count === 0 ? 0 : observations.ageMs(oldest as Revision, nowMs);
       const isStalled = ageOf(grants) >= READ_EVERY_MS;
-      const ownMs = this.#lateness.excusedAgoMs(source);
-      const grantMs = Math.min(ageOf(grants), ownMs);
-      const handOverMs = Math.min(ageOf(handOvers), ownMs);
+      const grantMs = this.#lateness.ownMs(source, ageOf(grants));
+      const handOverMs = this.#lateness.ownMs(source, ageOf(handOvers));
       let wait: LongWait | undefined;
       if (grantMs >= TUNING.namedMs)
         wait = { count: grants.count, why: UNACCEPTED, sinceMs: nowMs - grantMs };

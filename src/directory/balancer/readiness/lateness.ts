@@ -15,6 +15,11 @@ import type { Report, Unready } from "./types.ts";
 const LAPSING = "its leases keep expiring before it hears that they were renewed";
 /** It goes on saying so for four leases after its last late answer. */
 const LAPSING_LEASES = 5;
+/** Shared lateness that keeps recurring excuses a node's report for at most so many more. */
+const EXCUSED_LEASES_MAX = 10;
+/** Times of shared lateness that are closer than this are one. */
+const GAP_MS = 5_000;
+const SPELLS_MAX = 256;
 /** The servers have been late once log time has lost this share of the shortest lease. */
 const LOST_SHARE = 1 / 4;
 /** Less than this is never enough, and what is lost at less than this rate does not add up. */
@@ -36,7 +41,8 @@ export class Lateness {
   /** By node id: since when its reports have said that renewals are answered late, or never. */
   readonly #complaints = new Map<string, number>();
   #countedAtMs = -Infinity;
-  #excusedAtMs = -Infinity;
+  /** The times of shared lateness, oldest first. */
+  readonly #spells: { readonly fromMs: number; toMs: number }[] = [];
   /** When this server began to observe the shard. It knows nothing of the time before. */
   #sinceMs = Infinity;
   #last: Pick<Source, "logTimeMs" | "nowMs"> | undefined;
@@ -51,36 +57,43 @@ export class Lateness {
     this.#lostMs = Math.max(0, this.#lostMs + dueMs - (logTimeMs - last.logTimeMs));
     if (this.#lostMs < LOST.msMin) return;
     const leaseMs = smallest(shard.keyspaces.toValues().map((one) => one.terms.leaseDurationMs));
-    if (this.#lostMs >= LOST_SHARE * leaseMs) [this.#excusedAtMs, this.#lostMs] = [nowMs, 0];
+    if (this.#lostMs < LOST_SHARE * leaseMs) return;
+    this.#excuse(nowMs, this.#lostMs);
+    this.#lostMs = 0;
   }
 
   noteReport(source: Source, { keyspaces, owner: { nodeId }, unready }: Report): void {
     const complains = unready.some(isLapsing) || keyspaces.some((one) => one.hearsNoRenewal);
     if (!complains) return this.forget(nodeId);
     this.#complaints.set(nodeId, this.#complaints.get(nodeId) ?? source.nowMs);
-    if (this.sharedCount(source) !== undefined) this.#excusedAtMs = source.nowMs;
+    if (this.sharedCount(source) !== undefined) this.#excuse(source.nowMs);
   }
 
   forget(nodeId: string): void {
     this.#complaints.delete(nodeId);
   }
 
-  /** How long ago the servers were late, or most nodes were found to be. */
-  excusedAgoMs(source: Source): number {
+  /** How much of a wait that has lasted until now was not spent in shared lateness. */
+  ownMs(source: Source, waitMs: number): number {
     const { nowMs, shard } = source;
     if (nowMs - this.#countedAtMs >= COUNT_EVERY_MS) {
       this.#countedAtMs = nowMs;
       const prompt = upNodeIds(source).filter((id) => !this.#complaints.has(id));
-      if (isMost(shard.sessions.size - prompt.length, source)) this.#excusedAtMs = nowMs;
+      if (isMost(shard.sessions.size - prompt.length, source)) this.#excuse(nowMs);
     }
-    return nowMs - this.#excusedAtMs;
+    const sinceMs = nowMs - waitMs;
+    let ownMs = waitMs;
+    for (const { fromMs, toMs } of this.#spells)
+      ownMs -= Math.max(0, toMs - Math.max(fromMs, sinceMs));
+    return ownMs;
   }
 
   /** Unless the node has failed before, the others get a lease in which to report the same. */
   excusesLapses(source: Source, { condition, session, terms }: Claim): boolean {
     const forMs = source.nowMs - (this.#complaints.get(session.nodeId) ?? source.nowMs);
-    const agoMs = Math.min(this.excusedAgoMs(source), source.nowMs - this.#sinceMs);
     const leaseMs = terms.leaseDurationMs;
+    if (this.ownMs(source, forMs) >= EXCUSED_LEASES_MAX * leaseMs) return false;
+    const agoMs = source.nowMs - Math.max(this.#sinceMs, this.#spells.at(-1)?.toMs ?? -Infinity);
     return agoMs < LAPSING_LEASES * leaseMs || (forMs < leaseMs && !condition.sickness);
   }
 
@@ -88,6 +101,12 @@ export class Lateness {
   sharedCount(source: Source): number | undefined {
     const { size } = this.#complaints;
     return isMost(size, source) ? size : undefined;
+  }
+
+  #excuse(nowMs: number, forMs = 0): void {
+    const [last, fromMs] = [this.#spells.at(-1), nowMs - forMs];
+    if (last !== undefined && fromMs - last.toMs <= GAP_MS) last.toMs = nowMs;
+    else if (this.#spells.push({ fromMs, toMs: nowMs }) > SPELLS_MAX) this.#spells.shift();
   }
 }
 

@@ -66,7 +66,7 @@ export class ReportedWaits {
     condition.wait = undefined;
     condition.deafSinceMs = counts.hearsNoRenewal ? (condition.deafSinceMs ?? nowMs) : undefined;
     if (condition.deafSinceMs !== undefined) {
-      const deafMs = Math.min(nowMs - condition.deafSinceMs, this.#lateness.excusedAgoMs(source));
+      const deafMs = this.#lateness.ownMs(source, nowMs - condition.deafSinceMs);
       if (deafMs >= 1.5 * terms.leaseDurationMs) return deafRanges(reported);
     }
     if (counts.waits === undefined || counts.waits.length === 0) return [];

@@ -185,7 +185,7 @@ export class LeaseKeeper {
         return;
       case "renewed":
         this.#onRenewed(input.sent, input.answer, input.nowMs);
-        return this.#noteDirectory(input.nowMs, false);
+        return this.#noteDirectory(input.nowMs, false, input.nowMs - input.sent.firstSentMs);
       case "notRenewed":
         return this.#noteDirectory(input.nowMs, input.isAway);
       case "givingUp":
@@ -368,9 +368,12 @@ export class LeaseKeeper {
     this.#events.push({ kind: "ended", hold: hold.withState({ kind: "ended" }), why: cause });
   }
 
-  #noteDirectory(nowMs: MonotonicMs, isAway: boolean): void {
+  #noteDirectory(nowMs: MonotonicMs, isAway: boolean, tookMs = 0): void {
     for (const lease of this.#holds.leases) {
-      noteDirectory(lease, this.#durations.get(lease.keyspace), nowMs, isAway);
+      const terms = this.#durations.get(lease.keyspace);
+      // An answer that late may leave too little of the lease to notice that the next has failed.
+      if (tookMs <= (terms?.renewIntervalMs ?? Infinity))
+        noteDirectory(lease, terms, nowMs, isAway);
     }
   }
 

@@ -22,6 +22,7 @@ import { systemClock } from "../system.ts";
 import { FLOOD_REFUSALS, Flow, pace, review, REVIEW_MS } from "./backpressure.ts";
 import { Budget } from "./budget.ts";
 import { Crowding, mayCrowd } from "./crowding.ts";
+import type { DecodedRequests } from "./decoded-requests.ts";
 import type { EarlyRefusal } from "./early-refusal.ts";
 import { type MeteredConnection, StreamMeter } from "./stream-meter.ts";
 import { WaitingFrames } from "./streams/waiting-frames.ts";
@@ -83,6 +84,7 @@ export class ClientConnections {
     limits: ConnectionLimits & { readonly connectionsMax: number },
     logger: Logger,
     refuseEarly: EarlyRefusal,
+    decoded: Pick<DecodedRequests, "isFull">,
   ) {
     const { connectionsMax, unreadMsMax } = limits;
     this.#http2 = http2;
@@ -100,7 +102,8 @@ export class ClientConnections {
     this.#requests = new Budget(bytes);
     this.#answers = new Budget(bytes);
     this.#waiting = new WaitingFrames(bytes.eachMax);
-    this.#sweeper = setInterval(() => this.#resetUnread(unreadMsMax), unreadMsMax / 10).unref();
+    const sweep = (): void => this.#resetUnread(unreadMsMax, decoded.isFull);
+    this.#sweeper = setInterval(sweep, unreadMsMax / 10).unref();
   }
 
   /**
@@ -231,9 +234,10 @@ export class ClientConnections {
     }
   }
 
-  #resetUnread(unreadMsMax: number): void {
+  /** A stream that is not read also keeps the decoded requests whose answers wait behind it. */
+  #resetUnread(unreadMsMax: number, isHeapFull: boolean): void {
     for (const connection of this.#all) {
-      if (this.#answers.hasRoom(connection)) continue;
+      if (!isHeapFull && this.#answers.hasRoom(connection)) continue;
       for (const meter of connection.streams.toArray()) {
         if (!meter.resetIfUnread(unreadMsMax)) continue;
         this.#log.warn("unreadStreamReset", "", { client: addressOf(connection), unreadMsMax });

@@ -35,6 +35,11 @@ export class DecodedRequests {
     this.noRoom = overloaded("bytes of decoded requests", bytesMax);
   }
 
+  /** Large requests that no lease depends on are rejected now. */
+  get isFull(): boolean {
+    return this.#bytes >= this.#bytesMax / 2;
+  }
+
   get refusedCount(): number {
     return this.#refusedCount;
   }

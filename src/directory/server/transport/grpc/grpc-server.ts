@@ -143,6 +143,7 @@ export async function startGrpcServer(given: GrpcServerOptions): Promise<GrpcSer
     limits,
     options.logger,
     earlyRefusal(admission),
+    shared.decoded,
   );
   const gate = security && new Gate(security, rules);
   const listener = await listenForClients(options.listen, (socket) =>
