@@ -9,8 +9,7 @@ import { GRPC_STATUS } from "../../../src/common/wire/errors.ts";
 import { LOOKUP_STREAM } from "../../../src/common/wire/streams/lookup-stream.ts";
 import { METHODS } from "../../../src/common/wire/methods.ts";
 import { refusal } from "../../../src/common/wire/refusal.ts";
-import { until } from "../../kit/processes/waiting.ts";
-import { quietWindow } from "../../kit/processes/waiting.ts";
+import { quietWindow, until } from "../../kit/processes/waiting.ts";
 import { framed, rawSession, rawStream, silentSocket, UNFINISHED_UPLOAD } from "./crowding.ts";
 import { frameOf, HEADER, LOOKUP, nextNumber, startHarness, WATCH } from "./harness.ts";
 
