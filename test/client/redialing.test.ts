@@ -197,8 +197,8 @@ test.each([400, 900, 3_000, 20_000])("calls that take %i ms cause no dial", asyn
 });
 
 test.each([
-  [2_400, 0],
-  [2_600, 1],
+  [3_400, 0],
+  [3_600, 1],
 ])("a node's call that takes %i ms causes %i probes", async (workMs, probes) => {
   const world = await connected();
   await finish(world.clock, world.renew(10_000));

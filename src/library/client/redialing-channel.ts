@@ -362,7 +362,7 @@ export class RedialingChannel implements ServerChannel {
     if (this.#waiting.isEmpty || this.#check !== undefined || this.#isClosed) return Infinity;
     const { budget } = this.#with;
     const ownMs = Math.max(this.#wasHeard ? this.#patienceMs : QUIET_MS, budget.patienceMs);
-    const dueMs = Math.min(this.#askedAtMs + ownMs, this.#quietSinceMs + QUIET_MS);
+    const dueMs = Math.min(this.#askedAtMs + ownMs, this.#quietSinceMs + Math.max(ownMs, QUIET_MS));
     const sinceMs = this.#askedAtMs < Infinity ? this.#askedAtMs : this.#quietSinceMs;
     return Math.max(dueMs, budget.nextAtMs(sinceMs));
   }

@@ -55,6 +55,7 @@ import { ServerListFile } from "./server-list-file.ts";
 import { watchWrongStarts } from "./wrong-starts.ts";
 import { systemClock, systemTimers, within } from "../transport/system.ts";
 import { productVersion } from "../config/version.ts";
+import { CompilePause } from "./usage/compile-pause.ts";
 
 /**
  * What moving leadership to others may take; it takes some round trips and writes. This and the two
@@ -352,15 +353,15 @@ class ServerProcess implements RunningServer {
   }
 
   #startTicking(serving: Serving, health: HealthService): void {
-    const { tickMs } = this.#config.raft;
-    const timing = { tickMs, clock: systemClock, timers: systemTimers };
+    const timing = { tickMs: this.#config.raft.tickMs, clock: systemClock, timers: systemTimers };
+    const compiler = new CompilePause();
     const onTick = (plannedMs: number): void => {
+      compiler.tick(plannedMs);
       serving.tick(plannedMs);
       this.#schedule?.tick();
       health.refresh();
     };
-    const ticker = startTicker({ ...timing, onTick, sleeper: serving.sleeper });
-    this.#closers.push(() => ticker.stop());
+    this.#closers.push(startTicker({ ...timing, onTick, sleeper: serving.sleeper }).stop);
   }
 
   async #startGrpc(serving: Serving, health: HealthService): Promise<GrpcServer> {

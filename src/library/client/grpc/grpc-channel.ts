@@ -151,8 +151,10 @@ export class GrpcChannel implements ServerChannel {
   }
 
   standBy(): boolean {
+    this.#renewals?.standBy();
     if (this.#connection.isReady) return false;
     this.#connection.client()?.getChannel().getConnectivityState(true);
+    setTimeout(() => this.#renewals?.standBy(), CONNECT_TIMEOUT_MS_DEFAULT).unref();
     return true;
   }
 

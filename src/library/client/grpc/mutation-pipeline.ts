@@ -54,6 +54,8 @@ const FULL_BATCH = 64;
 const HOLDS_PER_TIMEOUT = 10;
 /** After a server has rejected the stream. It may be upgraded, or have room again. */
 const UNARY_ONLY_MS = 30_000;
+/** Longer than the pauses between two calls of `standBy`. */
+const STANDBY_MS = 15_000;
 /** Deadlines are checked at most this often, because each check looks at every call. */
 const SWEEP_MS_MIN = 10;
 
@@ -103,6 +105,7 @@ export class MutationPipeline {
   #hold: NodeJS.Timeout | undefined;
   #lastCallMs = -Infinity;
   #unaryUntilMs = -Infinity;
+  #standbyUntilMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
   #timerDueMs = Infinity;
 
@@ -133,6 +136,16 @@ export class MutationPipeline {
       this.#planFlush();
       this.#wakeAt(endMs, nowMs);
     });
+  }
+
+  /** Keeps a stream open without calls, because opening it costs a server several calls' work. */
+  standBy(): void {
+    const nowMs = performance.now();
+    if (nowMs < this.#unaryUntilMs || !this.#options.isConnected()) return;
+    // A stream that carries calls stays open by itself.
+    if (this.#stream !== undefined && nowMs - this.#lastCallMs < this.#options.idleMs / 2) return;
+    this.#standbyUntilMs = nowMs + STANDBY_MS;
+    if (this.#open().ok) this.#wakeAt(this.#standbyUntilMs, nowMs);
   }
 
   /** Also for a call that was made alone. */
@@ -316,7 +329,7 @@ export class MutationPipeline {
     const stream = this.#stream;
     if (nextMs < Infinity) return this.#wakeAt(Math.max(nextMs, nowMs + SWEEP_MS_MIN), nowMs);
     if (stream === undefined) return;
-    const idleAtMs = this.#lastCallMs + this.#options.idleMs;
+    const idleAtMs = Math.max(this.#lastCallMs + this.#options.idleMs, this.#standbyUntilMs);
     if (nowMs < idleAtMs) return this.#wakeAt(idleAtMs, nowMs);
     this.#end(stream, this.#lost("was idle"));
     // Not `end()`, which a frozen server would never confirm.

@@ -112,7 +112,9 @@ export class ReadinessReports {
     const retry = new Retry(DELAYS.lasting, { timers }, stopped);
     let heardMs = clock.nowMs();
     while (!stopped.aborted) {
-      await lateness.untilTurn(this.#sentAtMs, stopped, () => this.#isUrgent);
+      // In a large fleet, even the first report waits for the renewals.
+      const sinceMs = this.#fleetMs ? clock.nowMs() : this.#sentAtMs;
+      await lateness.untilTurn(sinceMs, stopped, () => this.#isUrgent);
       // A follower that could not relay the report has told the client who leads.
       let answer = await this.#send();
       if (answer?.isLeader === false && answer.header.leaderServerId !== undefined)
@@ -151,6 +153,7 @@ export class ReadinessReports {
       // A deposed leader may go on answering from before the summons, and must not be flooded.
       if (isSummoned && summons.revision !== this.#obeyed) {
         if (crowdMs === 0 || summons.term <= header.term) return;
+        if (turnMs === undefined) lateness.expect();
         turnMs ??= summons.sinceMs + crowdMs * (1 + prng.nextFraction());
       }
       // A quiet watch may miss a summons, and may also be a sign that the servers are behind.
