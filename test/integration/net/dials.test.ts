@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { Client } from "@grpc/grpc-js";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { grpcChannel } from "../../../src/library/client/grpc/grpc-channel.ts";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { quietWindow, until, WAIT_MS } from "../../kit/processes/waiting.ts";
@@ -47,9 +48,17 @@ test("after an abandoned handshake, the next one gets longer", async () => {
   }
 });
 
-test("a channel connects without a call, and then has nothing to do", async () => {
+test("a channel connects without a call, and opens the stream for renewals", async () => {
   const cluster = await RealCluster.start(1);
   const { channel } = channelTo(cluster.endpoints[0] ?? "");
   expect(channel.standBy?.()).toBe(true);
   await until(() => channel.standBy?.() === false, WAIT_MS);
+  const streams = vi.spyOn(Client.prototype, "makeBidiStreamRequest");
+  const calls = vi.spyOn(Client.prototype, "makeUnaryRequest");
+  onTestFinished(() => void vi.restoreAllMocks());
+  const request = { owner: { nodeId: "n", incarnation: 1 }, group: 1, asOf: 1, except: [] };
+  const renewal = { ...request, pair: { sequence: 1, nonce: 1 }, known: [] };
+  const answer = await channel.services.ownership.renew(renewal, { timeoutMs: WAIT_MS });
+  expect(answer).toMatchObject({ error: { reason: "NO_SESSION" } });
+  expect(calls.mock.calls.length + streams.mock.calls.length).toBe(0);
 });
