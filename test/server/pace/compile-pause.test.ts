@@ -1,6 +1,9 @@
 // The optimizing compiler pauses while a CPU limit stops the process, and only for a while.
 import { expect, test } from "vitest";
-import { CompilePause, PAUSE_MS_MAX } from "../src/directory/server/process/usage/compile-pause.ts";
+import {
+  CompilePause,
+  PAUSE_MS_MAX,
+} from "../../../src/directory/server/process/usage/compile-pause.ts";
 
 const TICK_MS = 50;
 
