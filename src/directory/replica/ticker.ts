@@ -10,7 +10,7 @@
 import type { Clock, Timers } from "./ports.ts";
 
 export interface Ticker {
-  stop(): void;
+  readonly stop: () => void;
 }
 
 export interface Sleeper {

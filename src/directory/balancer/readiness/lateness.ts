@@ -47,6 +47,8 @@ export class Lateness {
   #sinceMs = Infinity;
   #last: Pick<Source, "logTimeMs" | "nowMs"> | undefined;
   #lostMs = 0;
+  /** Most nodes were late at the last count. Reports, and so counts, may be far apart. */
+  #wereMostLate = false;
 
   observe({ logTimeMs, nowMs, shard }: Source): void {
     const last = this.#last ?? { logTimeMs, nowMs };
@@ -66,7 +68,7 @@ export class Lateness {
     const complains = unready.some(isLapsing) || keyspaces.some((one) => one.hearsNoRenewal);
     if (!complains) return this.forget(nodeId);
     this.#complaints.set(nodeId, this.#complaints.get(nodeId) ?? source.nowMs);
-    if (this.sharedCount(source) !== undefined) this.#excuse(source.nowMs);
+    if (this.sharedCount(source) !== undefined) this.#noteCount(source.nowMs, true);
   }
 
   forget(nodeId: string): void {
@@ -79,7 +81,7 @@ export class Lateness {
     if (nowMs - this.#countedAtMs >= COUNT_EVERY_MS) {
       this.#countedAtMs = nowMs;
       const prompt = upNodeIds(source).filter((id) => !this.#complaints.has(id));
-      if (isMost(shard.sessions.size - prompt.length, source)) this.#excuse(nowMs);
+      this.#noteCount(nowMs, isMost(shard.sessions.size - prompt.length, source));
     }
     const sinceMs = nowMs - waitMs;
     let ownMs = waitMs;
@@ -103,7 +105,13 @@ export class Lateness {
     return isMost(size, source) ? size : undefined;
   }
 
-  #excuse(nowMs: number, forMs = 0): void {
+  #noteCount(nowMs: number, areMostLate: boolean): void {
+    const sinceMs = this.#wereMostLate ? (this.#spells.at(-1)?.toMs ?? nowMs) : nowMs;
+    if (areMostLate) this.#excuse(nowMs, nowMs - sinceMs);
+    this.#wereMostLate = areMostLate;
+  }
+
+  #excuse(nowMs: number, forMs: number): void {
     const [last, fromMs] = [this.#spells.at(-1), nowMs - forMs];
     if (last !== undefined && fromMs - last.toMs <= GAP_MS) last.toMs = nowMs;
     else if (this.#spells.push({ fromMs, toMs: nowMs }) > SPELLS_MAX) this.#spells.shift();
