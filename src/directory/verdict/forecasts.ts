@@ -37,7 +37,8 @@ function* leaderFindings(status: ClusterStatus): Generator<Finding> {
   const cpu = usage.find(({ resource }) => resource === "cpu");
   const isLeader = groups.some(({ group, role }) => group !== ROOT_GROUP && role === "leader");
   if (cpu === undefined || !isLeader || 2 * cpu.used <= cpu.limit) return;
-  const [used, limit] = [cpu.used / 1_000, cpu.limit / 1_000];
+  const used = cpu.used / 1_000;
+  const limit = cpu.limit / 1_000;
   const cause = `it leads a shard, and at its quietest uses ${used} of its ${limit} cores`;
   yield { kind: "cpuLow", subject, cause };
 }

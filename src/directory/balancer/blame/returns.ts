@@ -38,7 +38,8 @@ export class Returns {
       if (run.downUntilMs === undefined)
         this.#losses.set(run.nodeId, { run, atMs: logTimeMs, state: "lost" });
     const returnedIds: string[] = [];
-    let [hasNews, keptCount] = [false, runs.size];
+    let hasNews = false;
+    let keptCount = runs.size;
     for (const [nodeId, loss] of this.#losses) {
       const run = runs.get(nodeId);
       // A process that has been replaced was dead.

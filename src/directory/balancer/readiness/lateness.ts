@@ -112,7 +112,8 @@ export class Lateness {
   }
 
   #excuse(nowMs: number, forMs: number): void {
-    const [last, fromMs] = [this.#spells.at(-1), nowMs - forMs];
+    const last = this.#spells.at(-1);
+    const fromMs = nowMs - forMs;
     if (last !== undefined && fromMs - last.toMs <= GAP_MS) last.toMs = nowMs;
     else if (this.#spells.push({ fromMs, toMs: nowMs }) > SPELLS_MAX) this.#spells.shift();
   }

@@ -41,7 +41,8 @@ export class Standby {
 
   #follow(address: string): Plan {
     const { clock, prng, standBy } = this.#with;
-    const [plan, nowMs] = [this.#plans.get(address), clock.nowMs()];
+    const plan = this.#plans.get(address);
+    const nowMs = clock.nowMs();
     if (plan !== undefined && nowMs < plan.atMs) return plan;
     const hasDialled = plan !== undefined && standBy(address);
     const spreadMs = hasDialled ? Math.min(SPREAD_MS_MAX, 2 * plan.spreadMs) : SPREAD_MS;

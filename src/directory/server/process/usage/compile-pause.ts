@@ -49,7 +49,8 @@ export class CompilePause {
   /** `plannedMs` is how long after the last tick this one was due. */
   tick(plannedMs: number): void {
     const now = { atMs: this.#host.nowMs(), cpuMs: this.#host.cpuMs() };
-    const [passedMs, usedMs] = [now.atMs - this.#last.atMs, now.cpuMs - this.#last.cpuMs];
+    const passedMs = now.atMs - this.#last.atMs;
+    const usedMs = now.cpuMs - this.#last.cpuMs;
     this.#last = now;
     const gainedMs = this.#isPaused ? -passedMs : passedMs / EARNING_FACTOR;
     this.#leftMs = Math.min(PAUSE_MS_MAX, this.#leftMs + gainedMs);
