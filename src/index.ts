@@ -35,14 +35,13 @@ export type {
   ProxyStats,
   ShardingOptions,
 } from "./library/proxy/options.ts";
+export type { GrpcTarget, Routes, Target } from "./library/routes.ts";
 export type {
-  GrpcTarget,
+  RoutedFetchOptions,
   RoutedScanOptions,
-  Routes,
   RoutesOptions,
   SendOptions,
-  Target,
-} from "./library/routes.ts";
+} from "./library/routes-options.ts";
 export type { WorkContext, WorkFunction } from "./library/work/runs.ts";
 export type { WorkOptions } from "./library/work/work-options.ts";
 export type { Worker } from "./library/work/worker.ts";

@@ -7,20 +7,17 @@ import { type ClientUnaryCall, Metadata, type requestCallback } from "@grpc/grpc
 import { type Key, keyToBytes } from "../common/base/key.ts";
 import { failed, type Result } from "../common/base/result.ts";
 import type { Span } from "../common/base/span.ts";
-import { knownOptions, optionCheck, warnOfIgnored } from "../common/base/text/unknown-options.ts";
+import { knownOptions, warnOfIgnored } from "../common/base/text/unknown-options.ts";
 import { callInChain, isAnyChainRunning } from "./call-chain.ts";
 import { callNode } from "./client/grpc/node-call.ts";
 import { CACHE_OPTIONS } from "./client/options/option-names.ts";
 import { noteUncertain } from "./client/routing/attempts/age.ts";
 import type { CachedRoute } from "./client/routing/map/packed-route.ts";
-import type { RouteCache } from "./client/routing/route-cache.ts";
+import { RouteCache } from "./client/routing/route-cache.ts";
 import type {
   AttemptControl,
   Destination,
-  OperationId,
-  RouteCacheOptions,
   Routed,
-  RouteOptions,
   RouteStats,
   Send,
 } from "./client/routing/types.ts";
@@ -31,7 +28,12 @@ import { checkLimits } from "./errors.ts";
 import type { Host } from "./host.ts";
 import { hasTls, withoutScheme } from "./http/address.ts";
 import { sendRequest, type Transport } from "./http/fetch.ts";
-import { type FetchOptions, plainRequest, prepareRequest } from "./http/prepare.ts";
+import {
+  type FetchOptions,
+  plainRequest,
+  type PreparedRequest,
+  prepareRequest,
+} from "./http/prepare.ts";
 import {
   type Presenter,
   type RoutedResponse,
@@ -45,86 +47,29 @@ import {
   positionOfStored,
   type RoutedPage,
   SCAN_HEADER,
-  type ScanBounds,
   scanToHeader,
   spanOfScan,
 } from "./http/scan.ts";
+import { OpenStreams } from "./http/streams/open-streams.ts";
 import { countRoutes } from "./observe/open-count.ts";
 import { RouteObserver } from "./observe/route-observer.ts";
-
-const SEND = {
-  deadlineMs: true,
-  attemptMs: true,
-  hopsMax: true,
-  operationId: true,
-  operationAgeMs: true,
-  maxStalenessMs: true,
-  signal: true,
-} as const;
-const warnOfRoutesOptions = optionCheck<RoutesOptions>("routes", {
-  ...CACHE_OPTIONS,
-  maxResponseBytes: true,
-});
-const warnOfSendOptions = optionCheck<SendOptions>("a routed call", SEND);
-const warnOfFetchOptions = optionCheck<FetchOptions & SendOptions & Pick<RequestInit, "duplex">>(
-  "a routed HTTP request",
-  {
-    method: true,
-    headers: true,
-    body: true,
-    path: true,
-    duplex: true,
-    ...SEND,
-  },
-);
-const warnOfScanOptions = optionCheck<RoutedScanOptions>("routes.scan", {
-  startKey: true,
-  endKey: true,
-  prefix: true,
-  cursor: true,
-  path: true,
-  headers: true,
-  deadlineMs: true,
-  attemptMs: true,
-  hopsMax: true,
-  maxStalenessMs: true,
-  signal: true,
-});
+import {
+  type RoutedFetchOptions,
+  type RoutedScanOptions,
+  type RoutesOptions,
+  type SendOptions,
+  warnOfFetchOptions,
+  warnOfRoutesOptions,
+  warnOfScanOptions,
+  warnOfSendOptions,
+} from "./routes-options.ts";
 
 const IGNORED_ID =
   "a routed HTTP request ignores the header cadastre-operation; pass the option operationId";
+const NO_STREAM = "routes.request ignores the option stream; call routes.fetch";
 
 /** Twice the default lease, so that a request outlasts a failover. */
 export const DEADLINE_MS = 20_000;
-
-/** The options of `cadastre.routes`. */
-export interface RoutesOptions extends Omit<RouteCacheOptions, "keyspace"> {
-  /** The largest body of an HTTP response, before and after decoding. Default: 64 MiB. */
-  readonly maxResponseBytes?: number | undefined;
-}
-
-/** The options of one routed request. */
-export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax"> {
-  /** Deadline for all attempts together. Default: 20,000 ms. */
-  readonly deadlineMs?: number | undefined;
-  /** The id from a RouteError, to retry its operation, or an idempotency key of your own. */
-  readonly operationId?: string | OperationId | undefined;
-  /** For your own retry of `operationId`: the time since its first attempt. Default: 0. */
-  readonly operationAgeMs?: number | undefined;
-  /**
-   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers if
-   * none does. Default: 0, only the owner.
-   */
-  readonly maxStalenessMs?: number | undefined;
-  readonly signal?: AbortSignal | null | undefined;
-}
-
-/** The options of `routes.scan`. Those of a request, such as `deadlineMs`, apply to each page. */
-export interface RoutedScanOptions
-  extends
-    ScanBounds,
-    Pick<FetchOptions, "path" | "headers">,
-    Omit<SendOptions, "operationId" | "operationAgeMs"> {}
 
 /** Where one attempt goes. Send `claim` along and pass it to `node.run` on the other side. */
 export interface Target extends Destination {
@@ -149,6 +94,7 @@ export class Routes {
   readonly #observer: RouteObserver;
   readonly #host: Host;
   readonly #maxResponseBytes: number;
+  readonly #streams: OpenStreams;
   readonly #onClosed: () => void;
 
   constructor(
@@ -162,6 +108,9 @@ export class Routes {
     this.#observer = observer;
     this.#host = host;
     this.#maxResponseBytes = maxResponseBytes;
+    this.#streams = new OpenStreams(host.timers, (to, quietMs) =>
+      RouteCache.isDeposed(cache, to, quietMs),
+    );
     this.#onClosed = countRoutes(host, cache.keyspace);
   }
 
@@ -187,22 +136,36 @@ export class Routes {
 
   /**
    * Sends an HTTP request to the key's owner, which serves it with `node.http` or `node.fastify`.
-   * Resolves with the handler's response, whatever its status.
+   * Resolves with the handler's response, whatever its status. The whole body has come by then,
+   * unless you ask for a stream.
+   *
+   * @example
+   * const { body } = await routes.fetch("room-1", { path: "/events", stream: true });
+   * for await (const piece of body ?? []) process.stdout.write(piece);
    */
-  fetch(key: Key, options: FetchOptions & SendOptions = {}): Promise<Response> {
-    return this.#sendHttp(key, options, toWebResponse);
+  fetch(key: Key, options: RoutedFetchOptions = {}): Promise<Response> {
+    const whole = this.#transport(toWebResponse);
+    return this.#sendHttp(key, options, (to, { method }) => {
+      if (options.stream !== true) return whole;
+      return {
+        ...whole,
+        openStream: this.#streams.opener(to, method, options.signal ?? undefined),
+      };
+    });
   }
 
   /**
-   * As `fetch`, with the same options, retries and errors, but resolves with a plain object. It
-   * takes much less processor time, because it builds no Response.
+   * As `fetch` without `stream`, with the same retries and errors, but resolves with a plain
+   * object. It takes much less processor time, because it builds no Response.
    *
    * @example
    * const { status, body } = await routes.request("apple", { path: "/price" });
    * if (status === 200) console.log(body.toString());
    */
   request(key: Key, options: FetchOptions & SendOptions = {}): Promise<RoutedResponse> {
-    return this.#sendHttp(key, options, toRoutedResponse);
+    if ((options as RoutedFetchOptions | null)?.stream) warnOfIgnored(NO_STREAM, this.#host.log);
+    const transport = this.#transport(toRoutedResponse);
+    return this.#sendHttp(key, options, () => transport);
   }
 
   /**
@@ -280,8 +243,9 @@ export class Routes {
     return this.#cache.stats();
   }
 
-  /** Ends the watch and cancels the requests in flight. */
+  /** Ends the watch and cancels the requests in flight, with their streams. */
   close(): Promise<void> {
+    this.#streams.close();
     this.#onClosed();
     return this.#cache.close();
   }
@@ -289,7 +253,7 @@ export class Routes {
   async #sendHttp<Value>(
     key: Key,
     options: FetchOptions & SendOptions,
-    present: Presenter<Value>,
+    transportOf: (to: Target, request: PreparedRequest) => Transport<Value>,
   ): Promise<Value> {
     warnOfFetchOptions(options, this.#host.log);
     const request = plainRequest(options) ?? (await prepareRequest(options));
@@ -297,8 +261,8 @@ export class Routes {
     if (options.operationId === undefined && headers["cadastre-operation"] !== undefined) {
       warnOfIgnored(IGNORED_ID, this.#host.log);
     }
-    const transport = this.#transport(present);
-    const send: SendTo<Value> = (to, control) => sendRequest(transport, to, request, control);
+    const send: SendTo<Value> = (to, control) =>
+      sendRequest(transportOf(to, request), to, request, control);
     return (await this.#route(key, send, options, { headerAgeMs: ageIn(headers) })).value;
   }
 

@@ -33,7 +33,7 @@ test("an HTTP attempt reports a partial response, and disconnects when it is aba
 });
 
 test.each([
-  ["an owner's unfinished response", { [ANSWERED_HEADER]: "1" }, /timed out: .* only whole ones/],
+  ["an owner's unfinished response", { [ANSWERED_HEADER]: "1" }, /timed out: .* stream: true/],
   ["another program's", {}, /timed out$/],
 ])("the timeout of %s says whether a stream may be the cause", async (_, headers, words) => {
   const to = { address: "a:80", timeoutMs: 500, claim } as never;

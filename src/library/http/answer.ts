@@ -24,6 +24,7 @@ import {
   type HttpResult,
   receiptToResponse,
   resultToResponse,
+  STREAM_HEADER,
   toResponse,
 } from "./response.ts";
 import { headerToScan, SCAN_HEADER, scanFacts } from "./scan.ts";
@@ -87,11 +88,7 @@ export function httpResponder<Request extends ServedRequest>(
 ): (request: Request, stream: Readable) => Promise<HttpResponse> {
   checkLimits({ maxBodyBytes });
   const tooLarge = `the body exceeds ${maxBodyBytes} bytes; send less or raise maxBodyBytes`;
-  let hasWarned = false;
-  const warnOnce = (error: Error): void => {
-    if (!hasWarned) warn(error);
-    hasWarned = true;
-  };
+  const warnOnce = oncePerMessage(warn);
   const serve = async (
     request: Request,
     stream: Readable,
@@ -110,14 +107,17 @@ export function httpResponder<Request extends ServedRequest>(
     if (body === "broken") return ok({ status: 400, headers: {}, body: "incomplete request" });
     if (body === undefined) return ok(toResponse({ status: 413, body: tooLarge }));
     const { method } = request;
+    const wantsStream = asksForStream(request);
     return await path.run(
       claim.value,
-      async (context) => {
+      async (context, delivery) => {
         if (scan) Object.assign(context, scanFacts(context, scan, path.isHashed(context.keyspace)));
         const result = await handler(Object.assign(context, { body }), request);
-        const response = await resultToResponse(result, method, warnOnce);
-        const bytes = body.length + Buffer.byteLength(response.body);
-        measures?.add(context.rangeId, "networkBytes", bytes);
+        const onBytes = (count: number): void =>
+          measures?.add(context.rangeId, "networkBytes", count);
+        const conversion = { method, delivery, onBytes, warn, warnOnce };
+        const response = await resultToResponse(result, conversion);
+        onBytes(body.length + Buffer.byteLength(response.body));
         return response;
       },
       {
@@ -131,7 +131,11 @@ export function httpResponder<Request extends ServedRequest>(
         timeoutMs,
         isAbandoned,
         replay: receiptToResponse,
-        forward: (to) => forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
+        wantsStream,
+        // Forwarding would buffer the stream, so its caller is sent to the new owner.
+        forward: wantsStream
+          ? undefined
+          : (to) => forward({ ...to, timeoutMs: timeoutMs ?? to.timeoutMs }, request, body),
       },
     );
   };
@@ -142,6 +146,14 @@ export function httpResponder<Request extends ServedRequest>(
       serve(request, stream, patience, arrivedAtMs),
     );
     return result.ok ? result.value : refusalToResponse(result.error);
+  };
+}
+
+function oncePerMessage(warn: HttpNode["warn"]): HttpNode["warn"] {
+  const warned = new Set<string>();
+  return (error) => {
+    if (!warned.has(error.message)) warn(error);
+    warned.add(error.message);
   };
 }
 
@@ -156,6 +168,11 @@ function refusalToResponse(refusal: Refusal): HttpResponse {
 
 function rawOf(request: ServedRequest): IncomingMessage {
   return "rawHeaders" in request || !("raw" in request) ? request : request.raw;
+}
+
+/** HTTP/1.0 has no chunks, so its caller would take a broken body for a complete one. */
+function asksForStream(request: ServedRequest): boolean {
+  return request.headers[STREAM_HEADER] === "1" && rawOf(request).httpVersion === "1.1";
 }
 
 /** In HTTP/1, only these two headers announce a request body (RFC 9112 §6.3). */

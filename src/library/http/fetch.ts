@@ -21,7 +21,9 @@ import type { Endpoint, ExchangeHandler } from "./client/types.ts";
 import { decodeBody } from "./decode.ts";
 import type { PreparedRequest } from "./prepare.ts";
 import type { Presenter } from "./received.ts";
-import { ANSWERED_HEADER, STATUSES_WITHOUT_BODY } from "./response.ts";
+import { ANSWERED_HEADER, STATUSES_WITHOUT_BODY, STREAM_HEADER } from "./response.ts";
+import type { BodySource, IncomingBody } from "./streams/incoming-body.ts";
+import type { StreamOpener } from "./streams/open-streams.ts";
 
 /**
  * The server in front of the handler objects to the request itself, so no retry can succeed. 404
@@ -38,6 +40,8 @@ export interface Transport<Value> {
   readonly maxResponseBytes: number;
   /** Leaves a compressed body as it is, for a response that is passed on. */
   readonly isRaw?: boolean;
+  /** Asks for a stream. The attempt then ends with the headers of the handler's response. */
+  readonly openStream?: StreamOpener<Value>;
 }
 
 type Attempt<Value> = Result<Value, Signal>;
@@ -62,9 +66,10 @@ export function sendRequest<Value>(
     const endpoint = endpointOf(address, claim.nodeId);
     if (endpoint === undefined) return resolve(unanswered("TRANSIENT", address, "not host:port"));
     const headers = headersOf(endpoint, claim, timeoutMs, request);
+    if (transport.openStream !== undefined) headers.push(STREAM_HEADER, "1");
     const reader = new ResponseReader(transport, { address, method }, control, (attempt) => {
       clearTimeout(timer);
-      exchange.abort();
+      if (!reader.isStreaming) exchange.abort();
       resolve(attempt);
     });
     const exchange = new HttpExchange(
@@ -73,6 +78,7 @@ export function sendRequest<Value>(
       { method, path, headers, body },
       reader,
     );
+    reader.source = exchange;
     exchange.start();
     const timer = setTimeout(() => reader.timeOut(), timeoutMs);
     control?.onAbandoned(() => reader.giveUp("abandoned"));
@@ -94,21 +100,24 @@ function headersOf(
   for (const name in own) list.push(name, own[name] ?? "");
   for (const name of Object.keys(given)) {
     // A handler may copy its request's headers into a call that it does not await.
-    if (name !== CHAIN_HEADER && !Object.hasOwn(own, name)) list.push(name, given[name] ?? "");
+    const isCopied = name === CHAIN_HEADER || name === STREAM_HEADER;
+    if (!isCopied && !Object.hasOwn(own, name)) list.push(name, given[name] ?? "");
   }
   return list;
 }
 
-/** Collects one response, up to the limit, and reports what the attempt has come to. */
+/** Collects one response, up to the limit, or hands it to a stream. It reports the outcome. */
 class ResponseReader<Value> implements ExchangeHandler, Sent {
   readonly address: string;
   readonly method: string;
+  source: BodySource | undefined;
   readonly #transport: Transport<Value>;
   readonly #control: AttemptControl | undefined;
   #report: ((attempt: Attempt<Value> | Promise<Attempt<Value>>) => void) | undefined;
   readonly #chunks: Buffer[] = [];
   #bytes = 0;
   #head: ResponseHead | undefined;
+  #stream: IncomingBody | undefined;
   #isSent = false;
 
   constructor(
@@ -124,6 +133,10 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
     this.#report = report;
   }
 
+  get isStreaming(): boolean {
+    return this.#stream !== undefined;
+  }
+
   fail(why: string, metadata: object = {}): Failure {
     const { address, method } = this;
     if (!this.#isSent) return unanswered("TRANSIENT", address, why, { connected: "false" });
@@ -132,13 +145,14 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
 
   giveUp(why: string): void {
     if (this.#report !== undefined) this.#end(this.fail(why));
+    else this.#stream?.breakOff(why);
   }
 
   timeOut(): void {
     if (this.#head?.headers[ANSWERED_HEADER] === undefined) return this.giveUp("timed out");
     this.giveUp(
-      "timed out: its response began but did not end, and this call returns only whole ones; " +
-        "if it is a stream, read it from a sidecar, middleware or gateway with a plain client",
+      "timed out: its response began but did not end; " +
+        "if it is a stream, pass stream: true to routes.fetch",
     );
   }
 
@@ -147,10 +161,21 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
   }
 
   onResponse(head: ResponseHead): void {
+    const { openStream } = this.#transport;
     this.#head = head;
+    if (openStream === undefined || this.source === undefined) return;
+    if (head.headers[ANSWERED_HEADER] === undefined || !hasBody(this, head)) return;
+    try {
+      const { body, value } = openStream(head, this.source);
+      this.#stream = body;
+      this.#end(ok(value));
+    } catch (error) {
+      this.#end(undecodable(this, error as Error));
+    }
   }
 
   onData(chunk: Buffer): boolean {
+    if (this.#stream !== undefined) return this.#stream.onData(chunk);
     const { maxResponseBytes } = this.#transport;
     this.#control?.noteProgress();
     this.#bytes += chunk.length;
@@ -161,6 +186,7 @@ class ResponseReader<Value> implements ExchangeHandler, Sent {
 
   onEnd(last: Buffer | undefined): void {
     if (last !== undefined) this.onData(last);
+    this.#stream?.onEnd();
     if (this.#head === undefined || this.#report === undefined) return;
     this.#end(outcomeOf(this.#head, Buffer.concat(this.#chunks), this.#transport, this));
   }
@@ -181,16 +207,15 @@ function outcomeOf<Value>(
   { isRaw, maxResponseBytes, present }: Transport<Value>,
   sent: Sent,
 ): Attempt<Value> | Promise<Attempt<Value>> {
-  const { headers, statusCode: status } = response;
+  const { headers } = response;
   if (headers[ANSWERED_HEADER] === undefined) {
     // An exception must not escape into the parser, whatever a foreign server has sent.
     return Promise.resolve()
       .then(() => failureOf(response, body, sent))
       .catch((error: Error) => sent.fail(error.message));
   }
-  const hasBody = sent.method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(status);
   const encoding = headers["content-encoding"];
-  if (encoding !== undefined && !isRaw && hasBody && body.length > 0) {
+  if (encoding !== undefined && !isRaw && hasBody(sent, response) && body.length > 0) {
     return decodeBody(body, encoding, maxResponseBytes)
       .then((plain) =>
         plain ? ok(present(response, plain, plain !== body)) : tooLarge(sent, maxResponseBytes),
@@ -198,10 +223,14 @@ function outcomeOf<Value>(
       .catch((error: Error) => undecodable(sent, error));
   }
   try {
-    return ok(present(response, hasBody ? body : null, false));
+    return ok(present(response, hasBody(sent, response) ? body : null, false));
   } catch (error) {
     return undecodable(sent, error as Error);
   }
+}
+
+function hasBody({ method }: Sent, { statusCode }: ResponseHead): boolean {
+  return method !== "HEAD" && !STATUSES_WITHOUT_BODY.has(statusCode);
 }
 
 function tooLarge({ address }: Sent, bytesMax: number): Failure {

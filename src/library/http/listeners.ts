@@ -3,11 +3,12 @@
  * They only write what answer.ts has decided.
  */
 
-import type { IncomingMessage, RequestListener } from "node:http";
-import type { Readable } from "node:stream";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { PassThrough, type Readable } from "node:stream";
 import type { FastifyPluginCallback, FastifyRequest } from "fastify";
 import { type HttpHandler, type HttpNode, type HttpOptions, httpResponder } from "./answer.ts";
 import type { HttpResult } from "./response.ts";
+import type { OutgoingBody } from "./streams/outgoing-body.ts";
 
 export function httpListener(
   node: HttpNode,
@@ -16,12 +17,14 @@ export function httpListener(
 ): RequestListener {
   const respond = httpResponder(node, handler, options);
   return (request, response) => {
-    void respond(request, request).then(({ body, headers, status }) => {
+    void respond(request, request).then(({ body, headers, status, stream }) => {
       // Middleware around us, such as a timeout, may have answered already.
-      if (response.headersSent) return;
+      if (response.headersSent) return stream?.cancel();
       response.statusCode = status;
       for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
-      response.end(body);
+      if (stream === undefined) return void response.end(body);
+      stream.attach(response);
+      return stream.send(response, response);
     });
   };
 }
@@ -39,12 +42,22 @@ export function fastifyPlugin(
     app.addContentTypeParser("*", (_request, payload, parsed) => parsed(null, payload));
     for (const path of ["/", "/*"]) {
       app.all(path, async (request, reply) => {
-        const stream = (request.body as Readable | undefined) ?? request.raw;
-        const { body, headers, status } = await respond(request, stream);
-        return reply.code(status).headers(headers).send(body);
+        const upload = (request.body as Readable | undefined) ?? request.raw;
+        const { body, headers, status, stream } = await respond(request, upload);
+        const payload = stream === undefined ? body : toPayload(stream, reply.raw);
+        return reply.code(status).headers(headers).send(payload);
       });
     }
     onListener((request, response) => app.routing(request, response));
     done();
   };
+}
+
+/** Fastify pipes a stream into its response once the application's hooks have set their headers. */
+function toPayload(stream: OutgoingBody, response: ServerResponse): Readable {
+  const sink = new PassThrough();
+  if (response.headersSent) stream.cancel();
+  else stream.attach(response);
+  response.once("pipe", () => void stream.send(response, sink));
+  return sink;
 }

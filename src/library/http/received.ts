@@ -25,7 +25,11 @@ export type Presenter<Value> = (
   isDecoded: boolean,
 ) => Value;
 
-export const toWebResponse: Presenter<Response> = (head, body, isDecoded) => {
+export function toWebResponse(
+  head: ResponseHead,
+  body: Buffer | ReadableStream<Uint8Array> | null,
+  isDecoded: boolean,
+): Response {
   const { rawHeaders, statusCode: status, statusMessage: statusText } = head;
   const response = new Response(body, { status, statusText });
   const { headers } = response;
@@ -34,7 +38,7 @@ export const toWebResponse: Presenter<Response> = (head, body, isDecoded) => {
   }
   if (isDecoded) markDecoded(response);
   return response;
-};
+}
 
 export const toRoutedResponse: Presenter<RoutedResponse> = (head, body, isDecoded) => {
   const headers = head.headers as Record<string, string | string[]>;

@@ -1,22 +1,30 @@
 /**
  * Converts what an HTTP handler returns into a buffered response, which can be written more than
- * once. A value that cannot be delivered is never dropped silently.
+ * once, or into a stream. A value that cannot be delivered is never dropped silently.
  */
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 import { Readable } from "node:stream";
+import type { Delivery, Streaming } from "../node/delivery/delivery.ts";
+import { Rejection } from "../node/request.ts";
 import { readBody } from "./body.ts";
-import { isDecoded } from "./decode.ts";
+import { isDecoded, isKnownByHeaders } from "./decode.ts";
+import { OutgoingBody } from "./streams/outgoing-body.ts";
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
 export const ANSWERED_HEADER = "cadastre-answered";
-/** Bodies are buffered, so we set these ourselves. */
+/** Asks the node to send the body of a handler's Response as it comes. */
+export const STREAM_HEADER = "cadastre-stream";
+/** We frame the bodies, so we set these ourselves. */
 export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
   "content-length",
   "transfer-encoding",
 ]);
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
+const UNWANTED =
+  "a handler's Response was cancelled, because its caller left before it ended; it is buffered " +
+  "unless routes.fetch has stream: true and the response needs no receipt and no replicas";
 const TAGS = {
   Headers: "[object Headers]",
   Object: "[object Object]",
@@ -46,17 +54,34 @@ export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, HeaderValue>>;
   readonly body: string | Uint8Array;
+  /** If set, it takes the place of `body`. Only one attempt gets such a response. */
+  readonly stream?: OutgoingBody;
+}
+
+/** What the conversion needs to know of the handler's run. */
+export interface Conversion {
+  readonly method: string | undefined;
+  readonly delivery: Delivery;
+  /** Called for each piece of a stream. */
+  readonly onBytes: (count: number) => void;
+  readonly warn: (error: Error) => void;
+  /** For mistakes that every request would repeat. */
+  readonly warnOnce: (error: Error) => void;
 }
 
 /** Throws for a result that could not be written. */
 export function resultToResponse(
   result: unknown,
-  method: string | undefined,
-  warn: (error: Error) => void,
+  conversion: Conversion,
 ): HttpResponse | Promise<HttpResponse> {
+  const { method, warnOnce } = conversion;
   // The tag is tested because the first use of the global Response loads a large module.
   if (hasTag(result, "Response")) {
-    return buffer(result as Response).then((answer) => toResponse(answer, method));
+    const response = result as Response;
+    const { streaming } = conversion.delivery;
+    if (streaming !== undefined && response.body !== null && isKnownByHeaders(response))
+      return toStream(response, response.body, streaming, conversion);
+    return buffer(response, conversion).then((answer) => toResponse(answer, method));
   }
   const answer = toAnswer(result);
   if (answer !== undefined) return toResponse(answer, method);
@@ -66,7 +91,7 @@ export function resultToResponse(
   );
   if (method === "GET" || method === "HEAD") throw error;
   // A handler such as `({ key, body }) => map.set(key, body)` has applied its write.
-  warn(error);
+  warnOnce(error);
   return toResponse({});
 }
 
@@ -135,19 +160,62 @@ function toRecord(headers: unknown): Record<string, HeaderValue> {
   };
 }
 
-async function buffer(response: Response): Promise<HttpAnswer> {
-  const stream = response.body && Readable.fromWeb(response.body);
-  const body = stream && (await readBody(stream, RESPONSE_BYTES_MAX));
-  if (body === undefined) {
-    stream?.destroy();
-    throw new RangeError(`the handler's Response exceeds ${RESPONSE_BYTES_MAX} bytes; return less`);
+function toStream(
+  response: Response,
+  body: ReadableStream,
+  streaming: Streaming,
+  { method, onBytes, warn }: Conversion,
+): HttpResponse {
+  const given = headersOf(response, null);
+  let head: HttpResponse;
+  try {
+    // The answer to a HEAD request keeps the stated length.
+    head = toResponse({ status: response.status, headers: toRecord(given) }, "HEAD");
+  } catch (error) {
+    body.cancel().catch(() => {});
+    throw error;
   }
-  const headers = new Headers(response.headers);
-  for (const name of ["connection", "keep-alive"]) headers.delete(name);
-  const isPlain = isDecoded(response, body);
-  if (isPlain) headers.delete("content-encoding");
-  if (isPlain || body !== null) headers.delete("content-length");
+  if (method === "HEAD") {
+    body.cancel().catch(() => {});
+    return head;
+  }
+  const { "content-length": stated, ...unframed } = head.headers;
+  // With a length of 0, the headers alone would be a complete response.
+  const length = Number(stated) || undefined;
+  const terms = { isEventStream: isEventStream(given.get("content-type")), length, onBytes, warn };
+  const stream = new OutgoingBody(body, streaming, terms);
+  return { ...head, headers: length === undefined ? unframed : head.headers, stream };
+}
+
+async function buffer(response: Response, conversion: Conversion): Promise<HttpAnswer> {
+  const body = response.body && (await readWhole(response.body, conversion));
+  const headers = headersOf(response, body);
+  if (body !== null) headers.delete("content-length");
   return { status: response.status, headers: toRecord(headers), body };
+}
+
+async function readWhole(body: ReadableStream, conversion: Conversion): Promise<Buffer> {
+  const stream = Readable.fromWeb(body);
+  const stopWatch = conversion.delivery.whenUnwanted(() => {
+    conversion.warnOnce(new Error(UNWANTED));
+    stream.destroy(new Rejection("EXPIRED_ID", "the response was cancelled; its caller had left"));
+  });
+  const whole = await readBody(stream, RESPONSE_BYTES_MAX).finally(stopWatch);
+  if (whole !== undefined) return whole;
+  stream.destroy();
+  throw new RangeError(`the handler's Response exceeds ${RESPONSE_BYTES_MAX} bytes; return less`);
+}
+
+function headersOf(response: Response, body: Buffer | null): Headers {
+  const headers = new Headers(response.headers);
+  const isPlain = isDecoded(response, body);
+  for (const name of ["connection", "keep-alive"]) headers.delete(name);
+  if (isPlain) for (const name of ["content-encoding", "content-length"]) headers.delete(name);
+  return headers;
+}
+
+export function isEventStream(contentType: unknown): boolean {
+  return /^text\/event-stream\b/i.test(String(contentType));
 }
 
 function hasTag(value: unknown, tag: keyof typeof TAGS): boolean {

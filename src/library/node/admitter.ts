@@ -57,6 +57,8 @@ export interface Origin {
 export interface AdmitOptions extends RunOptions<unknown>, Origin {
   /** The proxy streams the response, so the request has no result that a repeat could share. */
   readonly isStreamed?: boolean;
+  /** The caller has asked for a stream, which the handler may return. */
+  readonly wantsStream?: boolean | undefined;
 }
 
 interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | "caller"> {
@@ -200,8 +202,9 @@ export class Admitter {
   #enter({ options, ranges, request }: Candidate): Result<never, Refusal> | undefined {
     const [{ isStreamed, readOnly, scope = "", serial }, { contexts }] = [options, request];
     const keys = contexts.map(({ key }) => key);
-    if (isStreamed === true) request.streamOwner = ranges[0]?.requests;
-    else request.name = nameOf(contexts[0], scope, keys);
+    if (isStreamed === true || options.wantsStream === true)
+      request.streamOwner = ranges[0]?.requests;
+    if (isStreamed !== true) request.name = nameOf(contexts[0], scope, keys);
     request.isParted = readOnly !== true && this.#canFailOverInPart(request);
     const objection = this.#objection(ranges);
     if (objection !== undefined && this.#parts.operations.find(request) === undefined)

@@ -32,6 +32,7 @@ const NOTICE_MS_MAX = 100;
 const KEY_BYTES_SHOWN = 100;
 /** As many as a sidecar has connections by default. */
 export const LONG_POLLS_MAX = 16_384;
+export const STREAMS_MAX = 16_384;
 const FULL_RETRY_MS = 100;
 /** Attempts of one operation that may wait for its handler together. */
 const ATTEMPTS_MAX = 8;
@@ -39,8 +40,12 @@ const ATTEMPTS_MAX = 8;
 interface Waiter {
   /** When the request's caller gives up. */
   readonly untilMs: number;
+  readonly isAbandoned: Patience["isAbandoned"];
   readonly resume: () => void;
 }
+
+/** For how long the caller of an attempt waits. */
+export type Caller = Omit<Waiter, "resume">;
 
 /** Oldest first. */
 export type Line = Waiter[];
@@ -76,6 +81,7 @@ export class NodeQueue extends RequestQueue {
   /** The turns that have had to wait and have not ended, by the name of their operation. */
   readonly #delayedTurns = new Map<string, Turn>();
   #isWaking = false;
+  #streamCount = 0;
 
   constructor(parts: NodeQueueParts) {
     const { clock, maxInFlight = IN_FLIGHT_MAX, timers } = parts;
@@ -96,6 +102,27 @@ export class NodeQueue extends RequestQueue {
       this.idleCount--;
       if (key !== undefined) this.keyShares.add(key, 1);
     };
+  }
+
+  /**
+   * Counts a handler's stream, whose request has given up its place. If the user has set the limit,
+   * a stream that is still working takes one again. Returns what to call when the stream ends.
+   */
+  countStream(isOpenEnded: boolean): () => void {
+    const places = this.#parts.maxInFlight === undefined || isOpenEnded ? 0 : 1;
+    this.#streamCount++;
+    this.idleCount -= places;
+    return () => {
+      this.#streamCount--;
+      this.idleCount += places;
+    };
+  }
+
+  /** undefined: there is room for a request that asks for a stream. */
+  streamRefusal(): Refusal | undefined {
+    if (this.#streamCount < STREAMS_MAX) return undefined;
+    const message = `${STREAMS_MAX} streams are open at this node; close some, or add nodes`;
+    return localRefusal("OVERLOADED", message, { retryAfterMs: FULL_RETRY_MS });
   }
 
   /** Something has happened to a range that requests may have been waiting for. */
@@ -157,7 +184,11 @@ export class NodeQueue extends RequestQueue {
     } finally {
       this.#delayedTurns.delete(request.name);
       this.#setUnattended(turn, false);
-      for (const name of keys.keys()) this.#leaveKey(name, turn);
+      const leave = (): void => {
+        for (const name of keys.keys()) this.#leaveKey(name, turn);
+      };
+      if (request.isContinued && request.isAwaited) request.onYielded = leave;
+      else leave();
     }
   }
 
@@ -180,15 +211,15 @@ export class NodeQueue extends RequestQueue {
    */
   async waitForSerialResult(
     line: Line,
-    untilMs: number,
+    caller: Caller,
     name: string,
   ): Promise<Refusal | undefined> {
     const { clock, timers } = this.#parts;
-    const resumed = this.waitForResult(line, untilMs);
+    const resumed = this.waitForResult(line, caller);
     const [waiter, turn] = [line.at(-1), this.#delayedTurns.get(name)];
     if (turn === undefined) return resumed.then(() => undefined);
     this.#setUnattended(turn, false);
-    const restMs = Math.max(0, untilMs - clock.nowMs());
+    const restMs = Math.max(0, caller.untilMs - clock.nowMs());
     const noticeMs = Math.min(NOTICE_MS_MAX, restMs / 10);
     let refusal: Refusal | undefined;
     const notify = (): void => {
@@ -211,12 +242,12 @@ export class NodeQueue extends RequestQueue {
    * Resolves when the operation has ended, or when other attempts have taken this one's place in
    * its line. Clients give up and repeat, so the attempt that times out first goes first.
    */
-  waitForResult(line: Line, untilMs: number): Promise<void> {
+  waitForResult(line: Line, { isAbandoned, untilMs }: Caller): Promise<void> {
     if (line.length === ATTEMPTS_MAX) {
       const first = line.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
       dismiss(line, first);
     }
-    return join(line, untilMs);
+    return join(line, untilMs, isAbandoned);
   }
 
   /** Resolves when the line is resumed, or after `limitMs`. */
@@ -270,6 +301,10 @@ export class NodeQueue extends RequestQueue {
   }
 }
 
+export function isWaiting({ isAbandoned, untilMs }: Caller, nowMs: number): boolean {
+  return nowMs < untilMs && isAbandoned?.() !== true;
+}
+
 export function resumeAll(line: Line): void {
   for (const { resume } of line) resume();
   line.length = 0;
@@ -284,8 +319,8 @@ function describeKey({ keyBytes, keyspace }: RequestContext): string {
   return `key "${keyToText(keyBytes.subarray(0, KEY_BYTES_SHOWN))}${rest}" in ${keyspace}`;
 }
 
-function join(line: Line, untilMs: number = Infinity): Promise<void> {
-  return new Promise((resume) => line.push({ untilMs, resume }));
+function join(line: Line, untilMs = Infinity, isAbandoned?: () => boolean): Promise<void> {
+  return new Promise((resume) => line.push({ untilMs, isAbandoned, resume }));
 }
 
 function dismiss(line: Line, waiter: Waiter | undefined): void {

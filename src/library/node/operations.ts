@@ -2,7 +2,7 @@
  * The one table of a storage node's operations, running and recent (law 42, and
  * docs/reference/nodes.md). It decides what becomes of a repeat:
  *
- *   - for a handler, the repeat shares the result of the first attempt;
+ *   - for a handler, the repeat shares the result of the first attempt, unless that was a stream;
  *   - behind a proxy, which keeps no responses, it passes or is turned away;
  *   - at a replica, it is told that the read is still running.
  *
@@ -16,7 +16,7 @@ import type { Clock } from "../client/ports.ts";
 import { STILL_RUNNING } from "../client/routing/attempts/attempt.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { hasSameCredentials, isSameCaller, otherCaller } from "../operation.ts";
-import { type Line, resumeAll } from "./node-queue.ts";
+import { isWaiting, type Line, resumeAll } from "./node-queue.ts";
 
 /** What an entry costs beside its name and result, roughly. */
 const ENTRY_BYTES = 256;
@@ -67,11 +67,21 @@ export class HandlerOperation {
   isConfirmed = false;
   /** Set for a read, whose result is repeated only until then, and only under `epoch`. */
   keptUntilMs: number | undefined;
+  /** When an attempt was last seen to wait for the result. */
+  wantedAtMs = 0;
+  /** Set while the result is a stream that no attempt has taken yet. */
+  stream: { take(): void } | undefined;
+  /** The result's body was streamed or cancelled. A read runs again, and a write is refused. */
+  isSpent = false;
 
   constructor({ caller, epoch, name }: Attempt) {
     this.name = name;
     this.epoch = epoch;
     this.caller = caller;
+  }
+
+  isAwaited(nowMs: number): boolean {
+    return this.forOutcome.some((waiter) => isWaiting(waiter, nowMs));
   }
 }
 
@@ -89,6 +99,8 @@ export interface ReplicaOperation extends Pick<Attempt, "name"> {
   /** Whether the copy that is being read is still complete and recent. */
   readonly isValid: () => boolean;
 }
+
+type Work = (operation: HandlerOperation) => Promise<unknown>;
 
 type Operation = HandlerOperation | ProxiedOperation | ReplicaOperation;
 
@@ -137,9 +149,11 @@ export class Operations {
   find({ caller, epoch, name }: Attempt): HandlerOperation | undefined {
     const operation = this.#results.get(name) ?? this.#running.get(name);
     if (!(operation instanceof HandlerOperation)) return undefined;
-    const { isConfirmed, isDenied, keptUntilMs, outcome } = operation;
+    const { isConfirmed, isDenied, isSpent, keptUntilMs, outcome } = operation;
     if (outcome === undefined) return operation;
-    if (!isDenied || hasSameCredentials(operation.caller, caller)) {
+    // A read may simply run again, and so may a write that has denied its caller.
+    const isVoid = isSpent && (keptUntilMs !== undefined || isDenied);
+    if (!isVoid && (!isDenied || hasSameCredentials(operation.caller, caller))) {
       if (keptUntilMs === undefined && isConfirmed) return operation;
       if (operation.epoch === epoch && this.#clock.nowMs() < (keptUntilMs ?? Infinity))
         return operation;
@@ -150,23 +164,19 @@ export class Operations {
     return undefined;
   }
 
-  /** An operation that throws is forgotten, so a repeat runs it again. */
-  start(attempt: Attempt, work: () => Promise<unknown>, keeping: Keeping): HandlerOperation {
+  /** An operation that throws is forgotten, so a repeat runs it again, unless it is spent. */
+  start(attempt: Attempt, work: Work, keeping: Keeping): HandlerOperation {
     const operation = new HandlerOperation(attempt);
     void this.#run(operation, work, keeping);
     this.add(operation);
     return operation;
   }
 
-  async #run(
-    operation: HandlerOperation,
-    work: () => Promise<unknown>,
-    keeping: Keeping,
-  ): Promise<void> {
+  async #run(operation: HandlerOperation, work: Work, keeping: Keeping): Promise<void> {
     const { forOutcome, name } = operation;
     const startMs = this.#clock.nowMs();
     try {
-      const value = await work();
+      const value = await work(operation);
       const nowMs = this.#clock.nowMs();
       const isSlow = nowMs - startMs >= SLOW_READ_MS || forOutcome.length > 1;
       if (keeping === "slow") operation.keptUntilMs = nowMs + READ_KEPT_MS;
@@ -174,6 +184,8 @@ export class Operations {
         this.#results.set(operation, ENTRY_BYTES + name.length + estimateBytes(value));
       operation.outcome = ok(value);
     } catch (error) {
+      if (operation.isSpent && keeping === "all")
+        this.#results.set(operation, ENTRY_BYTES + name.length);
       operation.outcome = failed({ error });
     }
     this.remove(operation);
@@ -227,6 +239,13 @@ export class Operations {
     const details = { metadata: { cause: STILL_RUNNING }, retryAfterMs: STILL_RUNNING_RETRY_MS };
     return localRefusal("TRANSIENT", RUNNING_MESSAGE, details);
   }
+}
+
+/** What the repeat of a write gets, if its result is spent. */
+export function spentRefusal(): Refusal {
+  const message =
+    "the operation has run, and its response was streamed or cancelled, so it cannot be repeated";
+  return localRefusal("EXPIRED_ID", message, { metadata: { cause: "stream" } });
 }
 
 /** Operations that have ended. They are bounded by count and by size, and the oldest go first. */

@@ -8,11 +8,12 @@
  *   5. check that the lease has held without a break, and only then release the result.
  *
  * A repeated operation skips only the handler. It is admitted and checked like any other request,
- * so a former owner never answers from its memory. A proxy streams, and does step 5 at each write.
+ * so a former owner never answers from its memory. A stream does step 5 at each write.
  */
 
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import type { Clock } from "../client/ports.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
 import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
@@ -24,21 +25,35 @@ import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
+import { type Delivery, OwnerDelivery, replicaDelivery } from "./delivery/delivery.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
 import { ReplicaReads } from "./moving/replica-reads.ts";
-import { type NodeQueue, resumeAll } from "./node-queue.ts";
-import { type HandlerOperation, type Keeping, RUNNING_MESSAGE } from "./operations.ts";
+import { type Caller, isWaiting, type NodeQueue, resumeAll } from "./node-queue.ts";
+import {
+  type HandlerOperation,
+  type Keeping,
+  RUNNING_MESSAGE,
+  spentRefusal,
+} from "./operations.ts";
 import { Rejection, type RequestContext, type RunOptions, type Some } from "./request.ts";
 
 /** An answer that leaves this close to its timeout may not arrive in time. */
 const TRANSIT_MS = 20;
 /** A client whose attempt has timed out sends the next one within a second. */
 const COLLECT_MS = 1_500;
+const STREAM_GONE = localRefusal(
+  "UNCERTAIN",
+  "the response's stream was cut, or went to another attempt; repeat the operation",
+);
 /** The `cause` of the error for a change that left its request's ranges. */
 export const STRAY_WRITE = "stray";
 
+type Handler<T> = (contexts: Some<RequestContext>, delivery: Delivery) => T | Promise<T>;
+
 export interface HandlerOptions<Value> extends RunOptions<Value>, Patience, Origin {
+  /** The caller has asked for a stream, which the handler may open. */
+  readonly wantsStream?: boolean | undefined;
   /** Whether a result turns the caller's credentials down. */
   readonly isDenial?: ((value: Value) => boolean) | undefined;
   /** Turns the result in a receipt into what the handler that was passed here returns. */
@@ -107,23 +122,27 @@ export class RequestPath {
   /** Rethrows what `handler` throws, unless that is a Rejection or the lease was lost. */
   run<T>(
     claim: CheckedClaim,
-    handler: (context: RequestContext) => T | Promise<T>,
+    handler: (context: RequestContext, delivery: Delivery) => T | Promise<T>,
     options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { host, seat } = this.#parts;
     if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
       const key = this.#admitter.keyOf(claim, options);
       const isOwner = seat.isHeld(key.keyspace, key.position);
-      if (!isOwner && foreignClaim(claim, host.client) === undefined)
-        return this.#replicaReads.run(claim, key, options.scope, handler);
+      if (!isOwner && foreignClaim(claim, host.client) === undefined) {
+        const { arrivedAtMs, isAbandoned, scope, timeoutMs = Infinity } = options;
+        const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
+        const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
+        return this.#replicaReads.run(claim, key, scope, (context) => handler(context, delivery));
+      }
     }
-    return this.runAll([claim], (contexts) => handler(contexts[0]), options);
+    return this.runAll([claim], (contexts, delivery) => handler(contexts[0], delivery), options);
   }
 
   /** One operation on several keys: all of them are admitted, or none. */
   async runAll<T>(
     claims: Some<CheckedClaim>,
-    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    handler: Handler<T>,
     options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { host, moving, queue } = this.#parts;
@@ -210,29 +229,32 @@ export class RequestPath {
 
   async #runOnce<T>(
     request: RunningRequest,
-    handler: (contexts: Some<RequestContext>) => T | Promise<T>,
+    handler: Handler<T>,
     options: HandlerOptions<T>,
     { callChain = "", operationId }: CheckedClaim,
   ): Promise<Result<T, Refusal>> {
-    const { host, operations, queue } = this.#parts;
-    const { isAbandoned, readOnly, serial, timeoutMs = Infinity } = options;
+    const { host, operations } = this.#parts;
+    const { isAbandoned, readOnly, timeoutMs = Infinity } = options;
     const hasId = operationId !== undefined;
     const keeping = !hasId ? "none" : readOnly === true ? "slow" : "all";
-    const work = (): Promise<T> => this.#work(request, handler, options, keeping, callChain);
+    const work = (started: HandlerOperation): Promise<T> => {
+      const delivery = new OwnerDelivery(this.#parts, request, started, options);
+      return this.#work(request, (all) => handler(all, delivery), options, keeping, callChain);
+    };
     const known = operations.find(request);
-    // A repeat of an operation that has ended needs no turn.
-    const mayCycle = serial === true && callChain !== "" && known?.outcome === undefined;
-    const cycle = mayCycle ? queue.cycleOf(request, callChain) : undefined;
-    const refusal = isSameCaller(known?.caller, request.caller) ? cycle : otherCaller();
+    const refusal = this.#objection(request, known, options, callChain);
     if (refusal !== undefined) {
       request.finish();
       return failed(refusal);
     }
     const operation = known ?? operations.start(request, work, keeping);
     const untilMs = request.startMs + timeoutMs;
+    const caller = { untilMs, isAbandoned };
+    operation.wantedAtMs = request.startMs;
     let isUnheard = false;
     try {
-      const result = await this.#resultOf<T>(operation, request, untilMs, options);
+      const result = await this.#resultOf<T>(operation, request, caller, options);
+      if (result.ok && !takeStream(operation, caller, host.clock)) return failed(STREAM_GONE);
       if (result.ok && options.isDenial?.(result.value) === true) operation.isDenied = true;
       isUnheard =
         result.ok &&
@@ -250,8 +272,24 @@ export class RequestPath {
     }
   }
 
+  #objection(
+    request: RunningRequest,
+    known: HandlerOperation | undefined,
+    { serial, wantsStream }: Pick<HandlerOptions<never>, "serial" | "wantsStream">,
+    callChain: string,
+  ): Refusal | undefined {
+    const { queue } = this.#parts;
+    if (!isSameCaller(known?.caller, request.caller)) return otherCaller();
+    // A repeat of an operation that has ended needs no turn.
+    if (known?.outcome !== undefined) return known.isSpent ? spentRefusal() : undefined;
+    const mayCycle = serial === true && callChain !== "";
+    const cycle = mayCycle ? queue.cycleOf(request, callChain) : undefined;
+    return cycle ?? (wantsStream === true && !known ? queue.streamRefusal() : undefined);
+  }
+
   /** If the range left before the client's next attempt, the new owner would run it again. */
   #finish(request: RunningRequest, operation: HandlerOperation, isUnheard: boolean): void {
+    if (request.isContinued) return;
     if (!isUnheard || operation.isDelivered) return request.finish();
     const collected = this.#parts.queue.waitIn((operation.forDelivery ??= []), COLLECT_MS);
     void collected.then(() => request.finish());
@@ -261,15 +299,15 @@ export class RequestPath {
   async #resultOf<T>(
     operation: HandlerOperation,
     { admission, contexts, epoch }: RunningRequest,
-    untilMs: number,
+    caller: Caller,
     { readOnly, serial }: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { moving, queue, warn } = this.#parts;
     const { forOutcome, name } = operation;
     if (operation.outcome === undefined && serial === true) {
-      const refusal = await queue.waitForSerialResult(forOutcome, untilMs, name);
+      const refusal = await queue.waitForSerialResult(forOutcome, caller, name);
       if (refusal !== undefined) return failed(refusal);
-    } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, untilMs);
+    } else if (operation.outcome === undefined) await queue.waitForResult(forOutcome, caller);
     const { outcome } = operation;
     if (outcome === undefined) return failed(localRefusal("UNCERTAIN", RUNNING_MESSAGE));
     if (!outcome.ok && mayBeOfStore(outcome.error.error)) moving?.mover.suspectStore();
@@ -303,6 +341,14 @@ export class RequestPath {
     const message = "an attempt under an earlier epoch was still running; repeat the operation";
     return failed(localRefusal("UNCERTAIN", message));
   }
+}
+
+/** A stream goes to the first attempt whose caller still waits. False: this one gets no result. */
+function takeStream({ isSpent, stream }: HandlerOperation, caller: Caller, clock: Clock): boolean {
+  if (stream === undefined) return !isSpent;
+  if (!isWaiting(caller, clock.nowMs())) return false;
+  stream.take();
+  return true;
 }
 
 /** Names the key with its keyspace. The request has not been checked yet. */

@@ -256,7 +256,8 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     warnOfRunOptions(options, this.#parts.host.log);
     return this.#path.enter({ claim: request }, options, async (arrivedAtMs) => {
       const claim = checkClaim(request);
-      return claim.ok ? this.#path.run(claim.value, handler, { arrivedAtMs, ...options }) : claim;
+      if (!claim.ok) return claim;
+      return this.#path.run(claim.value, (one) => handler(one), { arrivedAtMs, ...options });
     });
   }
 
@@ -276,7 +277,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     return this.#path.enter({ claim: requests[0] }, options, async (arrivedAtMs) => {
       const claims = checkClaims(requests);
       if (!claims.ok) return claims;
-      return this.#path.runAll(claims.value, handler, { arrivedAtMs, ...options });
+      return this.#path.runAll(claims.value, (all) => handler(all), { arrivedAtMs, ...options });
     });
   }
 

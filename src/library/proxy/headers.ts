@@ -55,10 +55,6 @@ export function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > 0;
 }
 
-export function isEventStream(contentType: unknown): boolean {
-  return /^text\/event-stream\b/i.test(String(contentType));
-}
-
 /** The request is one that a browser's `EventSource` could have sent. */
 export function isEventSource({ headers, method }: IncomingMessage): boolean {
   return method === "GET" && headers.accept === "text/event-stream";

@@ -11,14 +11,9 @@ import { HttpExchange } from "../http/client/exchange.ts";
 import type { Pool } from "../http/client/pool.ts";
 import type { ResponseHead } from "../http/client/response-head.ts";
 import type { BodySink, Endpoint, ExchangeHandler } from "../http/client/types.ts";
+import { isEventStream } from "../http/response.ts";
 import type { Call } from "./caller/call.ts";
-import {
-  answerHeaders,
-  isEventStream,
-  LARGE_RESPONSE,
-  pairsOf,
-  responseHeaders,
-} from "./headers.ts";
+import { answerHeaders, LARGE_RESPONSE, pairsOf, responseHeaders } from "./headers.ts";
 import { UpstreamRequest, type UpstreamOptions } from "./upstream-request.ts";
 import { Tunnel } from "./websocket/tunnel.ts";
 

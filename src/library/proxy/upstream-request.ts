@@ -132,8 +132,8 @@ export abstract class UpstreamRequest implements OpenUpstream {
 
   /** An EventSource reconnects after a clean end. Any other caller could take one for success. */
   protected closeResponse(isPlanned: boolean): void {
-    const { method, reply } = this.call;
-    if (isPlanned && this.isStream && method === "GET") reply.writers.end();
+    const { from, method, reply } = this.call;
+    if (isPlanned && this.isStream && method === "GET" && from !== "routes") reply.writers.end();
     else reply.break();
   }
 

@@ -9,6 +9,9 @@ import { withoutScheme } from "../../library/http/address.ts";
 import { NodeAgent } from "../../library/http/client/node-agent.ts";
 import type { Dial } from "../../library/http/client/types.ts";
 
+/** A writer waits when its reader is so far behind, as it would with TCP. */
+const WINDOW_BYTES = 1024 * 1024;
+
 export class MemoryHttp {
   readonly #servers = new Map<string, { server: Server; connections: Set<Duplex> }>();
 
@@ -45,13 +48,20 @@ function keyOf(address: string): string {
 }
 
 function streamPair(): readonly [Duplex, Duplex] {
+  /** The write that waits until this end has room. */
+  const held = new Map<Duplex, () => void>();
   const endOf = (other: () => Duplex): Duplex =>
     new Duplex({
-      read: () => {},
+      readableHighWaterMark: WINDOW_BYTES,
+      read() {
+        const done = held.get(this);
+        held.delete(this);
+        done?.();
+      },
       write: (chunk, _encoding, done) => {
         queueMicrotask(() => {
-          other().push(chunk);
-          done();
+          if (other().push(chunk) || other().destroyed) done();
+          else held.set(other(), done);
         });
       },
       final: (done) => {
@@ -59,7 +69,7 @@ function streamPair(): readonly [Duplex, Duplex] {
         done();
       },
       destroy(error, done) {
-        if (!this.writableFinished) other().destroy();
+        if (!this.writableFinished || held.has(this)) other().destroy();
         done(error);
       },
     });

@@ -27,7 +27,13 @@ const ENCODERS: Record<string, (bytes: Buffer) => Buffer> = {
 };
 const TEXT = Buffer.from("hello");
 const relay = async (response: Response, method = "GET") =>
-  resultToResponse(response, method, () => expect.unreachable());
+  resultToResponse(response, {
+    method,
+    delivery: { streaming: undefined, whenUnwanted: () => () => {} },
+    onBytes: () => {},
+    warn: () => expect.unreachable(),
+    warnOnce: () => expect.unreachable(),
+  });
 
 test.each([...Object.keys(ENCODERS), "gzip, zstd", "zstd, br", "unknown, zstd", "br, unknown"])(
   "%s stays in the headers only if it stays on the body",

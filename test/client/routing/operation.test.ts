@@ -199,9 +199,12 @@ test("the breaker leaves a failing directory alone, and closes when that is back
   expect(await world.run(waiting)).toMatchObject({ value: "n1" });
 });
 
-test.each([REFUSED_CONNECTION, "hangs"] as const)(
-  "a dead owner costs one look-up while its lease runs, and one for each range after (%#)",
-  async (silence) => {
+test.each([
+  [1, "hangs"],
+  [2, REFUSED_CONNECTION],
+] as const)(
+  "a dead owner costs %i look-ups while its lease runs, and one for each range after",
+  async (early, silence) => {
     const world = new RoutingBench();
     const keys = splitInto(world, 50);
     const cache = await world.warm();
@@ -211,10 +214,22 @@ test.each([REFUSED_CONNECTION, "hangs"] as const)(
       expect(ended).toMatchObject({ value: "n2" });
       expect(ended.tookMs).toBeLessThan(LEASE_MS + 2_000);
     }
-    expect(world.lookups.flatMap((lookup) => lookup.keys)).toHaveLength(51);
+    expect(world.lookups.flatMap((lookup) => lookup.keys)).toHaveLength(early + 50);
     expect(cache.stats().silentNodeIds).toEqual(["n1"]);
   },
 );
+
+test("an owner that has left and closed its port costs its callers no wait", async () => {
+  const world = new RoutingBench();
+  const keys = splitInto(world, 50);
+  const cache = await world.warm();
+  world.nodes = ({ nodeId }) => (nodeId === "n1" ? REFUSED_CONNECTION : undefined);
+  splitInto(world, 50, { epoch: 20, node: "n2" });
+  for (const ended of await world.run(Promise.all(keys.map((key) => world.begin(cache, key))))) {
+    expect(ended).toMatchObject({ value: "n2" });
+    expect(ended.tookMs).toBeLessThan(300);
+  }
+});
 
 test("a cache whose watch is heard does not ask about a dead owner, nor about its empty place", async () => {
   const { cache, world } = await warmBench({ watch: true });

@@ -52,7 +52,7 @@ const CONTRACT: readonly (readonly [string, Signal | "hangs", Action])[] = [
   ["UNOWNED", said("UNOWNED", later), "afterBackoff"],
   ["WRONG_NODE", said("WRONG_NODE"), "atOnce"],
   ["WRONG_GROUP", said("WRONG_GROUP"), "atOnce"],
-  ["no connection", REFUSED_CONNECTION, "afterAThird"],
+  ["no connection", REFUSED_CONNECTION, "atOnce"],
   ["no answer", "hangs", "afterAThird"],
 ];
 const OTHERS = REASON_NAMES.filter((reason) => CONTRACT.every(([name]) => name !== reason));

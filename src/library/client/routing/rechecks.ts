@@ -4,9 +4,10 @@
  *
  * A range is asked about less and less often while the directory knows no better. A silent node is
  * asked about once after a third of its lease, for all its ranges, and if it still owns them, next
- * when that lease must be over. Beside a watch it is asked about only when the watch is overdue
- * with the end of that lease (decision 0028). A node that outlives it may only be slow, so one
- * range again stands for all (decision 0051).
+ * when that lease must be over. A node that refuses connections is also asked about at once. Beside
+ * a watch, a node is asked about only when the watch is overdue with the end of that lease
+ * (decision 0028). A node that outlives it may only be slow, so one range again stands for all
+ * (decision 0051).
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
@@ -19,6 +20,7 @@ import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Silence } from "./map/targets.ts";
 import type { Refresher } from "./refresher.ts";
+import type { Destination } from "./types.ts";
 
 const RECHECKS_KEPT = 4_096;
 /** After the end of a lease: time for the next grant, and for many clients to come one by one. */
@@ -36,6 +38,8 @@ interface Recheck {
   /** undefined: nothing has called for the directory yet. */
   askAtMs: number | undefined;
   readonly retry: Retry;
+  /** When a silent stream has last had it looked up. */
+  streamAskedAtMs?: number;
 }
 
 export interface Question {
@@ -75,6 +79,26 @@ export class Rechecks {
     recheck.sinceMs = Number.POSITIVE_INFINITY;
     recheck.askAtMs = undefined;
     recheck.retry.reset();
+  }
+
+  /**
+   * Whether the node that is sending a stream has lost its range. Without a watch, a range whose
+   * stream is silent is looked up twice in a lease, because its node may be frozen.
+   */
+  isDeposed({ epoch, nodeId, position }: Destination, quietMs: number): boolean {
+    const { map, terms, world } = this.#known;
+    const route = map.find(position);
+    if (route === undefined) return false;
+    // A merge raises the epoch without a change of owner, but the owner ends the stream then too.
+    if (route.epoch > epoch || (route.epoch === epoch && route.nodeId !== nodeId)) return true;
+    const pauseMs = terms.leaseDurationMs / 2;
+    if (quietMs < pauseMs || this.#known.isWatched(position)) return false;
+    const recheck = this.about(route.descriptor);
+    const nowMs = world.clock.nowMs();
+    if (nowMs - (recheck.streamAskedAtMs ?? -Infinity) < pauseMs) return false;
+    recheck.streamAskedAtMs = nowMs;
+    void this.#refresher.refresh(position);
+    return false;
   }
 
   /** Whether the watch should tell the answer, or has told it; not if it is behind the route. */
@@ -128,6 +152,8 @@ export class Rechecks {
     if (nowMs - silence.lostRangeAtMs < thirdMs) return;
     if (this.isLeftToWatch(question)) {
       silence.watchedAskAtMs = nowMs + SILENT_PAUSE_MS_MAX;
+    } else if (nowMs < silence.sinceMs + thirdMs) {
+      silence.askAtMs = silence.sinceMs + thirdMs;
     } else if (nowMs < leaseEndMs) {
       const regrantedMs = leaseEndMs + prng.nextInteger(REGRANT_MS.min, REGRANT_MS.max);
       silence.askAtMs = Math.min(regrantedMs, nowMs + SILENT_PAUSE_MS_MAX);

@@ -23,6 +23,7 @@ import { Operation, type Routing, type Task } from "./operation.ts";
 import { TurnQuota } from "./turn-quota.ts";
 import { Refresher } from "./refresher.ts";
 import type {
+  Destination,
   ReplicaOptions,
   RouteCacheOptions,
   Routed,
@@ -89,6 +90,11 @@ export class RouteCache {
     const cache = new RouteCache(world, options, { ...start, isRestored: saved !== undefined });
     if (saved === undefined && options.watch !== false) await cache.#firstFrame(endMs, limits);
     return cache;
+  }
+
+  /** See `Rechecks.isDeposed`. It is static, because applications never see the class. */
+  static isDeposed(cache: RouteCache, to: Destination, quietMs: number): boolean {
+    return cache.#routing.rechecks.isDeposed(to, quietMs);
   }
 
   /** Whether the keyspace's keys are hashed, so that they have no order. */

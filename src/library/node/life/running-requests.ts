@@ -56,6 +56,10 @@ export class RunningRequest implements Writer {
   streamOwner: RunningRequests | undefined;
   /** Called when a streamed response's range leaves. */
   onCut: ((cause: CutCause) => void) | undefined;
+  /** Its handler has returned a stream, which finishes the request. */
+  isContinued = false;
+  /** Called when it is no longer awaited. */
+  onYielded: (() => void) | undefined;
   readonly #clock: Clock;
 
   constructor(admission: JointAdmission, caller: string | undefined, clock: Clock) {
@@ -102,6 +106,7 @@ export class RunningRequest implements Writer {
     this.endPoll();
     for (const { list } of this.places) list.noteEnd(this, this.#clock.nowMs());
     this.admission.finish();
+    this.onYielded?.();
   }
 
   /** Further calls do nothing. */

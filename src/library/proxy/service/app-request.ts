@@ -4,6 +4,7 @@
  */
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { STREAM_HEADER } from "../../http/response.ts";
 import type { RequestContext } from "../../node/request.ts";
 import { contextHeaders, OUR_HEADER, pairsOf } from "../headers.ts";
 
@@ -21,7 +22,9 @@ export function presentRequest(
   const { headers } = request;
   // The requests of Fastify's `inject` lack this view.
   const headersDistinct = request.headersDistinct ?? {};
-  const sent = Object.keys(headers).filter((name) => OUR_HEADER.test(name));
+  // A handler of `node.http` behind the middleware must learn that `routes.fetch` wants a stream.
+  const kept = context !== undefined && "cadastre-node" in headers ? STREAM_HEADER : undefined;
+  const sent = Object.keys(headers).filter((name) => OUR_HEADER.test(name) && name !== kept);
   if (sent.length > 0) {
     if (context === undefined) removed.set(request, { ...headers });
     request.rawHeaders = pairsOf(request.rawHeaders)

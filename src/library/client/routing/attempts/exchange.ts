@@ -116,7 +116,10 @@ export class Exchange<Value> {
       const isRunning = signal.refusal.metadata["cause"] === STILL_RUNNING;
       return isRunning ? this.#awaitConfirmation(2 * SILENT_MS) : undefined;
     }
-    if (attempt.showsUnreachable(signal)) plan.onUnreachable(signal, attempt);
+    if (attempt.showsUnreachable(signal)) {
+      plan.target.noteGone();
+      plan.onUnreachable(signal, attempt);
+    }
     if (this.#resolve !== undefined) plan.onFailure(signal, attempt);
     // Only the first attempt speaks for the handler. A repeat may be rejected while that runs.
     const isDecided =

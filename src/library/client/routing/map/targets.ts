@@ -19,6 +19,8 @@ export interface Silence {
   lostRangeAtMs: number;
   /** The node still owned a range when its lease would have been over, had it died. */
   hasOutlivedLease: boolean;
+  /** A connection was refused, or another program has answered, so the node is not merely slow. */
+  isGone: boolean;
 }
 
 export class Target {
@@ -92,8 +94,16 @@ export class Target {
       watchedAskAtMs: 0,
       lostRangeAtMs: -Infinity,
       hasOutlivedLease: false,
+      isGone: false,
     };
     this.silence.lastMs = sentMs;
+  }
+
+  /** A node that has left has handed its ranges over, so the directory is asked once right away. */
+  noteGone(): void {
+    if (this.silence === undefined || this.silence.isGone) return;
+    this.silence.isGone = true;
+    this.silence.askAtMs = 0;
   }
 
   /** A request may still hold it, and must not see the node that gets its number. */
