@@ -21,8 +21,8 @@ export interface ServerChannel {
   /** Whether the address takes connections. It is asked before a call in the background. */
   isListening?(): Promise<boolean>;
   /**
-   * Begins to connect without a call, so that a later call needs no handshake. Returns false, and
-   * does nothing, if the channel is connected.
+   * Prepares for a later renewal, so that it needs no handshake and no new stream. Returns whether
+   * it has begun to connect.
    */
   standBy?(): boolean;
   /** Fails the calls in flight, as if the connection were lost. May be called more than once. */

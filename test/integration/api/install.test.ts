@@ -83,6 +83,7 @@ test.each(Object.entries(SPECS))(
       "build/replicated-data",
       "build/timeouts",
       "reference/replication",
+      "reference/routing",
     ]
       .map((page) => readFileSync(path.join(app, `node_modules/cadastre/docs/${page}.md`), "utf8"))
       .join("");
@@ -103,6 +104,7 @@ test.each(Object.entries(SPECS))(
       "apple,lime,plum\n",
       "green\n",
       "",
+      "Hello, chat-7\n",
     ]);
   },
   INSTALL_TIMEOUT_MS,
