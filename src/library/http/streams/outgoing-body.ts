@@ -11,6 +11,9 @@ import { toError } from "../../errors.ts";
 import type { Streaming } from "../../node/delivery/delivery.ts";
 import type { ResultStream } from "../../node/delivery/result-stream.ts";
 
+/** Only TCP keep-alive shows that the caller of an idle stream has vanished. */
+const KEEP_ALIVE_DELAY_MS = 10_000;
+
 export interface BodyTerms {
   readonly isEventStream: boolean;
   /** The Content-Length that the caller is told, if any. */
@@ -60,6 +63,8 @@ export class OutgoingBody {
     }
     response.once("close", () => this.cancel());
     this.#response = response;
+    // The test cluster's connections lack this method.
+    response.socket?.setKeepAlive?.(true, KEEP_ALIVE_DELAY_MS);
   }
 
   /** Sends the headers and the body. `sink` is the attached response, or is piped into it. */

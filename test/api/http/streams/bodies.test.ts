@@ -164,6 +164,8 @@ describe.each([
 ])("with the coding %s (%#)", (coding, compress) => {
   const text = Array.from({ length: 50_000 }, (_, at) => at).join();
   const packed = compress(text);
+  // A decoder ends by itself where the padding begins.
+  const padded = Buffer.concat([packed, Buffer.alloc(4)]);
 
   test("the body is decoded, also for a handler that passes it on", async () => {
     const { kv } = await serving(({ key }) =>
@@ -175,12 +177,20 @@ describe.each([
     expect(await (await kv.fetch("relay", STREAM)).text()).toBe(text);
   });
 
-  test.each(["is cut short", "breaks after its data"])("a body that %s fails", async (fault) => {
+  test("padding after the data is ignored", async () => {
+    const { kv } = await serving(
+      () => new Response(padded, { headers: { "content-encoding": coding } }),
+    );
+    expect(await (await kv.fetch("k", STREAM)).text()).toBe(text);
+  });
+
+  test.each(["is cut short", "breaks after padding"])("a body that %s fails", async (fault) => {
     const { all, handler } = sources({ "content-encoding": coding });
     const { kv, world } = await serving(handler);
     const seen = reading(await kv.fetch("k", STREAM));
-    all[0].push(fault === "is cut short" ? packed.subarray(0, -9) : packed);
-    await world.pass(100);
+    all[0].push(fault === "is cut short" ? packed.subarray(0, -9) : padded);
+    await world.until(() => fault === "is cut short" || seen.text === text);
+    await world.pass(1_000);
     if (fault === "is cut short") all[0].end();
     else all[0].fail("gone");
     await world.until(() => seen.end !== undefined);

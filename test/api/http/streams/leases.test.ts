@@ -2,7 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { NodeQueue, STREAMS_MAX } from "../../../../src/library/node/node-queue.ts";
 import { RunningRequest } from "../../../../src/library/node/life/running-requests.ts";
+import { Mover } from "../../../../src/library/replication/mover.ts";
 import { VirtualClock } from "../../../../src/testing/index.ts";
+import { latch } from "../../../kit/virtual/time.ts";
 import { LEASE_MS, World } from "../../../kit/virtual/world.ts";
 import { Application } from "../../application.ts";
 import { EVENTS, flood, reading, Source, sources, STREAM } from "./source.ts";
@@ -200,4 +202,31 @@ test.each([
   all[0].end();
   await app.until(() => response !== undefined);
   expect(await response?.text()).toBe("data");
+});
+
+test("a piece is held back if the copy that a move has made cannot confirm it", async () => {
+  const app = await Application.start({ data: "local" });
+  const { all, handler } = sources();
+  (await app.add("a")).http(handler);
+  const seen = reading(await (await app.cadastre.routes("kv")).fetch("k", STREAM));
+  const confirmed = vi.spyOn(Mover.prototype, "replicate").mockResolvedValue(false);
+  all[0].push("unconfirmed");
+  await app.until(() => seen.end !== undefined);
+  confirmed.mockRestore();
+  expect(seen).toMatchObject({ text: "", end: BROKEN });
+});
+
+test("a stream that is returned after its range has left is cancelled at once", async () => {
+  const { all, kv, next, node, world } = await twoNodes();
+  const late = new Source();
+  const isReturned = latch();
+  node.http(async () => (await isReturned.opened, new Response(late.body)));
+  const response = kv.fetch("k", STREAM);
+  await world.pass(100);
+  await world.grant(next);
+  isReturned.open();
+  await world.pass(50);
+  expect(late.isCancelled).toBe(true);
+  await response;
+  expect(all).toHaveLength(1);
 });

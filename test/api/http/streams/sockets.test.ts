@@ -1,7 +1,7 @@
 // Streams of `routes.fetch` over real sockets: from `node.http`, a sidecar and a middleware.
-import { connect } from "node:net";
+import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { claimToHeaders } from "../../../../src/library/claim.ts";
 import { FACES, fleet, listen, OPTIONS, realWorld } from "../../proxy/fleet.ts";
 import { EVENTS, reading, sources, STREAM } from "./source.ts";
@@ -70,6 +70,16 @@ test.each([1, 65_536, 65_537, 200_000])(
     await expect(response.text()).rejects.toThrow("broke off");
   },
 );
+
+test("the node probes the connection of a stream, whose caller may vanish", async () => {
+  const { kv, port } = await serving();
+  const probes = vi.spyOn(Socket.prototype, "setKeepAlive");
+  await kv.fetch("apple", STREAM);
+  expect(probes.mock.contexts.filter((socket) => port.sockets.has(socket as Socket))).not.toEqual(
+    [],
+  );
+  probes.mockRestore();
+});
 
 test("HTTP/1.0 could not show a break, so its response is buffered", async () => {
   const { all, port, world } = await serving();
