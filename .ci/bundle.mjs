@@ -12,7 +12,6 @@ const PRIVATE_ENTRIES = {
   "cli-main": "cli/main",
   "code-cache": "common/code-cache/code-cache",
   "renewal-worker": "library/fence/grpc/renewal-worker",
-  "watchdog-main": "cli/sidecar/child/watchdog-main",
   "cli-command-loaders": "cli/command-loaders",
   "cli-program": "cli/program",
   "cli-dev": "cli/verbs/dev/dev",
@@ -123,6 +122,12 @@ async function bundle(folder) {
       sourcemap: true,
       sourcemapExcludeSources: true,
     },
+  });
+  // The watchdog gets its script as text and can load no file, so it shares no part.
+  await build({
+    ...SHARED,
+    input: path.join(ROOT, "src/cli/sidecar/child/watchdog-main.ts"),
+    output: { dir: path.join(folder, "bundle"), format: "cjs", strict: true, comments: false },
   });
   fs.cpSync(path.join(ROOT, "node_modules/zod/LICENSE"), path.join(folder, "bundle/LICENSE-zod"));
   // This also makes the declarations those of CommonJS, which both kinds of project can import.

@@ -17,7 +17,7 @@ import { firstAnswering, freePort, isStillOpen, LOOPBACK, loopbackAddresses } fr
 import type { ProcessId } from "./process-table.ts";
 import { type Command, type Means, SERVICE_MARKER, type Survivor } from "./protocol.ts";
 import { hasOneOutput } from "./service-output.ts";
-import { spawnFailure } from "./spawn-failure.ts";
+import { spawnFailure, watchdogRemedy } from "./spawn-failure.ts";
 import { markOf, systemMeans, Watchdog } from "./watchdog.ts";
 
 const RESTART_DELAYS = { firstMs: 100, maxMs: 30_000 };
@@ -219,17 +219,17 @@ export class Supervisor {
   }
 
   async #kill(): Promise<Remains | undefined> {
-    let cause: string | undefined;
+    let cause: string;
     try {
       const watchdog = this.#livingWatchdog();
       const survivors = await watchdog.call("kill", { leader: this.#leader });
       if (survivors !== undefined) return survivors[0] && remainsOf(survivors[0]);
-      cause = watchdog.failure;
+      cause = watchdog.failure ?? "it has ended";
     } catch (error) {
       cause = toError(error).message;
     }
-    const remedy = "check the limits on memory, processes and open files";
-    return { problem: `the watchdog process does not run (${cause})`, remedy };
+    const problem = `the watchdog process does not run (${cause})`;
+    return { problem, remedy: watchdogRemedy(cause) };
   }
 
   async #openPort(): Promise<Remains | undefined> {

@@ -1,11 +1,15 @@
 /**
  * The sidecar's handle on its watchdog process, through which it starts and ends the service
  * (decision 0101). The watchdog has a session of its own, so a terminal's Ctrl-C does not reach it.
+ *
+ * The watchdog does not get NODE_OPTIONS, whose agents, debug port and heap sizes are meant for the
+ * service. So it also lacks any loader that this package needs, such as Yarn's for its zip files.
+ * The sidecar therefore reads the watchdog's script, and passes it on standard input.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { closeSync, existsSync } from "node:fs";
+import { closeSync, existsSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { within } from "../../../directory/server/transport/system.ts";
@@ -20,9 +24,11 @@ import {
   type WatchdogMessage,
 } from "./protocol.ts";
 import { copyOutput, outputFor } from "./service-output.ts";
+import { causeOfExit } from "./spawn-failure.ts";
 
 /** How long a stopping sidecar waits for the watchdog's end and the service's last output. */
 const CLOSE_MS = 1_000;
+const ERROR_CHARS_MAX = 8_000;
 const PERL = "/usr/bin/perl";
 /** The number of Linux's system call `prctl`. */
 const PRCTL = ({ x64: 157, arm64: 167 } as Partial<Record<string, number>>)[process.arch];
@@ -30,17 +36,23 @@ const PR_SET_CHILD_SUBREAPER = 36;
 /**
  * Node cannot become a subreaper, nor reap a process that it has not started. This parent of the
  * watchdog does both, and ends with its last descendant. It gets the watchdog's command line in a
- * variable, so that a search for the sidecar's processes by name does not find it.
+ * variable, so that a search for the sidecar's processes by name does not find it. It exits with
+ * the watchdog's status, as a shell would.
  */
 const REAPER = `
   $SIG{$_} = "IGNORE" for qw(HUP INT QUIT TERM USR1 USR2);
   $ENV{${REAPER_VARIABLE}} = $$ if syscall(${PRCTL}, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0;
-  unless (fork) { exec split /\\n/, $ENV{WORDS}; exit 1 }
+  @words = split /\\n/, $ENV{WORDS};
+  unless ($watchdog = fork) { exec @words; die "cannot run $words[0]: $!\\n" }
   opendir FDS, "/proc/self/fd";
   for (readdir FDS) { $_ > 2 and open FD, "<&=$_" and close FD }
-  1 while wait > 0`;
+  while (($pid = wait) > 0) { $status //= $? if $pid == $watchdog }
+  exit($status & 127 ? 128 + ($status & 127) : $status >> 8)`;
 /** What Node may need in order to start, and the marks of sidecars around this one. */
 const PASSED_VARIABLES = ["LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH", SERVICE_MARKER];
+
+/** The script is read once, because an upgrade may replace or remove it while the sidecar runs. */
+let script: string | undefined;
 
 export function systemMeans(): Means {
   const table = systemTableKind();
@@ -64,17 +76,32 @@ export class Watchdog {
   readonly #ends: Promise<unknown>[] = [];
   readonly #waiting = new Map<number, (result: unknown) => void>();
   #lastId = 0;
+  #hasAnswered = false;
 
   constructor(mark: string, means: Means) {
     const child = (this.#child = spawnWatchdog(mark, means));
-    child.on("error", (error: NodeJS.ErrnoException) => this.#onLost(error.code ?? error.message));
-    child.once("disconnect", () => this.#onLost("it has ended"));
+    child.on("error", ({ message }) => this.#onLost(message));
     child.on("message", (message: WatchdogMessage) => {
+      this.#hasAnswered = true;
       if ("exited" in message) this.onExit(message.exited);
       else this.#waiting.get(message.id)?.(message.result);
     });
     if (child.pid === undefined) return;
-    this.#ends.push(new Promise((resolve) => child.once("exit", resolve)));
+    const exited = new Promise((resolve) => child.once("exit", resolve));
+    const errorsEnded = new Promise((resolve) => child.stderr?.once("close", resolve));
+    let errors = "";
+    child.stderr?.on("error", () => {}).setEncoding("utf8");
+    child.stderr?.on(
+      "data",
+      (text: string) => (errors = (errors + text).slice(0, ERROR_CHARS_MAX)),
+    );
+    child.once("disconnect", () => {
+      // The subreaper lives as long as the service, whose end must not wait for an explanation.
+      if (this.#hasAnswered) return this.#onLost("it has ended");
+      const ended = Promise.all([exited, errorsEnded]).then(() => {});
+      void within(CLOSE_MS, ended).then(() => this.#onLost(causeOfExit(child, errors)));
+    });
+    this.#ends.push(exited);
     for (const [index, fd] of OUTPUT_FDS.entries()) {
       const source = child.stdio.at(fd) as Readable | null;
       if (source !== null) this.#ends.push(copyOutput(source, index === 0 ? 1 : 2));
@@ -115,8 +142,9 @@ export class Watchdog {
 function spawnWatchdog(mark: string, { perl, table }: Means): ChildProcess {
   // Node 20 cannot run TypeScript, so the source also starts the built script.
   const folder = import.meta.url.endsWith(".ts") ? "../../../../dist/bundle" : ".";
-  const script = fileURLToPath(new URL(`${folder}/watchdog-main.js`, import.meta.url));
-  const args = ["--max-semi-space-size=1", "--v8-pool-size=1", script, table];
+  const file = fileURLToPath(new URL(`${folder}/watchdog-main.js`, import.meta.url));
+  script ??= readFileSync(file, "utf8");
+  const args = ["--max-semi-space-size=1", "--v8-pool-size=1", "-", table];
   const env = {
     ...Object.fromEntries(PASSED_VARIABLES.map((name) => [name, process.env[name]])),
     [WATCHDOG_MARKER]: mark,
@@ -124,11 +152,13 @@ function spawnWatchdog(mark: string, { perl, table }: Means): ChildProcess {
   };
   const outputs = [outputFor(1), outputFor(2)];
   try {
-    return spawn(perl ?? process.execPath, perl === undefined ? args : ["-e", REAPER], {
+    const child = spawn(perl ?? process.execPath, perl === undefined ? args : ["-e", REAPER], {
       detached: true,
       env,
-      stdio: ["ignore", "ignore", "ignore", "ipc", ...outputs],
+      stdio: ["pipe", "ignore", "pipe", "ipc", ...outputs],
     });
+    child.stdin?.on("error", () => {}).end(script);
+    return child;
   } finally {
     for (const fd of outputs) if (fd !== "pipe" && fd > 2) closeSync(fd);
   }
