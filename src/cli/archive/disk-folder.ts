@@ -2,9 +2,10 @@
  * The folder of an export on a real disk. Only its owner can read the files.
  */
 
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../common/disk/errors.ts";
+import { openFile } from "../../common/disk/open-file.ts";
 import { syncPath } from "../../common/disk/paths.ts";
 import { ArchiveError, type Folder } from "./ports.ts";
 
@@ -41,7 +42,7 @@ export function diskFolder(path: string, name: string): Folder {
     write: (file, pieces) =>
       onDisk("write", async () => {
         const partial = `${file}.partial`;
-        const handle = await open(join(path, partial), "wx", 0o600);
+        const handle = await openFile(join(path, partial), "wx", 0o600);
         try {
           for await (const piece of pieces) await handle.writeFile(piece);
           await handle.sync();
@@ -58,7 +59,7 @@ export function diskFolder(path: string, name: string): Folder {
 }
 
 async function readAt(path: string, offset: number, length: number): Promise<Buffer | undefined> {
-  const handle = await open(path, "r").catch((error: unknown) => {
+  const handle = await openFile(path, "r").catch((error: unknown) => {
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;
   });

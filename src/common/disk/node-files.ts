@@ -6,12 +6,13 @@
  */
 
 import { constants } from "node:fs";
-import { type FileHandle, open, readdir, rename, stat, unlink } from "node:fs/promises";
+import { type FileHandle, readdir, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { assert } from "../base/assert.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { codeOf, fromLevelError } from "./errors.ts";
 import type { AppendFile, FileEntry, FileStore, ReadFile } from "./files.ts";
+import { openFile } from "./open-file.ts";
 import { createDirectory, isUsableDirectory, readBytesIfPresent, syncPath } from "./paths.ts";
 
 const NAME = /^(?:[\w-]+\/)?[\w-][\w.-]*$/;
@@ -45,7 +46,7 @@ export class NodeFileStore implements FileStore {
     const path = this.#path(name);
     return translated(path, async () => {
       await createDirectory(dirname(path));
-      const handle = await open(path, "a");
+      const handle = await openFile(path, "a");
       try {
         return new NodeAppendFile(path, handle, (await handle.stat()).size);
       } catch (error) {
@@ -72,7 +73,7 @@ export class NodeFileStore implements FileStore {
   writeSynced(name: string, offset: number, bytes: Bytes): Promise<void> {
     const path = this.#path(name);
     return translated(path, async () => {
-      const handle = await open(path, constants.O_WRONLY);
+      const handle = await openFile(path, constants.O_WRONLY);
       try {
         for (let at = 0; at < bytes.length;) {
           at += (await handle.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
@@ -172,7 +173,7 @@ class NodeReadFile implements ReadFile {
 
 async function openIfPresent(path: string): Promise<FileHandle | undefined> {
   try {
-    return await open(path, "r");
+    return await openFile(path, "r");
   } catch (error) {
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;

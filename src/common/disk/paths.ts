@@ -4,9 +4,10 @@
  * A name is durable only once its directory was synced. Everything rejects with a StorageError.
  */
 
-import { access, constants, mkdir, open, readFile, stat } from "node:fs/promises";
+import { access, constants, mkdir, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { codeOf, fromLevelError, StorageError } from "./errors.ts";
+import { openFile } from "./open-file.ts";
 
 /** A file's text; undefined when there is no such file. */
 export async function readIfPresent(path: string): Promise<string | undefined> {
@@ -64,7 +65,7 @@ async function whyNotCreated(path: string, reported: unknown): Promise<unknown> 
 
 /** fsync of a file, or of a directory: of the names in it. */
 export async function syncPath(path: string): Promise<void> {
-  const handle = await open(path, "r");
+  const handle = await openFile(path, "r");
   try {
     await handle.sync();
   } finally {

@@ -4,11 +4,12 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Bytes } from "../../common/base/bytes.ts";
 import { defined } from "../../common/base/assert.ts";
 import { codeOf } from "../../common/disk/errors.ts";
+import { openFile } from "../../common/disk/open-file.ts";
 import { syncPath } from "../../common/disk/paths.ts";
 import { BackupError } from "./errors.ts";
 import { type BackupHeader, decodeBackup, type Pieces } from "./format.ts";
@@ -34,7 +35,7 @@ export async function saveBackup(
   onProgress: (bytes: number) => void = () => {},
 ): Promise<SavedBackup> {
   const partial = `${path}.${randomBytes(4).toString("hex")}${PARTIAL_SUFFIX}`;
-  const file = await onDisk("write", path, () => open(partial, "wx", OWNER_ONLY));
+  const file = await onDisk("write", path, () => openFile(partial, "wx", OWNER_ONLY));
   let bytes = 0;
   async function* written(): AsyncGenerator<Bytes> {
     for await (const piece of pieces) {
@@ -63,7 +64,7 @@ export async function saveBackup(
 }
 
 export async function* readBackupFile(path: string): AsyncGenerator<Bytes> {
-  const file: FileHandle = await onDisk("read", path, () => open(path, "r"));
+  const file: FileHandle = await onDisk("read", path, () => openFile(path, "r"));
   try {
     for (;;) {
       const buffer = new Uint8Array(READ_BYTES);

@@ -56,6 +56,8 @@ export function isFoundFrom(cwd: string, folder: string): boolean {
 
 /** How the user runs this binary: by its name when installed, by npx in the package, else whole. */
 export function commandWords(args: { readonly script: string; readonly cwd: string }): string {
+  // Under Plug'n'Play the binary is in a zip file, from which only Yarn can start it.
+  if ("pnp" in process.versions) return "yarn cadastre";
   const inside = !path.relative(PACKAGE_ROOT, args.cwd).startsWith("..");
   if (inside || existsSync(path.join(args.cwd, "node_modules/.bin/cadastre")))
     return "npx cadastre";
