@@ -7,6 +7,7 @@ import { within } from "../directory/server/transport/system.ts";
 import { EXIT } from "../common/wire/errors.ts";
 import { loadCommands } from "./command-loaders.ts";
 import type { TextSink } from "./context.ts";
+import { releaseClosedTerminalAtExit } from "./process/terminal.ts";
 import { runCli } from "./program.ts";
 
 /** How long a service that has stopped waits for a slow reader of its last lines. */
@@ -14,6 +15,7 @@ const LAST_LINES_MS = 1_000;
 
 /** Runs one command line, without `node` and the script, and answers the exit code. */
 export async function main(argv: readonly string[]): Promise<number> {
+  releaseClosedTerminalAtExit();
   let isService = false;
   const sinkOf = (stream: typeof process.stdout | typeof process.stderr): TextSink => ({
     write: (text) => void (isService ? standardOutput(stream.fd) : stream).write(text),

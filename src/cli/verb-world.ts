@@ -30,7 +30,7 @@ export interface VerbWorld {
   connect(context: CliContext): Promise<Connection>;
   /**
    * From now on, until disposed, requests to stop go here and don't end the process. A service
-   * gives its log, and then survives SIGHUP unless it writes to a terminal.
+   * gives its log, and then survives SIGHUP unless it writes to a terminal or has just lost one.
    */
   catchInterrupt(serviceLog?: Pick<Logger, "warn">): Interrupt;
   /** The file's bytes in chunks, or those of the standard input for "-". Throws a CliError. */

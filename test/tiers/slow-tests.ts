@@ -101,6 +101,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     sources: "src/cli/sidecar/child",
     tests: "integration/sidecar-child/tree integration/sidecar-child/wrappers",
   },
+  { sources: "src/cli/process src/directory/server/process", tests: "integration/cli/terminal" },
   {
     sources: "src/library/postgres test/postgres docs",
     tests: `integration/postgres/builders integration/postgres/documented

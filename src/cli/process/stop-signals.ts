@@ -2,6 +2,7 @@
 // same Ctrl-C, so what follows within a second is the same request; later it is impatience.
 import { constants } from "node:os";
 import type { Logger } from "../../directory/replica/ports.ts";
+import { ControllingTerminal } from "./terminal.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export type StopSignal = (typeof SIGNALS)[number];
@@ -19,21 +20,29 @@ export class StopSignals {
   #firstAtMs: number | undefined;
   #resolve: ((signal: StopSignal) => void) | undefined;
   #repeated: (signal: StopSignal) => void = () => undefined;
+  readonly #terminal: ControllingTerminal | undefined;
   readonly #handlers: readonly (readonly [StopSignal, () => void])[];
 
   /**
    * A service gives its log. Log rotation and reload scripts send SIGHUP to every instance at once,
-   * so it stops a service only if that writes to a terminal, whose closing it then signals.
+   * so it stops a service only if that writes to a terminal, or if its terminal has just closed.
    */
   constructor(serviceLog?: Pick<Logger, "warn">) {
     this.first = new Promise((resolve) => {
       this.#resolve = resolve;
     });
     const log = process.stdout.isTTY || process.stderr.isTTY ? undefined : serviceLog;
+    this.#terminal =
+      log &&
+      new ControllingTerminal({
+        onClosed: () => this.#onSignal("SIGHUP"),
+        logIgnored: () => log.warn("signalIgnored", HANG_UP_IGNORED),
+      });
+    const terminal = this.#terminal;
     this.#handlers = SIGNALS.map((signal) => [
       signal,
-      signal === "SIGHUP" && log !== undefined
-        ? () => log.warn("signalIgnored", HANG_UP_IGNORED)
+      signal === "SIGHUP" && terminal !== undefined
+        ? () => void terminal.onHangUp()
         : () => this.#onSignal(signal),
     ]);
     for (const [signal, handler] of this.#handlers) process.on(signal, handler);
@@ -45,6 +54,7 @@ export class StopSignals {
   }
 
   dispose(): void {
+    this.#terminal?.dispose();
     for (const [signal, handler] of this.#handlers) process.off(signal, handler);
   }
 

@@ -26,6 +26,8 @@ export function standardOutput(fd: 1 | 2): BackgroundOutput {
 }
 
 export class BackgroundOutput {
+  /** A write has failed because the pipe's reader has gone. */
+  hasLostReader = false;
   readonly #fd: number;
   #onFirstLoss: ((cause: string) => void) | undefined;
   /** The backlog is what earlier writes have left, and then the text that came since. */
@@ -91,6 +93,7 @@ export class BackgroundOutput {
         await new Promise((resolve) => setTimeout(resolve, retryMs).unref());
         retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
       } else {
+        this.hasLostReader ||= result.code === "EPIPE";
         this.#drop(bytes, result.code ?? result.message);
       }
     }
