@@ -12,8 +12,12 @@ from cadastre.v1.directory_pb2 import LookupRequest, LookupResponse, WatchFrame,
 
 LOCAL = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420"
 ENDPOINTS = (os.environ.get("CADASTRE_ENDPOINTS") or LOCAL).split(",")
-OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 1000)]
-SERVERS = [grpc.insecure_channel(endpoint, OPTIONS) for endpoint in ENDPOINTS]
+OPTIONS = [
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.max_reconnect_backoff_ms", 1000),
+    ("grpc.use_local_subchannel_pool", 1),  # Otherwise a new channel reuses a dead connection.
+]
+channels = {endpoint: grpc.insecure_channel(endpoint, OPTIONS) for endpoint in ENDPOINTS}
 STALE = {"NOT_OWNER", "STALE_EPOCH", "WRONG_NODE", "LOST_AUTHORITY", "UNTRUSTED"}
 BUSY = {"TRANSIENT", "OVERLOADED", "UNCERTAIN"}
 LOOKUPS = threading.Semaphore(4)  # A hot range that moves must not flood the servers.
@@ -62,21 +66,32 @@ def watch(keyspace):
                     apply(frames)
                     request.resume_token, frames = frame.resume_token, []
         stream.cancel()
+        server.close()
         print("watch ended:", stream.details(), flush=True)
         if stream.code().name not in ("UNAVAILABLE", "CANCELLED", "RESOURCE_EXHAUSTED"):
             request.ClearField("resume_token")  # As after a restore: we need a new snapshot.
         time.sleep(random.uniform(0.1, 0.5))
 
 
+def lookup(**fields):
+    endpoint, request = random.choice(ENDPOINTS), LookupRequest(**fields).SerializeToString()
+    call = channels[endpoint].unary_unary("/cadastre.v1.Directory/Lookup")
+    try:
+        return LookupResponse.FromString(call(request, timeout=1))
+    except grpc.RpcError as error:
+        if error.code().name == "DEADLINE_EXCEEDED":  # The network may have dropped the connection.
+            channels[endpoint] = grpc.insecure_channel(endpoint, OPTIONS)
+        raise
+
+
 def start(keyspace):
     threading.Thread(target=watch, args=[keyspace], daemon=True).start()
     while not ranges:
         time.sleep(0.05)
-    request = LookupRequest(keyspace=keyspace, key=b"abc", hash_key=True).SerializeToString()
-    for server in itertools.cycle(SERVERS):
+    while True:
         try:
-            found = server.unary_unary("/cadastre.v1.Directory/Lookup")(request, timeout=1)
-            if LookupResponse.FromString(found).position.hex() == "c4bc2cf5ad770999":
+            found = lookup(keyspace=keyspace, key=b"abc", hash_key=True)
+            if found.position.hex() == "c4bc2cf5ad770999":
                 return
             break
         except grpc.RpcError as error:
@@ -92,11 +107,9 @@ def route(position, refused_epoch):
     cached = known[bisect.bisect(known, position, key=lambda one: one.span.start_key) - 1]
     if cached.epoch <= refused_epoch and LOOKUPS.acquire(blocking=False):
         print("lookup:", position.hex(), flush=True)
-        call = random.choice(SERVERS).unary_unary("/cadastre.v1.Directory/Lookup")
         with ExitStack() as afterwards, suppress(grpc.RpcError):
             afterwards.callback(LOOKUPS.release)
-            request = LookupRequest(keyspace=cached.keyspace, key=position).SerializeToString()
-            found = LookupResponse.FromString(call(request, timeout=1)).route
+            found = lookup(keyspace=cached.keyspace, key=position).route
             return found.descriptor, found.addresses
     return cached, addresses.get((cached.owner.node_id, cached.owner.incarnation))
 

@@ -14,6 +14,7 @@ import { RealCluster } from "../../kit/processes/cluster.ts";
 import { freePorts } from "../../kit/processes/ports.ts";
 import { until, WAIT_MS } from "../../kit/processes/waiting.ts";
 import { there } from "../../there.ts";
+import { startRelay } from "../net/relay.ts";
 import { Users } from "../sidecar-software/changes.ts";
 import { BOUNDS, expectServed, KEYS, Sidecars } from "./sidecars.ts";
 
@@ -23,7 +24,11 @@ const SOME_KEYS = KEYS.slice(0, 60);
 const cluster = await RealCluster.start(3);
 const sidecars = await Sidecars.start(cluster);
 
-async function startTier(keyspace: string, edit = (source: string) => source) {
+async function startTier(
+  keyspace: string,
+  edit = (source: string) => source,
+  endpoints = cluster.endpoints.join(),
+) {
   const python = ["python3", "/usr/bin/python3"].find(
     (one) => versionLine(one, ["-c", "import grpc, google.protobuf, xxhash"]) !== undefined,
   );
@@ -36,7 +41,7 @@ async function startTier(keyspace: string, edit = (source: string) => source) {
     cwd,
     env: { ...process.env, PROTO: path.join(ROOT, "proto") },
   });
-  const env = { CADASTRE_ENDPOINTS: cluster.endpoints.join() };
+  const env = { CADASTRE_ENDPOINTS: endpoints };
   const running = startProgram(python, ["tier.py", `${port}`, keyspace], { cwd, env });
   onTestFinished(async () => void (await running.stop("SIGKILL")));
   await running.says("listening");
@@ -89,6 +94,20 @@ test("each signal is retried under one id, and only a stale route is looked up",
     const { status } = await fetch(`http://127.0.0.1:${tier.port}/tenants/k`);
     await expect.poll(() => [status, tier.lookupCount(), ids.size]).toEqual([...expected, 1]);
   }
+});
+
+test("it replaces both of its connections when the network has forgotten them", async () => {
+  const relay = await startRelay(there(cluster.endpoints[0]));
+  // Every request then needs a lookup, and goes by its answer.
+  const alwaysAsking = (source: string): string =>
+    source
+      .replace("cached.epoch <= refused_epoch", "True")
+      .replace(/return cached, .*/, "return cached, None");
+  const tier = await startTier("tenants", alwaysAsking, relay.address);
+  const before = relay.accepted();
+  relay.forget();
+  await expectServed(tier.port, "k");
+  await until(() => relay.accepted() === before + 2, "the watch has a new connection", WAIT_MS);
 });
 
 test("it follows a silent server, splits, a stop and a kill", { timeout: 300_000 }, async () => {
