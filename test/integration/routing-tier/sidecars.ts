@@ -21,6 +21,7 @@ export const BOUNDS: readonly string[] = [-83, -61, -55, -30, -22, -4, 13, 19, 4
 );
 /** A request whose URL ends in `?pause` gets two events, with this time between them. */
 const PAUSE_MS = 2_500;
+const SERVICE_OPTIONS = { keepAliveTimeout: 600_000, maxHeaderSize: 64 * 1_024 };
 const STEMS = ["plain", "a@b", "a b", "a+b", "100%", "%41", "why?", "#1", "zoë", "東京"];
 export const KEYS: readonly string[] = Array.from(
   { length: 200 },
@@ -41,7 +42,7 @@ export class Sidecars {
     this.cadastre = connect(endpoints);
     this.ports = { listen: ports.slice(0, 3), http: ports.slice(3) };
     this.#flags = `--endpoints ${endpoints.join()} --upstream 127.0.0.1:${port} --memory keep`;
-    this.service = createServer({ keepAliveTimeout: 600_000 }, (request, response) => {
+    this.service = createServer(SERVICE_OPTIONS, (request, response) => {
       const { headers, method, url } = request;
       if (url?.endsWith("?pause") === true) {
         response.writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n");
