@@ -4,11 +4,12 @@
  * writes are lost, and what looks like a torn or shortened log is damage.
  */
 
-import { constants, type FileHandle, open } from "node:fs/promises";
+import { constants, type FileHandle } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Bytes } from "../../common/base/bytes.ts";
 import { entriesOf } from "../../common/disk/level/wal-check.ts";
+import { openFile } from "../../common/disk/open-file.ts";
 import { readBytesIfPresent } from "../../common/disk/paths.ts";
 import { BATCH_COUNT, countToRow, rowToCount, seal, unseal } from "./layout.ts";
 
@@ -26,7 +27,7 @@ export class WrittenFile {
   }
 
   static async open(dir: string, count: number): Promise<WrittenFile> {
-    const file = await open(path.join(dir, FILE), constants.O_CREAT | constants.O_RDWR);
+    const file = await openFile(path.join(dir, FILE), constants.O_CREAT | constants.O_RDWR);
     const written = new WrittenFile(file);
     await written.#write(count);
     return written;

@@ -3,7 +3,7 @@
  * no checksum of its tables, and drops the writes that it cannot read without an error.
  */
 
-import { copyFile, mkdir, open, readdir, rename } from "node:fs/promises";
+import { copyFile, mkdir, readdir, rename } from "node:fs/promises";
 import path from "node:path";
 import type { Bytes } from "../../../common/base/bytes.ts";
 import {
@@ -25,6 +25,7 @@ import {
 } from "../../../common/disk/level/table-check.ts";
 import type { DamagedLogs } from "../../../common/disk/level/torn-logs.ts";
 import { entriesOf, writesOf } from "../../../common/disk/level/wal-check.ts";
+import { openFile } from "../../../common/disk/open-file.ts";
 import { readBytesIfPresent, syncPath } from "../../../common/disk/paths.ts";
 import { ALL_BOUNDS, type Bounds, USER_BOUNDS } from "../layout.ts";
 
@@ -136,7 +137,7 @@ export async function readLiveFiles(dir: string): Promise<LiveFiles | undefined>
 /** Durably, and all or nothing. */
 export async function replaceFile(dir: string, name: string, bytes: Bytes): Promise<void> {
   const draft = path.join(dir, `${name}.new`);
-  const file = await open(draft, "w");
+  const file = await openFile(draft, "w");
   try {
     await file.writeFile(bytes);
     await file.sync();
