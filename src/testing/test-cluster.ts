@@ -13,12 +13,16 @@ import { OWNERS } from "../library/owners.ts";
 import { Prng } from "../common/base/prng.ts";
 import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
 import { Client } from "../library/client/client.ts";
+import { processTimers } from "../library/client/grpc/process-time.ts";
 import type { Clock, Timers } from "../library/client/ports.ts";
 import { systemClock, systemTimers } from "../directory/server/transport/system.ts";
 import { MemoryHttp } from "./memory/memory-http.ts";
 import { MemoryNodeData } from "./memory/memory-node-data.ts";
 import { MEMORY_ENDPOINT, MemoryServer } from "./memory/memory-server.ts";
 import { MemoryTransfers } from "./replication/memory-transfers.ts";
+
+/** The library's way to yield goes on working while a test fakes the timers. */
+const TIMERS: Timers = { ...systemTimers, afterReading: (run) => processTimers.afterReading(run) };
 
 const warnOfConnectOptions = optionCheck<NonNullable<Parameters<TestCluster["connect"]>[0]>>(
   "a test cluster's connect",
@@ -49,7 +53,7 @@ export interface TestCluster {
 export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
   warnOfUnknown(options);
   const clock = options.clock ?? systemClock;
-  const timers = options.clock ?? systemTimers;
+  const timers = options.clock ?? TIMERS;
   const server = new MemoryServer(clock, timers);
   const http = new MemoryHttp();
   const directories = new MemoryNodeData();

@@ -50,6 +50,17 @@ member("http.ClientRequest: new ClientRequest", async () => {
   expect(await bodyOf(request.end())).toContain(headers.join());
 });
 
+member("http.ClientRequest: shouldKeepAlive", async () => {
+  const socket = net.connect(await open(http.createServer(sayHi)));
+  const headers = ["Host", "a", "Connection", "keep-alive"];
+  for (const _ of [1, 2]) {
+    const request = new http.ClientRequest({ headers, createConnection: () => socket });
+    request.shouldKeepAlive = true;
+    expect(await bodyOf(request.end())).toBe("hi");
+  }
+  socket.destroy();
+});
+
 member("undici: lib/dispatcher/client.js", async () => {
   const script = `
     const before = Object.getOwnPropertySymbols(globalThis).length;

@@ -7,6 +7,7 @@
 import type { Bytes } from "../../common/base/bytes.ts";
 import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
+import { defer } from "../client/grpc/event-loop.ts";
 import { DELAYS } from "../client/retry.ts";
 import { noteUncertain } from "../client/routing/attempts/age.ts";
 import { RouteError } from "../client/routing/route-error.ts";
@@ -155,7 +156,7 @@ export class Dispatcher {
       // The application accepts at once, before `outcome` is assigned.
       const waiter = {
         isAbandoned: false,
-        onAccepted: () => queueMicrotask(() => resolve(ok({ outcome }))),
+        onAccepted: () => defer(() => resolve(ok({ outcome }))),
       };
       const outcome: Promise<Sent> = this.#send(call, to, waiter, control);
       outcome.then((sent) => sent.ok || resolve(sent), reject);

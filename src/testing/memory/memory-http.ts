@@ -5,6 +5,7 @@
 
 import { createServer, type RequestListener, type Server } from "node:http";
 import { Duplex } from "node:stream";
+import { defer } from "../../library/client/grpc/event-loop.ts";
 import { withoutScheme } from "../../library/http/address.ts";
 import { NodeAgent } from "../../library/http/client/node-agent.ts";
 import type { Dial } from "../../library/http/client/types.ts";
@@ -59,7 +60,7 @@ function streamPair(): readonly [Duplex, Duplex] {
         done?.();
       },
       write: (chunk, _encoding, done) => {
-        queueMicrotask(() => {
+        defer(() => {
           if (other().push(chunk) || other().destroyed) done();
           else held.set(other(), done);
         });

@@ -2,8 +2,8 @@
 // undici by itself would reject it or read it differently.
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
-import { createRequire } from "node:module";
+import http, { get, type IncomingMessage } from "node:http";
+import { createRequire, syncBuiltinESMExports } from "node:module";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -152,8 +152,12 @@ test("a GET whose reused connection breaks counts as sent, and is not sent again
   expect(dialled).toHaveLength(1);
 });
 
-test("a request whose idle connection closes before it is written takes a new one", async () => {
+test.each([
+  ["undici", () => {}],
+  ["node:http", fakeTimers],
+])("with %s, a request whose idle connection closes first takes a new one", async (_, choose) => {
   const { ask, dialled, received } = await setUp();
+  choose();
   await ask();
   const outcome = ask({ method: "POST", path: "/second" });
   dialled[0]?.destroy();
@@ -243,4 +247,65 @@ test("the header that a tracing agent adds replaces ours", async () => {
   onTestFinished(() => void unsubscribe("undici:request:create", trace));
   await ask({ headers: ["Host", "a", "Traceparent", "ours", "x", "1", "x", "2"] });
   expect(received[0]).toMatch(/keep-alive\r\nx: 1\r\nx: 2\r\ntraceparent: theirs\r\n\r\n$/);
+});
+
+/** undici cannot run then, so `node:http` sends every request. */
+function fakeTimers(): void {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setImmediate", "queueMicrotask"] });
+}
+
+test("requests go on when the timers are faked, and when they are real again", async () => {
+  const { ask, dialled } = await setUp();
+  for (const change of [() => {}, fakeTimers, () => vi.useRealTimers()]) {
+    change();
+    for (const _ of [1, 2, 3]) expect(await ask()).toMatchObject({ body: "hi" });
+  }
+  expect(dialled.map(({ destroyed }) => destroyed)).toEqual([true, true, false]);
+});
+
+test("without undici, a connection gathers no listeners, and a POST states its length", async () => {
+  const { ask, dialled, received } = await setUp();
+  const listenersAfterPost = async (): Promise<number[]> => {
+    await ask({ method: "POST" });
+    const socket = there(dialled[0]);
+    return ["data", "end", "error", "close", "drain"].map((name) => socket.listenerCount(name));
+  };
+  fakeTimers();
+  expect(await listenersAfterPost()).toEqual(await listenersAfterPost());
+  const sent = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\nConnection: keep-alive\r\n\r\n";
+  expect(received).toEqual([sent + sent]);
+});
+
+test("without undici, a response that comes before the body's end closes its connection", async () => {
+  const { ask, dialled } = await setUp();
+  fakeTimers();
+  expect(await ask({ method: "PUT", headers: CHUNKED, isStreamed: true })).toMatchObject({
+    body: "hi",
+  });
+  expect(dialled[0]?.destroyed).toBe(true);
+});
+
+test("a refused WebSocket handshake leaves no connection to use again", async () => {
+  const { ask, dialled } = await setUp();
+  await ask({ isUpgrade: true, headers: ["Host", "a", "Connection", "Upgrade"] });
+  expect(dialled[0]?.destroyed).toBe(true);
+});
+
+test("a tool that has replaced http.ClientRequest does not get our requests", async () => {
+  const { ask } = await setUp();
+  const { ClientRequest } = http;
+  const construct = (): never => {
+    throw new Error("intercepted");
+  };
+  // nock puts a subclass there, and msw a proxy.
+  class Subclass extends (new Proxy(ClientRequest, { construct })) {}
+  const replace = (value: unknown): void => {
+    Reflect.set(http, "ClientRequest", value);
+    syncBuiltinESMExports();
+  };
+  onTestFinished(() => replace(ClientRequest));
+  for (const replacement of [Subclass, Object.getPrototypeOf(Subclass)]) {
+    replace(replacement);
+    expect(await ask({ method: "OPTIONS", path: "*" })).toMatchObject({ body: "hi" });
+  }
 });

@@ -65,6 +65,54 @@ test.each([
   expect(await printedBy(script)).toEqual([false, "served", isLoaded, false]);
 });
 
+/** The script has a node's routes, and prints what `run` returns. */
+function withRoutes(run: string, first = ""): string {
+  return `const { mock } = require("node:test");
+    ${first};
+    const { createTestCluster } = require("cadastre/testing");
+    mock.timers.reset();
+    (async () => {
+      const cadastre = createTestCluster().connect();
+      await cadastre.ensureKeyspace("kv", { partitions: 1, data: "none" });
+      const node = await cadastre.join({ id: "a", address: "a:80", keyspaces: ["kv"] });
+      node.http(() => "served");
+      const routes = await cadastre.routes("kv");
+      const served = async () => (await routes.fetch("apple")).text();
+      console.log(JSON.stringify(await (async () => { ${run} })()));
+      process.exit();
+    })()`;
+}
+
+// A node and its callers yield after a number of requests, and after a time.
+test.each([
+  ["real", ""],
+  ["fake", "mock.timers.enable()"],
+])("loaded with %s timers, a node answers many requests under fake ones", async (_, first) => {
+  const run = `await served();
+    mock.timers.enable({ apis: ["setImmediate"] });
+    globalThis.queueMicrotask = () => {};
+    const answers = [];
+    const endMs = performance.now() + 100;
+    while (answers.length < 300 || performance.now() < endMs)
+      answers.push(String((await routes.request("apple")).body));
+    return [...new Set(answers)];`;
+  expect(await printedBy(withRoutes(run, first), "--no-warnings")).toEqual(["served"]);
+});
+
+test.runIf(process.platform === "linux").each([
+  ["before", "await served(); await fetched();"],
+  ["after", "await fetched(); await served();"],
+])("under ulimit -v, routes.fetch works %s the global fetch", async (_, both) => {
+  const run = `const server = require("node:http").createServer((_, response) => response.end());
+    await require("node:events").once(server.listen(0, "127.0.0.1"), "listening");
+    const fetched = () => fetch("http://127.0.0.1:" + server.address().port);
+    ${both}
+    return Object.keys(require.cache).some((file) => file.includes("undici"));`;
+  const script = withRoutes(run);
+  const words = ["-c", 'ulimit -v 16000000; exec "$@"', "sh", process.execPath, "--eval", script];
+  expect(await outputOf(startProgram("sh", words, { cwd: ROOT }))).toBe("false\n");
+});
+
 test("connect keeps a tick object alive through full collections", async () => {
   const script = `const { connect } = require("cadastre");
     const ticks = [];

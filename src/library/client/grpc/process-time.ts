@@ -6,6 +6,7 @@ import { performance } from "node:perf_hooks";
 import type { MonotonicMs } from "../../../common/base/brands.ts";
 import { startTimer, TIMER_MS_MAX } from "../../../common/base/time/long-timer.ts";
 import type { Clock, Timers } from "../ports.ts";
+import { defer, realImmediate } from "./event-loop.ts";
 
 /** The process's monotonic clock. It stops during a suspend, so a seat needs an `OwnerClock`. */
 export const processClock: Clock = { nowMs: () => performance.now() as MonotonicMs };
@@ -18,11 +19,9 @@ export const processTimers: Timers = {
     return () => clearTimeout(timer);
   },
   afterReading: (run) => {
-    setImmediate(() => setImmediate(run));
+    realImmediate(() => realImmediate(run));
   },
-  soon: (run) => {
-    queueMicrotask(run);
-  },
+  soon: defer,
 };
 
 export const PROCESS_TIME: { readonly clock: Clock; readonly timers: Timers } = {

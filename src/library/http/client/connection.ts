@@ -1,11 +1,13 @@
 /**
  * One socket of a pool, which carries one request at a time. Each has an undici client of its own
- * that never gets a second socket, so undici can neither pipeline nor send a request again.
+ * that never gets a second socket, so undici can neither pipeline nor send a request again. A
+ * connection without such a client is lent to one request of `node:http` after another.
  */
 
 import type { Socket } from "node:net";
 import type { Duplex, Readable } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { defer } from "../../client/grpc/event-loop.ts";
 import type { Dial, Endpoint, OutgoingRequest } from "./types.ts";
 import { type Dispatch, type DispatchHandler, newClient, type OnConnected } from "./undici.ts";
 
@@ -54,6 +56,11 @@ export class Connection implements DispatchHandler {
     return this.socket !== undefined && this.socket.writable && this.socket.readable;
   }
 
+  /** undici reads from this socket for as long as it is open, so `node:http` cannot use it. */
+  get hasUndici(): boolean {
+    return this.#dispatch !== undefined;
+  }
+
   /** If undici rejects the request, the user has had the error when this returns. */
   dispatch(request: OutgoingRequest, stream: Readable | undefined): void {
     this.#dispatch ??= newClient(this.endpoint.origin, this.#owner.maxHeaderSize, (done) =>
@@ -84,26 +91,19 @@ export class Connection implements DispatchHandler {
     user?.onError((error as NodeJS.ErrnoException).code === "UND_ERR_SOCKET" ? hangUp() : error);
   };
 
-  /** Calls `onReady` when bytes can reach the other side, and never before it returns. */
-  open(onReady: (socket: Duplex) => void): void {
-    const onSocket = (socket: Duplex): void => {
-      this.socket = socket;
-      // These come before undici's listeners. It would take a reset for the end of a body.
-      socket.on("error", this.onError).on("close", this.#onClose);
-      if (this.#isClosed) return void socket.destroy();
-      const run = (): void => {
-        if (!socket.destroyed) onReady(socket);
-      };
-      if (socket instanceof TLSSocket) socket.once("secureConnect", run);
-      else if ((socket as Socket).connecting) socket.once("connect", run);
-      else process.nextTick(run);
-    };
-    this.#owner.dial({
-      endpoint: this.endpoint,
-      isAbandoned: () => this.#isClosed,
-      onSocket,
-      onError: (error) => process.nextTick(this.onError, error),
+  /** Gives the socket to `node:http`, as `#open` does. An idle one is used again. */
+  lend(onReady: (socket: Duplex) => void): void {
+    const { socket } = this;
+    if (socket === undefined) return this.#open(onReady);
+    (socket as Socket).ref();
+    defer(() => {
+      if (!socket.destroyed) onReady(socket.off("data", this.#onClose));
     });
+  }
+
+  /** Watches a socket that `node:http` has finished with. Bytes on an idle one answer no request. */
+  takeBack(): void {
+    if (this.isOpen) (this.socket as Socket).unref().on("data", this.#onClose);
   }
 
   /** Hands the socket over to a WebSocket. */
@@ -126,9 +126,31 @@ export class Connection implements DispatchHandler {
     else this.onError(hangUp());
   };
 
+  /** Calls `onReady` when bytes can reach the other side, and never before it returns. */
+  #open(onReady: (socket: Duplex) => void): void {
+    const onSocket = (socket: Duplex): void => {
+      this.socket = socket;
+      // These come before undici's listeners. It would take a reset for the end of a body.
+      socket.on("error", this.onError).on("close", this.#onClose);
+      if (this.#isClosed) return void socket.destroy();
+      const run = (): void => {
+        if (!socket.destroyed) onReady(socket);
+      };
+      if (socket instanceof TLSSocket) socket.once("secureConnect", run);
+      else if ((socket as Socket).connecting) socket.once("connect", run);
+      else defer(run);
+    };
+    this.#owner.dial({
+      endpoint: this.endpoint,
+      isAbandoned: () => this.#isClosed,
+      onSocket,
+      onError: (error) => defer(() => this.onError(error)),
+    });
+  }
+
   #connectClient(done: OnConnected): void {
     if (this.#isClosed || this.socket !== undefined) return done(hangUp(), null);
-    this.open((socket) => {
+    this.#open((socket) => {
       done(null, socket);
       socket.on("data", (chunk: Buffer) => this.#hideContinue(chunk));
     });

@@ -1,19 +1,22 @@
 /**
  * One HTTP request and its response (decision 0110). undici sends it on a connection of the pool.
  * WebSocket handshakes and the requests that undici cannot express, such as `OPTIONS *`, go through
- * `node:http` on a connection of their own. No request that may have left is ever sent again.
+ * `node:http` on a connection of their own. Where undici cannot run, `node:http` sends all requests,
+ * on the pool's connections. No request that may have left is ever sent again.
  */
 
-import { ClientRequest, type IncomingMessage } from "node:http";
+import type { ClientRequest as NodeRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { defer } from "../../client/grpc/event-loop.ts";
 import { type Connection, type ConnectionUser, hangUp } from "./connection.ts";
 import { keepEarlyResponse } from "./early-response.ts";
 import type { Pool } from "./pool.ts";
 import { fieldsToTexts, type ResponseHead, toResponseHead } from "./response-head.ts";
+import { canRunUndici, nativeClientRequest } from "./surroundings.ts";
 import type { Endpoint, ExchangeHandler, OutgoingRequest } from "./types.ts";
-import { canRunUndici } from "./undici.ts";
+import { BODY_METHODS } from "./undici.ts";
 import { Upload } from "./upload.ts";
 
 /** The codes with which undici rejects a request before it sends anything. */
@@ -69,13 +72,15 @@ export class HttpExchange implements ConnectionUser {
   /** Throws a TypeError if the method, the path or a header is not valid HTTP. */
   start(): void {
     const { isUnrepeatable = false, isUpgrade = false } = this.#request;
-    if (isUpgrade || !canRunUndici()) this.#sendWithNode();
-    else this.#sendWithUndici(this.#pool.take(this.#endpoint, isUnrepeatable));
+    if (isUpgrade) this.#sendWithNode();
+    else if (canRunUndici())
+      this.#sendWithUndici(this.#pool.take(this.#endpoint, isUnrepeatable, true));
+    else this.#sendWithNode(() => this.#pool.take(this.#endpoint, isUnrepeatable, false));
   }
 
   /** undici runs one parser at a time, and the caller may be in that of another response. */
   resume(): void {
-    process.nextTick(() => {
+    defer(() => {
       if (!this.isPaused || this.#connection === undefined) return;
       this.isPaused = false;
       this.#resume?.();
@@ -129,9 +134,13 @@ export class HttpExchange implements ConnectionUser {
     connection.close();
     if (!this.#isSent && UNSUPPORTED.has(error.code)) this.#sendWithNode();
     // The server has closed an idle connection just before the request was to be written.
-    else if (!this.#isSent && connection.isReused)
-      this.#sendWithUndici(this.#pool.add(this.#endpoint));
+    else if (!this.#isSent && connection.isReused) this.#sendOnNewConnection();
     else this.#handler.onError(error);
+  }
+
+  #sendOnNewConnection(): void {
+    if (canRunUndici()) this.#sendWithUndici(this.#pool.add(this.#endpoint));
+    else this.#sendWithNode(() => this.#pool.add(this.#endpoint));
   }
 
   #sendWithUndici(connection: Connection): void {
@@ -144,15 +153,17 @@ export class HttpExchange implements ConnectionUser {
     this.#sendWithNode();
   }
 
-  #sendWithNode(): void {
-    const { body, headers, isUpgrade, method, path } = this.#request;
+  /** Without `take`, the request gets a connection of its own, which is closed afterwards. */
+  #sendWithNode(take?: () => Connection): void {
+    const { body, isUpgrade, method, path } = this.#request;
+    const headers = take === undefined ? this.#request.headers : keepAliveHeaders(this.#request);
     const stream = this.#upload?.newStream();
     const createConnection = (
       _: unknown,
       done: (error: null, socket: Duplex) => void,
     ): undefined => {
-      const connection = this.#use(this.#pool.add(this.#endpoint));
-      connection.open((socket) => {
+      const connection = this.#use(take?.() ?? this.#pool.add(this.#endpoint));
+      connection.lend((socket) => {
         this.onConnect();
         if (this.#connection === undefined) return;
         // From here on, the request reports failures. It may outlast its socket.
@@ -165,8 +176,10 @@ export class HttpExchange implements ConnectionUser {
     };
     const { maxHeaderSize } = this.#pool;
     // Tracing agents wrap `http.request`, and would damage a list of headers.
+    const ClientRequest = nativeClientRequest();
     const outgoing = new ClientRequest({ createConnection, headers, maxHeaderSize, method, path });
-    this.#listenTo(outgoing);
+    if (take !== undefined) outgoing.shouldKeepAlive = true;
+    this.#listenTo(outgoing, take !== undefined);
     if (isUpgrade !== true) return;
     outgoing.on("upgrade", (incoming, socket, rest) => {
       if (rest.length > 0) socket.unshift(rest);
@@ -176,7 +189,7 @@ export class HttpExchange implements ConnectionUser {
     });
   }
 
-  #listenTo(outgoing: ClientRequest): void {
+  #listenTo(outgoing: NodeRequest, isPooled: boolean): void {
     let response: IncomingMessage | undefined;
     const onClose = (): void => this.onError(hangUp());
     outgoing.on("error", (error) => response?.complete === true || this.onError(error));
@@ -187,7 +200,10 @@ export class HttpExchange implements ConnectionUser {
       incoming.on("data", (chunk: Buffer) => {
         if (this.#connection !== undefined && !this.onData(chunk)) incoming.pause();
       });
-      incoming.on("end", () => this.#end(incoming.rawTrailers)).on("close", onClose);
+      incoming.on("close", onClose).on("end", () => {
+        if (isPooled && outgoing.writableFinished) this.#endAndRelease(incoming);
+        else this.#end(incoming.rawTrailers);
+      });
       if (this.#connection) this.#onResponse(incoming as ResponseHead, () => incoming.resume());
     });
   }
@@ -197,6 +213,16 @@ export class HttpExchange implements ConnectionUser {
     this.#head = head;
     this.#resume = resume;
     this.#handler.onResponse(head);
+  }
+
+  /** By now, Node has let go of the socket, or has ended it if either side has asked for that. */
+  #endAndRelease({ headers, rawTrailers }: IncomingMessage): void {
+    const connection = this.#connection;
+    if (connection?.isOpen !== true) return this.#end(rawTrailers);
+    this.#leave();
+    this.#pool.release(connection, headers["keep-alive"]);
+    connection.takeBack();
+    this.#handler.onEnd(undefined, rawTrailers);
   }
 
   /** Ends a complete response whose connection cannot be used again. */
@@ -217,4 +243,18 @@ export class HttpExchange implements ConnectionUser {
     this.#upload?.stopWaiting();
     return connection;
   }
+}
+
+/**
+ * Adds the headers that undici would. Without an agent, `node:http` would ask to close the
+ * connection, and it would send a missing body in chunks.
+ */
+function keepAliveHeaders({ body, headers, isStreamed, method }: OutgoingRequest): string[] {
+  const lacks = (name: RegExp): boolean =>
+    !headers.some((one, at) => at % 2 === 0 && name.test(one));
+  const list = [...headers];
+  const lacksBody = body === undefined && isStreamed !== true && BODY_METHODS.has(method);
+  if (lacksBody && lacks(/^content-length$/i)) list.push("Content-Length", "0");
+  if (lacks(/^connection$/i)) list.push("Connection", "keep-alive");
+  return list;
 }

@@ -44,10 +44,11 @@ export class Pool implements ConnectionOwner {
   }
 
   /** An idle connection that is safe to use, or else a new one. */
-  take(endpoint: Endpoint, isUnrepeatable: boolean): Connection {
+  take(endpoint: Endpoint, isUnrepeatable: boolean, isForUndici: boolean): Connection {
     const idle = this.#idle.get(endpoint.name);
     for (let connection = idle?.pop(); connection !== undefined; connection = idle?.pop()) {
       const nowMs = performance.now();
+      if (connection.hasUndici !== isForUndici) connection.close();
       if (!keepIfUsable(connection, nowMs)) continue;
       if (isUnrepeatable && !this.#isFarFromClosing(connection, nowMs)) {
         connection.close();

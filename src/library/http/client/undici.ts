@@ -18,9 +18,15 @@ const REQUEST_CREATED = channel("undici:request:create");
 const UNLISTED = /^(?:host|content-length|connection)$/i;
 
 /** undici states a length of 0 only for these. */
-const BODY_METHODS = new Set(["PUT", "POST", "PATCH", "QUERY", "PROPFIND", "PROPPATCH"]);
+export const BODY_METHODS: ReadonlySet<string> = new Set([
+  "PUT",
+  "POST",
+  "PATCH",
+  "QUERY",
+  "PROPFIND",
+  "PROPPATCH",
+]);
 
-type WithWebAssembly = { WebAssembly: { Memory: new (size: { initial: number }) => object } };
 type Created = { request: { headers: string[] } };
 
 /** The handler of `dispatch` that gets the headers unparsed. */
@@ -40,20 +46,6 @@ export type Dispatch = (
 export type OnConnected = (error: Error | null, socket: Duplex | null) => void;
 
 let loaded: typeof Client | undefined;
-let hasWebAssembly: boolean | undefined;
-
-/**
- * undici's parser is WebAssembly. `node --jitless` lacks that, and a limit on the address space can
- * deny the gigabytes that V8 reserves for its memory.
- */
-export function canRunUndici(): boolean {
-  try {
-    const { WebAssembly: wasm } = globalThis as unknown as WithWebAssembly;
-    return (hasWebAssembly ??= Boolean(new wasm.Memory({ initial: 1 })));
-  } catch {
-    return (hasWebAssembly = false);
-  }
-}
 
 /** Makes a client for one connection. `connect` is called once it has accepted a request. */
 export function newClient(

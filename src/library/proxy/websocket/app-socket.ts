@@ -6,6 +6,7 @@
 
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { defer } from "../../client/grpc/event-loop.ts";
 import { Pool } from "../../http/client/pool.ts";
 import type { Dial, Endpoint } from "../../http/client/types.ts";
 
@@ -49,7 +50,7 @@ class End extends Duplex {
   override _write(chunk: Buffer, _encoding: unknown, done: () => void): void {
     const { onFirstWrite, other } = this;
     this.onFirstWrite = undefined;
-    if (onFirstWrite !== undefined) queueMicrotask(onFirstWrite);
+    if (onFirstWrite !== undefined) defer(onFirstWrite);
     if (onFirstWrite !== undefined || other?.destroyed !== false || other.push(chunk)) done();
     else other.#onRoom = done;
   }
