@@ -150,6 +150,14 @@ member("http.ServerResponse: shouldKeepAlive", async () => {
   expect(await answer).toContain("Connection: close");
 });
 
+member("net.Socket: _httpMessage", async () => {
+  const { request, response } = await receivedRequest();
+  const { socket } = request;
+  expect(hidden(socket, "_httpMessage")).toBe(response);
+  await once(response.end(), "close");
+  expect(hidden(socket, "_httpMessage")).toBeNull();
+});
+
 member("http.ServerResponse: _headerSent", async () => {
   const { request, response } = await receivedRequest();
   const state = () => [hidden(response, "_headerSent"), request.socket.bytesWritten > 0];

@@ -28,6 +28,7 @@ import {
 } from "./limits.ts";
 import type { PortTls } from "./port-tls.ts";
 import { refuse } from "./refuse.ts";
+import { answerUnparsed, NO_HOST } from "./unparsed.ts";
 
 /** After so long without a request, callers are taken to have moved on. */
 const QUIET_MS = 1_000;
@@ -52,10 +53,6 @@ const NOT_READ = {
   reason: "TRANSIENT",
   message: "the connection was closed before the request was read; send it again",
 } as const;
-
-const NO_HTTP2 =
-  "a caller speaks HTTP/2, as gRPC does, which is not supported; " +
-  "use HTTP/1.1, or for gRPC the library's node.grpc and routes.grpc";
 
 export interface ListenerOptions {
   /** host:port. */
@@ -88,6 +85,8 @@ export class Listener {
       headersTimeout: options.headerTimeoutMs,
       connectionsCheckingInterval: Math.ceil(options.headerTimeoutMs / 10),
       requestTimeout: 0,
+      // Node would reject such a request without saying why.
+      requireHostHeader: false,
       keepAliveTimeout: options.keepAliveMs,
       keepAlive: true,
       keepAliveInitialDelay: 60_000,
@@ -106,7 +105,8 @@ export class Listener {
       this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
     });
     server.on("request", (request, response) => {
-      if (this.#admit(request, response)) proxy(request, response);
+      if (lacksHost(request)) refuse(response, 400, NO_HOST);
+      else if (this.#admit(request, response)) proxy(request, response);
     });
     // No listener can keep an upgrade from another, so the proxy listens on a second server.
     const upgrades = createServer();
@@ -132,12 +132,7 @@ export class Listener {
       throw listenErrorOf(listen, "--listen", error);
     });
     server.on("error", ({ message }) => onRefused(message));
-    server.on("connection", (socket) => {
-      // Node's parser has answered 400 by then, and gives the socket the reason.
-      socket.once("error", ({ code }: NodeJS.ErrnoException) => {
-        if (code === "HPE_PAUSED_H2_UPGRADE") onRefused(NO_HTTP2);
-      });
-    });
+    answerUnparsed(server, { onRefused, tooLarge: TOO_LARGE });
     server.on("drop", () => {
       this.droppedCount++;
       onRefused(`${server.maxConnections} are open; raise --max-connections and \`ulimit -n\``);
@@ -228,6 +223,10 @@ export class Listener {
     // The HTTP server's own `close` would end the idle connections too.
     NetServer.prototype.close.call(this.#server);
   }
+}
+
+function lacksHost({ headers, httpVersion }: IncomingMessage): boolean {
+  return headers.host === undefined && httpVersion === "1.1";
 }
 
 function isRouted({ headers }: IncomingMessage): boolean {

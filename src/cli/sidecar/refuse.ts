@@ -10,17 +10,23 @@ import type { Reason } from "../../common/wire/errors.ts";
 /** Closing with unread input would reset the connection before the caller has read the error. */
 const LINGER_MS = 2_000;
 
+export interface PortError {
+  readonly reason: Reason;
+  readonly message: string;
+}
+
 export function refuse(
   to: ServerResponse | Duplex,
   status: number,
-  error: { readonly reason: Reason; readonly message: string },
+  error: PortError,
+  outcome: "not-applied" | "unknown" = "not-applied",
 ): void {
   const body = JSON.stringify({ error });
   const headers = {
     "content-type": "application/json",
     "content-length": Buffer.byteLength(body),
     "cadastre-reason": error.reason,
-    "cadastre-outcome": "not-applied",
+    "cadastre-outcome": outcome,
     connection: "close",
   };
   if (to instanceof ServerResponse) return void to.writeHead(status, headers).end(body);

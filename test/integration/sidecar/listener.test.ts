@@ -1,7 +1,8 @@
 // The port of a sidecar or gateway, in real time, in front of a proxy that forwards to node a.
 import { once } from "node:events";
 import http2 from "node:http2";
-import { createServer } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
 import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import { checkPort } from "../../../src/cli/sidecar/check-port.ts";
@@ -55,6 +56,60 @@ test("a caller that speaks HTTP/2 is reported, with what to use", async () => {
   const { port, refusals } = await setUp();
   await once(http2.connect(`http://${port.address}`), "error");
   await eventually(() => expect(refusals).toEqual([expect.stringMatching(/HTTP\/2.*routes.grpc/)]));
+});
+
+function sendRaw({ address }: { address: string }, request: string): Socket {
+  const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+  socket.write(request);
+  return socket;
+}
+
+/** The status, outcome and message of one of the proxy's own errors. */
+async function errorFrom(socket: Socket): Promise<string> {
+  const [head = "", body = ""] = (await text(socket)).split("\r\n\r\n");
+  const { error } = JSON.parse(body) as { error: { reason: string; message: string } };
+  expect(head).toContain(`cadastre-reason: ${error.reason}`);
+  return `${head.split(" ")[1]} ${/cadastre-outcome: (\S+)/.exec(head)?.[1]}: ${error.message}`;
+}
+
+const GET = "GET / HTTP/1.1\r\nhost: a\r\n";
+
+test("a request that Node's server rejects gets an error that says why", async () => {
+  const { port, seen } = await setUp();
+  const upload = `content-length: 1000000\r\n\r\n${"x".repeat(1_000_000)}`;
+  const cases: [string, RegExp][] = [
+    ["GET /a?q=é HTTP/1.1\r\nhost: a\r\n\r\n", /^400 not-applied: .*ASCII; percent-encode/],
+    [`PUT /é HTTP/1.1\r\nhost: a\r\n${upload}`, /^400 not-applied: .*ASCII; percent-encode/],
+    [`${GET}a b: c\r\n\r\n`, /^400 not-applied: .*Invalid header token/],
+    [`${GET}transfer-encoding: chunked\r\n${upload}`, /^400 not-applied: .*Content-Length/],
+    [`${GET}a: ${"x".repeat(99_000)}\r\n\r\n`, /^431 not-applied: .*too large headers/],
+    [`${GET}expect: more\r\n\r\n`, /^417 not-applied: .*Expect/],
+    ["GET / HTTP/1.1\r\n\r\n", /^400 not-applied: .*Host/],
+  ];
+  for (const [request, error] of cases)
+    expect(await errorFrom(sendRaw(port, request))).toMatch(error);
+  expect(seen).toEqual([]);
+});
+
+test("headers that come too slowly get an error that names the flag", async () => {
+  const { port } = await setUp({ headerTimeoutMs: 50 });
+  expect(await errorFrom(sendRaw(port, GET))).toMatch(/^408 not-applied: .*--header-timeout/);
+});
+
+test("a body that turns invalid has an unknown outcome, and spoils no response", async () => {
+  const { port, seen } = await setUp();
+  const begun = "POST /t/a HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n1\r\na\r\n";
+  const unanswered = sendRaw(port, begun);
+  await eventually(() => expect(seen).toHaveLength(1));
+  unanswered.write("no size\r\n");
+  expect(await errorFrom(unanswered)).toMatch(/^400 unknown: .*chunk size/);
+
+  const answered = sendRaw(port, begun);
+  await eventually(() => expect(seen).toHaveLength(2));
+  there(seen[1]).response.write("half");
+  await once(answered, "readable");
+  answered.write("no size\r\n");
+  expect(await text(answered)).toMatch(/^HTTP\/1.1 200 .*half\r\n$/s);
 });
 
 test("the check of the port at a start accepts no connection, which it could only reset", async () => {
