@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Pool } from "../../../src/library/http/client/pool.ts";
 import { ServicePool } from "../../../src/library/proxy/service/service-pool.ts";
+import { nextTurn } from "../../kit/virtual/time.ts";
 import { bodyFrom, type Sending } from "./exchange.ts";
 
 /** Each response names its connection by number. `/hang` gets none. */
@@ -81,7 +81,8 @@ test.each<[string, (socket: Socket) => unknown]>([
 
 test("without undici, a connection is used again until the server writes to it unasked", async () => {
   const { accepted, ask, used } = await setUp();
-  vi.stubGlobal("setImmediate", () => {});
+  // It has the mark of a fake, but `ask` can still wait with it.
+  vi.stubGlobal("setImmediate", Object.assign(setImmediate.bind(undefined), { clock: {} }));
   onTestFinished(() => void vi.unstubAllGlobals());
   expect([await ask(), await ask()]).toEqual(["1", "1"]);
   accepted[0]?.write("HTTP/1.1 408 Request Timeout\r\n");

@@ -99,7 +99,7 @@ test.each([
   expect(await printedBy(withRoutes(run, first), "--no-warnings")).toEqual(["served"]);
 });
 
-test.runIf(process.platform === "linux").each([
+test.each([
   ["before", "await served(); await fetched();"],
   ["after", "await fetched(); await served();"],
 ])("under ulimit -v, routes.fetch works %s the global fetch", async (_, both) => {

@@ -101,7 +101,7 @@ export class Connection implements DispatchHandler {
     });
   }
 
-  /** Watches a socket that `node:http` has finished with. Bytes on an idle one answer no request. */
+  /** Watches the socket after `node:http`, because bytes on an idle one answer no request. */
   takeBack(): void {
     if (this.isOpen) (this.socket as Socket).unref().on("data", this.#onClose);
   }

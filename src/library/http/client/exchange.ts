@@ -1,8 +1,8 @@
 /**
  * One HTTP request and its response (decision 0110). undici sends it on a connection of the pool.
  * WebSocket handshakes and the requests that undici cannot express, such as `OPTIONS *`, go through
- * `node:http` on a connection of their own. Where undici cannot run, `node:http` sends all requests,
- * on the pool's connections. No request that may have left is ever sent again.
+ * `node:http` on a connection of their own. Where undici cannot run, `node:http` sends every
+ * request, on the pool's connections. No request that may have left is ever sent again.
  */
 
 import type { ClientRequest as NodeRequest, IncomingMessage } from "node:http";

@@ -31,8 +31,8 @@ export function nativeClientRequest(): typeof ClientRequest {
 }
 
 /**
- * V8 reserves up to 10 GiB of address space for each WebAssembly memory. Under any limit, ours could
- * take the room that the global `fetch` or the application needs later.
+ * V8 reserves up to 10 GiB of address space for each WebAssembly memory. Under any limit, ours
+ * could take the room that the global `fetch` or the application needs later.
  */
 function isAddressSpaceLimited(): boolean {
   try {
