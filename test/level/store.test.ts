@@ -1,5 +1,5 @@
 // The store as handlers use it.
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { positionOf } from "../../src/common/keys/index.ts";
 import { openLevelStore, type ScanOptions } from "../../src/library/level/index.ts";
 import { createTestCluster } from "../../src/testing/index.ts";
@@ -33,6 +33,14 @@ test("strings, bytes and empty values are kept, and close finishes the writes", 
   const read = await Promise.all(values.map((_, key) => again.get(at(String(key)))));
   expect(read).toEqual([Buffer.from("grün"), Buffer.of(0, 255), Buffer.of(), undefined]);
   expect(await again.get(at("0", { epochFloor: 7 }))).toBeUndefined();
+});
+
+test("a write ends while a test fakes the timers", async () => {
+  const store = await open();
+  vi.useFakeTimers({ toFake: ["setImmediate"] });
+  onTestFinished(() => void vi.useRealTimers());
+  await store.put(at("k"), "v");
+  expect(await store.get(at("k"))).toEqual(Buffer.from("v"));
 });
 
 test("a repeat answers the result of the write without running the handler", async () => {

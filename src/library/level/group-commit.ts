@@ -3,6 +3,7 @@
  * their order, except that small ones overtake bulk jobs with which they share no key.
  */
 
+import { realImmediate } from "../client/grpc/event-loop.ts";
 import { heapBytes } from "../replication/change-log.ts";
 import type { Change, DataRange } from "../replication/range-mover.ts";
 import { closedError, type Database, type ReadRows, type Rows } from "./database.ts";
@@ -98,7 +99,7 @@ export class GroupCommit {
   async #run(): Promise<void> {
     do {
       // Requests that arrive in the same turn of the event loop should share a sync.
-      await new Promise((resolve) => setImmediate(resolve));
+      await new Promise<void>((resolve) => realImmediate(resolve));
       let end = (): void => {};
       const ended = new Promise<void>((resolve) => (end = resolve));
       let jobs = this.#queue;

@@ -25,6 +25,7 @@ import { refusal } from "../../../common/wire/refusal.ts";
 import { headerOfRoute } from "../../../common/wire/spans.ts";
 import { afterListening } from "../calls/own-time.ts";
 import { PROCESS_TIME } from "./process-time.ts";
+import { realImmediate } from "./event-loop.ts";
 
 /** Of the keys of one batch; what is around them has room beside. */
 const BATCH_BYTES_MAX = REQUEST_BYTES_MAX / 4;
@@ -87,7 +88,7 @@ export class LookupBatches {
     if (!hasPlainFields(request) || !hasWholeNumbers(request.read) || request.group !== undefined)
       return this.#options.alone(request, context);
     return new Promise((settle) => {
-      if (this.#gathering.length === 0) setImmediate(() => this.#sendAll());
+      if (this.#gathering.length === 0) realImmediate(() => this.#sendAll());
       const batch = this.#batchFor(request);
       batch.callers.push({ request, endMs: performance.now() + context.timeoutMs, settle });
       batch.bytes += request.key.length;
