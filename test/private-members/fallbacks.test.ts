@@ -7,6 +7,7 @@ import type { Server } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AcceptLanes } from "../../src/directory/net/connect/accept-lanes.ts";
 import { shareFraming } from "../../src/directory/server/transport/grpc/http2-internals.ts";
+import { BodyReader } from "../../src/library/http/streams/body-reader.ts";
 import { there } from "../there.ts";
 import { hidden } from "./support.ts";
 
@@ -68,4 +69,16 @@ test("a _handle that cannot be sent leaves no child behind", async () => {
 test("a copy of _handle that Node cannot listen on is ignored", async () => {
   const [child] = await queueUp({});
   expect(() => there(child).emit("message", 0, {})).not.toThrow();
+});
+
+test("without kState, a body is cancelled between two reads", async () => {
+  const cancel = vi.fn<() => void>();
+  let push = (): void => {};
+  const body = new ReadableStream({ start: (to) => void (push = () => to.enqueue("a")), cancel });
+  const cancelled = new BodyReader({ getReader: () => body.getReader() } as never).cancel();
+  for (let turn = 0; turn < 3; turn++) await nextTurn();
+  expect(cancel).not.toHaveBeenCalled();
+  push();
+  await cancelled;
+  expect(cancel).toHaveBeenCalled();
 });

@@ -71,6 +71,14 @@ member("undici: lib/dispatcher/client.js", async () => {
   expect(await text(child.stdout)).toBe("0 true\n");
 });
 
+member("ReadableStream: getOwnPropertySymbols finds kState", async () => {
+  let given: unknown;
+  const body = new ReadableStream({ start: (controller) => void (given = controller) });
+  const key = Object.getOwnPropertySymbols(body).find((one) => one.description === "kState");
+  expect(hidden(Reflect.get(body, there(key)), "controller")).toBe(given);
+  await body.cancel();
+});
+
 for (const [name, chunks] of Object.entries({ _write: ["a"], _writev: ["a", "b"] })) {
   member(`net.Socket: ${name}`, async () => {
     const socket = net.connect(await open(net.createServer((far) => far.pipe(far))));

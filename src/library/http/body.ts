@@ -1,19 +1,14 @@
 /**
- * Reads the body of an HTTP request or response into memory, up to a limit.
+ * Reads the body of an HTTP request into memory, up to a limit.
  * Nothing beyond the limit is buffered.
  */
 
 import { finished, type Readable } from "node:stream";
 
 /**
- * Resolves undefined as soon as the body exceeds the limit, and discards the rest so that the peer
- * can finish sending and read our answer. Rejects if the connection breaks first.
+ * Calls one of the two functions, once. `onBody` gets undefined as soon as the body exceeds the
+ * limit, and the rest is discarded so that the peer can finish sending and read our answer.
  */
-export function readBody(stream: Readable, bytesMax: number): Promise<Buffer | undefined> {
-  return new Promise((resolve, reject) => collectBody(stream, bytesMax, resolve, reject));
-}
-
-/** As `readBody`, without a promise. It calls one of the two functions, once. */
 export function collectBody(
   stream: Readable,
   bytesMax: number,

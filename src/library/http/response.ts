@@ -4,12 +4,11 @@
  */
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
-import { Readable } from "node:stream";
 import type { Delivery, Streaming } from "../node/delivery/delivery.ts";
-import { Rejection } from "../node/request.ts";
-import { readBody } from "./body.ts";
 import { isDecoded, isKnownByHeaders } from "./decode.ts";
+import { BodyReader } from "./streams/body-reader.ts";
 import { OutgoingBody } from "./streams/outgoing-body.ts";
+import { readWhole } from "./streams/whole-body.ts";
 
 /** Marks a response that is final. Every other response is a routing signal, or foreign. */
 export const ANSWERED_HEADER = "cadastre-answered";
@@ -22,9 +21,6 @@ export const FRAMING_HEADERS: ReadonlySet<string> = new Set([
 ]);
 export const RESPONSE_BYTES_MAX: number = 64 * 1024 * 1024;
 export const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
-const UNWANTED =
-  "a handler's Response was cancelled, because its caller left before it ended; it is buffered " +
-  "unless routes.fetch has stream: true and the response needs no receipt and no replicas";
 const TAGS = {
   Headers: "[object Headers]",
   Object: "[object Object]",
@@ -80,7 +76,7 @@ export function resultToResponse(
     const response = result as Response;
     const { streaming } = conversion.delivery;
     if (streaming !== undefined && response.body !== null && isKnownByHeaders(response))
-      return toStream(response, response.body, streaming, conversion);
+      return toStream(response, new BodyReader(response.body), streaming, conversion);
     return buffer(response, conversion).then((answer) => toResponse(answer, method));
   }
   const answer = toAnswer(result);
@@ -162,7 +158,7 @@ function toRecord(headers: unknown): Record<string, HeaderValue> {
 
 function toStream(
   response: Response,
-  body: ReadableStream,
+  body: BodyReader,
   streaming: Streaming,
   { method, onBytes, warn }: Conversion,
 ): HttpResponse {
@@ -172,11 +168,11 @@ function toStream(
     // The answer to a HEAD request keeps the stated length.
     head = toResponse({ status: response.status, headers: toRecord(given) }, "HEAD");
   } catch (error) {
-    body.cancel().catch(() => {});
+    void body.cancel();
     throw error;
   }
   if (method === "HEAD") {
-    body.cancel().catch(() => {});
+    void body.cancel();
     return head;
   }
   const { "content-length": stated, ...unframed } = head.headers;
@@ -188,22 +184,13 @@ function toStream(
 }
 
 async function buffer(response: Response, conversion: Conversion): Promise<HttpAnswer> {
-  const body = response.body && (await readWhole(response.body, conversion));
+  const { delivery, method, warnOnce } = conversion;
+  const isRead = method === "GET" || method === "HEAD";
+  const terms = { delivery, bytesMax: RESPONSE_BYTES_MAX, isRead, warnOnce };
+  const body = response.body && (await readWhole(new BodyReader(response.body), terms));
   const headers = headersOf(response, body);
   if (body !== null) headers.delete("content-length");
   return { status: response.status, headers: toRecord(headers), body };
-}
-
-async function readWhole(body: ReadableStream, conversion: Conversion): Promise<Buffer> {
-  const stream = Readable.fromWeb(body);
-  const stopWatch = conversion.delivery.whenUnwanted(() => {
-    conversion.warnOnce(new Error(UNWANTED));
-    stream.destroy(new Rejection("EXPIRED_ID", "the response was cancelled; its caller had left"));
-  });
-  const whole = await readBody(stream, RESPONSE_BYTES_MAX).finally(stopWatch);
-  if (whole !== undefined) return whole;
-  stream.destroy();
-  throw new RangeError(`the handler's Response exceeds ${RESPONSE_BYTES_MAX} bytes; return less`);
 }
 
 function headersOf(response: Response, body: Buffer | null): Headers {

@@ -1,9 +1,9 @@
 // `routes.request`, and the shortcuts that it shares with `routes.fetch`.
-import { PassThrough } from "node:stream";
+import { PassThrough, type Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readBody } from "../../../src/library/http/body.ts";
+import { collectBody } from "../../../src/library/http/body.ts";
 import {
   type FetchOptions,
   plainRequest,
@@ -13,6 +13,9 @@ import {
 import { keyToBytes } from "../../../src/common/base/key.ts";
 import { Rejection } from "../../../src/index.ts";
 import { World } from "../../kit/virtual/world.ts";
+
+const readBody = (stream: Readable, bytesMax: number): Promise<Buffer | undefined> =>
+  new Promise((resolve, reject) => collectBody(stream, bytesMax, resolve, reject));
 
 test("it carries text and bytes there, and status, headers and body back", async () => {
   const { world, node } = await World.withNode();

@@ -3,6 +3,7 @@
  * behind. If the response breaks off, the reader gets what has arrived, and then an error.
  */
 
+import type { ReadableByteStreamController } from "node:stream/web";
 import { toError } from "../../errors.ts";
 import type { Pieces } from "../decode.ts";
 
@@ -80,13 +81,15 @@ export class IncomingBody {
 
   /** `pieces` are this body's, decoded or not. The stream reads none of them ahead. */
   toWebStream(pieces: Pieces): ReadableStream<Uint8Array> {
-    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const pull = async (controller: ReadableByteStreamController): Promise<void> => {
       const next = await pieces.next().catch((error: unknown) => this.#onUnreadable(error));
-      if (next.done === true) controller.close();
-      else controller.enqueue(next.value);
+      // The stream takes the piece's memory away, which other data may share, so it gets a copy.
+      if (next.done !== true) return controller.enqueue(new Uint8Array(next.value));
+      controller.close();
+      controller.byobRequest?.respond(0);
     };
     const cancel = (): void => this.abort(new Error("the body was cancelled"));
-    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+    return new ReadableStream({ type: "bytes", pull, cancel });
   }
 
   #onUnreadable(thrown: unknown): never {

@@ -6,10 +6,10 @@
 
 import type { ServerResponse } from "node:http";
 import type { Writable } from "node:stream";
-import { isUint8Array } from "node:util/types";
 import { toError } from "../../errors.ts";
 import type { Streaming } from "../../node/delivery/delivery.ts";
 import type { ResultStream } from "../../node/delivery/result-stream.ts";
+import type { BodyReader } from "./body-reader.ts";
 
 /** Only TCP keep-alive shows that the caller of an idle stream has vanished. */
 const KEEP_ALIVE_DELAY_MS = 10_000;
@@ -23,7 +23,7 @@ export interface BodyTerms {
 }
 
 interface Open {
-  readonly reader: ReadableStreamDefaultReader<unknown>;
+  readonly reader: BodyReader;
   readonly stream: ResultStream;
   readonly terms: BodyTerms;
 }
@@ -34,14 +34,13 @@ export class OutgoingBody {
   #response: ServerResponse | undefined;
   #onRoom: (() => void) | undefined;
 
-  constructor(body: ReadableStream<unknown>, streaming: Streaming, terms: BodyTerms) {
-    const reader = body.getReader();
+  constructor(reader: BodyReader, streaming: Streaming, terms: BodyTerms) {
     let isCut = false;
-    const cancel = (): void => {
+    const cancel = (): Promise<void> => {
       isCut = true;
       this.#open = undefined;
-      reader.cancel(new Error("the response can no longer reach its caller")).catch(() => {});
       this.#onRoom?.();
+      return reader.cancel();
     };
     const disconnect = (): void => {
       this.#response?.destroy();
@@ -86,10 +85,9 @@ export class OutgoingBody {
     let restBytes = terms.length ?? Infinity;
     let last: Uint8Array | undefined;
     for (;;) {
-      const { done, value } = await reader.read();
+      const piece = await reader.read();
       if (this.#open === undefined || !(await stream.isReplicated()) || !stream.isHeld) return;
-      if (done) break;
-      const piece = toBytes(value);
+      if (piece === undefined) break;
       if (piece.length === 0) continue;
       terms.onBytes(piece.length);
       restBytes -= piece.length;
@@ -113,12 +111,6 @@ function write(sink: Writable, piece: Uint8Array): boolean {
   // Compressing middleware adds this method, and holds the pieces back until it is called.
   (sink as { flush?: () => void }).flush?.();
   return hasRoom;
-}
-
-function toBytes(piece: unknown): Uint8Array {
-  if (typeof piece === "string") return Buffer.from(piece);
-  if (isUint8Array(piece)) return piece;
-  throw new TypeError("a piece of the handler's body is not a string or a Uint8Array; encode it");
 }
 
 function wrongLength(how: string, { length }: BodyTerms): Error {

@@ -23,8 +23,8 @@ export interface StreamParts {
 /** What the transport tells of a stream. Its functions are called once, if the stream is cut. */
 export interface StreamTransport {
   readonly isEventStream: boolean;
-  /** Stops the source. */
-  readonly cancel: () => void;
+  /** Stops the source, and resolves when that has stopped. It never rejects. */
+  readonly cancel: () => Promise<void>;
   /** Breaks the connection. It is called a turn later, so that the checked pieces leave first. */
   readonly disconnect: () => void;
 }
@@ -40,8 +40,8 @@ export class ResultStream {
   readonly #parts: StreamParts;
   readonly #request: RunningRequest;
   readonly #terms: StreamTerms;
-  /** undefined: the stream is over. */
-  #leaveQueue: (() => void) | undefined;
+  readonly #leaveQueue: () => void;
+  #isCut = false;
 
   constructor(parts: StreamParts, request: RunningRequest, terms: StreamTerms) {
     const isOpenEnded = terms.readOnly && terms.isEventStream;
@@ -56,7 +56,7 @@ export class ResultStream {
 
   /** A source that watches its signal may end early and without an error, so that counts too. */
   get isHeld(): boolean {
-    return this.#request.mayStream && !this.#request.isInterrupted;
+    return !this.#isCut && this.#request.mayStream && !this.#request.isInterrupted;
   }
 
   /** An attempt has the stream, and will end or cut it. */
@@ -83,19 +83,23 @@ export class ResultStream {
     await new Promise<void>((resolve) => timers.afterReading(resolve));
   }
 
-  /** Further calls do nothing, and neither does `cut` afterwards. */
+  /** Call it once, when the source has ended. */
   end(): void {
-    this.#leaveQueue?.();
-    this.#leaveQueue = undefined;
+    this.#leaveQueue();
     this.#request.finish();
   }
 
+  /** Further calls do nothing. */
   cut(): void {
-    if (this.#leaveQueue === undefined) return;
-    this.#terms.onSpent();
-    this.end();
-    this.#terms.cancel();
-    this.#parts.host.timers.afterReading(this.#terms.disconnect);
+    if (this.#isCut) return;
+    const { cancel, disconnect, onSpent, readOnly } = this.#terms;
+    this.#isCut = true;
+    onSpent();
+    const stopped = cancel();
+    this.#parts.host.timers.afterReading(disconnect);
+    // The source of a write may still be changing state, so it counts as running until it stops.
+    if (readOnly) this.end();
+    else void stopped.then(() => this.end());
   }
 
   #onStalled(): void {

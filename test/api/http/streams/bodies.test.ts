@@ -1,4 +1,5 @@
 // `routes.fetch` with `stream: true`: what arrives, when, and how each side ends the other.
+import { Readable } from "node:stream";
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import Fastify from "fastify";
 import { describe, expect, test } from "vitest";
@@ -9,6 +10,7 @@ import {
   type StorageNode,
 } from "../../../../src/index.ts";
 import { World } from "../../../kit/virtual/world.ts";
+import { there } from "../../../there.ts";
 import { processWarnings } from "../../../warnings.ts";
 import { flood, reading, Source, sources, STREAM } from "./source.ts";
 
@@ -132,6 +134,14 @@ test("a caller that aborts before the headers leaves no stream behind", async ()
   await world.until(() => all[0]?.isCancelled);
 });
 
+test("a reader can bring its own buffer, as with the global fetch", async () => {
+  const { kv } = await serving(() => new Response("abcde"));
+  const reader = there((await kv.fetch("k", STREAM)).body).getReader({ mode: "byob" });
+  const read = async () =>
+    Buffer.from((await reader.read(new Uint8Array(3))).value ?? []).toString();
+  expect([await read(), await read(), await read()]).toEqual(["abc", "de", ""]);
+});
+
 test("results that are no stream come as they do without the option", async () => {
   const source = new Source();
   const results: Record<string, HttpResult> = {
@@ -139,12 +149,33 @@ test("results that are no stream come as they do without the option", async () =
     empty: new Response(null, { status: 204 }),
     head: new Response(source.body, { headers: { "content-length": "7" } }),
   };
-  const { kv } = await serving(({ key }) => results[key]);
+  const { kv, world } = await serving(({ key }) => results[key]);
   expect(await (await kv.fetch("text", STREAM)).text()).toBe("plain");
   expect(await kv.fetch("empty", STREAM)).toMatchObject({ status: 204, body: null });
   const head = await kv.fetch("head", { ...STREAM, method: "HEAD" });
-  expect([head.headers.get("content-length"), source.isCancelled]).toEqual(["7", true]);
+  expect(head.headers.get("content-length")).toBe("7");
+  await world.until(() => source.isCancelled);
 });
+
+test.each(["GET", "HEAD"])("a Node stream that a %s never reads is closed", async (method) => {
+  const source = Readable.from(["never sent", "nor this"]);
+  const { kv, world } = await serving(async () => (await world.pass(500), new Response(source)));
+  const deadlineMs = method === "GET" ? 100 : 1_000;
+  await kv.fetch("k", { ...STREAM, method, deadlineMs }).catch(() => {});
+  await world.until(() => source.destroyed);
+});
+
+test.each(["GET", "HEAD"])(
+  "a Node stream that fails before a %s reads it is heard",
+  async (method) => {
+    const source = new Readable({ read: () => {} });
+    const { kv, world } = await serving(async () => (await world.pass(500), new Response(source)));
+    const deadlineMs = method === "GET" ? 100 : 1_000;
+    await kv.fetch("k", { ...STREAM, method, deadlineMs }).catch(() => {});
+    await world.pass(1_000);
+    expect(() => source.emit("error", new Error("no such file"))).not.toThrow();
+  },
+);
 
 test("only routes.fetch asks for a stream, whatever headers a handler copies", async () => {
   const warnings = processWarnings();

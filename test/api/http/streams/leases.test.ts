@@ -139,6 +139,39 @@ test.each([
   await second;
 });
 
+test("a serial write that is cancelled keeps its key until its source has stopped", async () => {
+  const { world, node } = await World.withNode();
+  let count = 0;
+  async function* increment() {
+    yield Buffer.from("begun");
+    const before = count;
+    await world.pass(1_000);
+    count = before + 1;
+    yield Buffer.from("done");
+  }
+  node.http(() => new Response(increment()), { serial: true });
+  const kv = await world.cadastre.routes("kv");
+  const first = await kv.fetch("k", { ...STREAM, method: "POST" });
+  await world.pass(100);
+  await first.body?.cancel();
+  await (await kv.fetch("k", { ...STREAM, method: "POST" })).text();
+  expect(count).toBe(2);
+});
+
+test("a range is flushed only when the source of a cancelled write has stopped", async () => {
+  const { kv, next, node, world } = await twoNodes();
+  const log: string[] = [];
+  async function* work() {
+    await world.pass(1_000);
+    log.push("written");
+    yield Buffer.from("done");
+  }
+  node.on("releasing", () => void log.push("releasing")).http(() => new Response(work()));
+  await (await kv.fetch("k", { ...STREAM, method: "POST" })).body?.cancel();
+  await world.grant(next);
+  expect(log).toEqual(["written", "releasing"]);
+});
+
 test.each([true, false])("a caller that reads nothing is cut (serial: %s)", async (serial) => {
   const { world, node } = await World.withNode();
   const { state, body } = flood();

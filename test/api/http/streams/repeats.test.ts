@@ -102,3 +102,37 @@ test("a replica cancels a body when its caller has left", async () => {
   expect(ranOn).not.toContain((await app.rangeOf()).owner?.nodeId);
   expect(all.map(({ isCancelled }) => isCancelled)).toEqual([true]);
 });
+
+// Vitest fails the run for an uncaught exception, which would end a real node.
+test.each([true, false])(
+  "a source that ends after its cancellation (stream: %s)",
+  async (stream) => {
+    const { world, node } = await World.withNode();
+    let hasEnded = false;
+    async function* slow() {
+      yield Buffer.from("first");
+      await world.pass(5_000);
+      hasEnded = true;
+    }
+    node.on("warning", () => {}).http(() => new Response(slow()));
+    const kv = await world.cadastre.routes("kv");
+    const response = await kv.fetch("k", { stream, deadlineMs: 500 }).catch(() => undefined);
+    await world.pass(100);
+    await response?.body?.cancel();
+    await world.until(() => hasEnded);
+    await world.pass(100);
+    expect(node.ranges()).toHaveLength(1);
+  },
+);
+
+test("a buffered source that knows nothing of cancellation may go on", async () => {
+  const { world, node } = await World.withNode();
+  const sinks: ReadableStreamDefaultController[] = [];
+  const start = (controller: ReadableStreamDefaultController): void => void sinks.push(controller);
+  node.on("warning", () => {}).http(() => new Response(new ReadableStream({ start })));
+  const kv = await world.cadastre.routes("kv");
+  await expect(kv.fetch("k", { deadlineMs: 500 })).rejects.toThrow("within");
+  await world.pass(3_000);
+  expect(sinks[0].desiredSize).toBe(0);
+  expect(() => (sinks[0].enqueue("late"), sinks[0].close())).not.toThrow();
+});
