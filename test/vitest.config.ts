@@ -15,8 +15,11 @@ const hasSamples = (process.env["CADASTRE_SAMPLE_MAPS"] ?? "") !== "";
 /** It only ends a test that hangs, so it is far more than a test takes on a busy machine. */
 const TIMEOUTS = { testTimeout: 120_000, hookTimeout: 120_000 };
 
-/** Tests speak to this machine alone, and Node 20 reads extra certificates at every start. */
-const env = { NODE_EXTRA_CA_CERTS: "" };
+/** Node 20 reads extra certificates at every start, and only package managers need them. */
+const env = {
+  NODE_EXTRA_CA_CERTS: "",
+  REGISTRY_CA_CERTS: process.env["NODE_EXTRA_CA_CERTS"] ?? "",
+};
 
 const UNIT = {
   env,

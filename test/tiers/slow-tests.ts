@@ -144,6 +144,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
     tests: "integration/api/install",
   },
   {
+    sources: `package.json .ci src/index.ts src/library src/cli src/common
+      src/directory/server/process test/integration/tracing/preload.cjs`,
+    tests: "compat/surroundings",
+  },
+  {
     sources: `deploy docker-compose.yml src/directory/server/config src/directory/admin
       src/cli/cadastre.cjs`,
     tests: "integration/deploy",

@@ -1,0 +1,1 @@
+module.exports = { test: { include: ["in-vitest.mjs"], globals: true, testTimeout: 0 } };
