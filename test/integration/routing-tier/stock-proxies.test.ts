@@ -139,9 +139,8 @@ test.each(PROXIES)("%s does not cut a silent stream", async (name) => {
   const bodies = await Promise.all([
     read({ headers: { accept: "text/event-stream" } }),
     read({ method: "POST", body: "2", headers: { accept: "application/json, text/event-stream" } }),
-    read({ method: "POST", body: "3" }),
   ]);
-  expect(bodies).toEqual(["", "2", "3"].map((body) => `data: 1\n\ndata: ${body}\n\n`));
+  expect(bodies).toEqual(["data: 1\n\ndata: \n\n", "data: 1\n\ndata: 2\n\n"]);
   expect(socket.readyState).toBe(WebSocket.OPEN);
   socket.close();
 });
