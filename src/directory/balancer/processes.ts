@@ -61,6 +61,9 @@ export interface Run {
   hasReturnedDrained: boolean;
   /** When it last gave any sign of shutting down, or was being drained. */
   farewellAtMs: number;
+  /** When it last released a range that nobody had asked for, as it does when it shuts down. */
+  releasedAtMs: number;
+  isDrained: boolean;
   /** The log time at which a newer process of its node was found registered. */
   replacedAtMs: number | undefined;
   /** Set if its service has crashed. The next run begins then, unless a report defers it. */
@@ -93,10 +96,14 @@ export class Processes {
     return isUnchanged(moment, calm.stamp) && moment.nowMs - calm.nowMs < restMs;
   }
 
-  /** Whether the process was shutting down or being drained when it last gave a range up. */
+  /**
+   * Whether the process is shutting down or being drained. A drain that has been lifted does not
+   * count, or the ranges that balancing then takes from the node would go straight back to it.
+   */
   isDeparting({ incarnation, nodeId }: Pick<Run, "incarnation" | "nodeId">): boolean {
     const run = this.runs.get(nodeId);
-    return run?.incarnation === incarnation && hasSaidFarewell(run);
+    if (run?.incarnation !== incarnation) return false;
+    return run.isLeaving || run.isDrained || run.aliveAtMs - run.releasedAtMs < FAREWELL_MS;
   }
 
   /** A report says that the node's service is down, which holds for `forMs`, or that it is up. */
@@ -122,7 +129,9 @@ export class Processes {
       const [first] = cause === "released" ? changes : [];
       const { owner, successor } = first?.before ?? {};
       const run = owner && this.runs.get(owner.nodeId);
-      if (run !== undefined && successor === undefined) run.farewellAtMs = nowMs;
+      if (run === undefined || successor !== undefined) continue;
+      run.farewellAtMs = nowMs;
+      run.releasedAtMs = nowMs;
     }
   }
 
@@ -236,6 +245,8 @@ function newRun(moment: Moment, session: Session): Run {
     isLeaving: false,
     hasReturnedDrained: true,
     farewellAtMs: -Infinity,
+    releasedAtMs: -Infinity,
+    isDrained: false,
     replacedAtMs: undefined,
     downUntilMs: undefined,
     isOver: false,
@@ -249,6 +260,7 @@ function readRegistry(run: Run, root: RootState, now: Pick<Moment, "logTimeMs" |
   const registered = root.nodes.get(run.nodeId)?.incarnation ?? 0;
   if (registered > run.incarnation) run.replacedAtMs ??= now.logTimeMs;
   const { isDrained, isLeaving, keyspaces } = nodeProfile(root, run.nodeId);
+  run.isDrained = isDrained;
   if (isDrained) run.farewellAtMs = now.nowMs;
   else run.hasReturnedDrained = false;
   if (registered !== run.incarnation) return;

@@ -30,6 +30,20 @@ test("a drain lasts across restarts until undrain, and the last node is not drai
   await placed.until({ a: 6, b: 6 }, 1_000);
 });
 
+test("ranges that balancing takes from a node after its undrain do not return to it", async () => {
+  const placed = await VirtualNodes.with(["a", "b", "c", "d"]);
+  const { ownership } = placed.client;
+  await placed.run(ownership.drainNode({ nodeId: "a" }));
+  await placed.until({ b: 4, c: 4, d: 4 }, 1_000);
+  await placed.run(ownership.drainNode({ nodeId: "a", undrain: true }));
+  await placed.until({ a: 3, b: 3, c: 3, d: 3 });
+  await placed.pass(1_000);
+  placed.events.length = 0;
+  await placed.join("e");
+  await placed.pass(30_000);
+  expect(placed.events.toSorted()).toEqual(["a-", "b-", "e+", "e+"]);
+});
+
 test("a node that leaves hands over at once, and gets ranges again after its restart", async () => {
   const placed = await VirtualNodes.with(["a", "b"]);
   await placed.run(there(placed.nodes.get("a")).leave());
