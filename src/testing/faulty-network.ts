@@ -262,6 +262,8 @@ export class FaultyNetwork {
         this.#meetings.reconnect(sender, target);
         this.#tellServers(sender, target);
         sender.clock.enter(() => sender.events.onPeerReachable(to));
+        // A cut of one direction has made each unreachable for the other.
+        if (!this.isCut(to, from)) target.clock.enter(() => target.events.onPeerReachable(from));
       } else if (this.#mayMeet(from, to) && !this.isCut(to, from)) {
         this.#meetings.begin(sender, target, () => {
           sender.clock.enter(() => sender.events.onPeerReachable(to));

@@ -325,11 +325,12 @@ class SeedSimulation {
     const copiesMs = this.#world.hasCopies ? COPIES_RUN_OUT_MS : 0;
     const limitMs = SERVED_WITHIN_MS + ELECTION_TICKS * this.#shape.tickMs + copiesMs;
     let nextMs: number = startMs;
-    const served = await this.#pass(limitMs, () => {
+    const look = (): boolean => {
       if (clock.nowMs() < nextMs) return false;
       nextMs = clock.nowMs() + 5;
       return isServed();
-    });
+    };
+    const served = (await this.#pass(limitMs, look)) || (await this.#passSuspicion(look));
     const idle = this.#world.processes.filter((process) => !process.hasSession);
     const unrenewed = this.#world.processes.filter((process) => !process.isRenewed);
     const lacks = [
@@ -340,6 +341,15 @@ class SeedSimulation {
     ];
     must(served, 24, `all has healed, but ${lacks.slice(0, 5).join(", ")}`);
     return clock.nowMs() - startMs;
+  }
+
+  /** A range that is suspected of crashes is owed an owner only at its trial (law 44). */
+  async #passSuspicion(isServed: () => boolean): Promise<boolean> {
+    const unserved = this.#unserved();
+    if (unserved.length === 0 || !unserved.every((name) => name.startsWith(AUTO))) return false;
+    let withheldMs = 0;
+    await this.#finish(this.#world.steward.withheldMs().then((ms) => void (withheldMs = ms)));
+    return withheldMs > 0 && (await this.#pass(withheldMs + SERVED_WITHIN_MS, isServed));
   }
 
   #unserved(): string[] {

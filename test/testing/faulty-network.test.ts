@@ -132,6 +132,21 @@ test("a silent cut is noticed late, and a forwarded command's outcome is unknown
   expect(one.told.at(-1)).toBe("unreachable 2");
 });
 
+test.each(["refused", "silent"] as const)(
+  "both ends hear that a %s cut has healed",
+  async (kind) => {
+    const { clock, network, servers } = newNetwork();
+    const lastTold = () => servers.slice(0, 2).map(({ told }) => told.at(-1));
+    await clock.advance(1_000);
+    network.cut(ONE, TWO, kind);
+    await clock.advance(3_000);
+    expect(lastTold()).toEqual(["unreachable 2", "unreachable 1"]);
+    network.heal(ONE, TWO);
+    await clock.advance(1_000);
+    expect(lastTold()).toEqual(["reachable 2", "reachable 1"]);
+  },
+);
+
 test("an old message comes again, to whatever process is there by then", async () => {
   const net = newNetwork();
   await net.clock.advance(1_000);

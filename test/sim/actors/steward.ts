@@ -10,6 +10,7 @@ import { AUTO, AUTO_LOCAL, SPLIT_KEYS } from "./keyspaces.ts";
 
 const RETRY_MS = 200;
 const LEASE_MS = 2_100;
+const WITHHELD = /crashes, .*(?:is tried again in|waits up to) (\d+)s/;
 
 export class Steward extends Administrator {
   hasKeyspace = false;
@@ -43,6 +44,19 @@ export class Steward extends Administrator {
       await this.clock.passing(5 * RETRY_MS);
     } while (this.#underWay > 0);
     await this.#undrainEach();
+  }
+
+  /** The longest time for which `explain` says that a suspect stays unowned (law 44). */
+  async withheldMs(): Promise<number> {
+    const { directory, ownership } = this.client;
+    let longestMs = 0;
+    for (const keyspace of this.samples.keyspaces.filter((name) => name.startsWith(AUTO))) {
+      for (const { descriptor } of (await directory.listRanges({ keyspace })).ranges) {
+        const { message } = await ownership.explainRange({ rangeId: descriptor.rangeId });
+        longestMs = Math.max(longestMs, 1_000 * Number(WITHHELD.exec(message)?.[1] ?? 0));
+      }
+    }
+    return longestMs;
   }
 
   async #undrainEach(): Promise<void> {

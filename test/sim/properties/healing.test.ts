@@ -54,3 +54,22 @@ test.for([
 ])("seed $seed ends even: $what", { timeout: 120_000 }, async ({ seed }) => {
   await expect(runSeed(seed)).resolves.toMatchObject({ seed });
 });
+
+/** Until the faults end, every process that serves the first automatic range crashes. */
+async function crashOnRange(world: SimWorld): Promise<void> {
+  while (!world.isHealed) {
+    const victim = world.processes.find((one) => one.admits("auto/"));
+    if (victim !== undefined) {
+      world.endOwner(victim);
+      world.startOwner(there(world.nodes.find(({ nodeId }) => nodeId === victim.nodeId)));
+    }
+    await world.steward.clock.passing(200);
+  }
+}
+
+test("a suspect range is served again at its trial", { timeout: 120_000 }, async () => {
+  const harm = (world: SimWorld): void => void crashOnRange(world).catch(world.onBug);
+  const run = await runSeed(SEED, { keep: [], plant: { when: "begun", harm } });
+  // Any other range must be served within 20 s.
+  expect(run.servedAfterMs).toBeGreaterThan(20_000);
+});
