@@ -3,7 +3,7 @@ import type { ServerId } from "../../../src/common/base/brands.ts";
 import { WHOLE_SPAN } from "../../../src/common/base/span.ts";
 import { freshId, SETTINGS } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD, WAIT } from "../../kit/virtual/cluster.ts";
-import { LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
+import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";
 import { there } from "../../there.ts";
 
 /** A session outlasts the node's leases. */
@@ -41,7 +41,7 @@ test("ranges that balancing takes from a node after its undrain do not return to
   placed.events.length = 0;
   await placed.join("e");
   await placed.pass(30_000);
-  expect(placed.events.toSorted()).toEqual(["a-", "b-", "e+", "e+"]);
+  expect(placed.events.toSorted(byCode)).toEqual(["a-", "b-", "e+", "e+"]);
 });
 
 test("a node that leaves hands over at once, and gets ranges again after its restart", async () => {
