@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { explain } from "../../src/directory/balancer/explain.ts";
-import { Observations } from "../../src/directory/balancer/observations.ts";
+import { explain } from "../../src/directory/balancer/explain/range.ts";
+import { Observations } from "../../src/directory/balancer/observe/observations.ts";
 import { plan } from "../../src/directory/balancer/planner.ts";
-import { TUNING } from "../../src/directory/balancer/types.ts";
+import { TUNING } from "../../src/directory/balancer/tuning.ts";
 import type { Revision } from "../../src/common/base/brands.ts";
 import { grantsOf, Model } from "./model.ts";
 import { there } from "../there.ts";

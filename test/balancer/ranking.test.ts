@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Cost, isLess, Ranking } from "../../src/directory/balancer/ranking.ts";
-import { TUNING } from "../../src/directory/balancer/types.ts";
+import { type Cost, isLess, Ranking } from "../../src/directory/balancer/view/ranking.ts";
+import { TUNING } from "../../src/directory/balancer/tuning.ts";
 import { there } from "../there.ts";
 import { Model } from "./model.ts";
 

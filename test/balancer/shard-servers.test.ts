@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { planShardMove } from "../../src/directory/balancer/shard-servers.ts";
+import { planShardMove } from "../../src/directory/server/features/shards/shard-servers.ts";
 import type { GroupId, ServerId } from "../../src/common/base/brands.ts";
 
 const ALL = [1, 2, 3, 4, 5, 6, 7, 8, 9] as ServerId[];

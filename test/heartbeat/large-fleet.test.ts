@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { utf8ToBytes } from "../../src/common/base/bytes.ts";
-import { Blame } from "../../src/directory/balancer/blame/blame.ts";
+import { Blame } from "../../src/directory/balancer/observe/blame/blame.ts";
 import { freshId } from "../kit/virtual/calls.ts";
 import { WAIT } from "../kit/virtual/cluster.ts";
 import { there } from "../there.ts";

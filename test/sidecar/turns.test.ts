@@ -1,6 +1,6 @@
 // Planned restarts take turns, and a preloaded service gathers its ranges (decision 0103).
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Turns } from "../../src/directory/balancer/readiness/turns.ts";
+import { Turns } from "../../src/directory/balancer/observe/readiness/turns.ts";
 import { RootContact } from "../../src/directory/server/features/placement/root-contact.ts";
 import { StorageNode } from "../../src/library/node/storage-node.ts";
 import { SHARD } from "../kit/virtual/cluster.ts";

@@ -3,8 +3,8 @@
  * last, and then required to come to rest (property 30).
  */
 
-import { READINESS_TUNING } from "../../src/directory/balancer/readiness/types.ts";
-import { TUNING } from "../../src/directory/balancer/types.ts";
+import { READINESS_TUNING } from "../../src/directory/balancer/observe/readiness/fitness.ts";
+import { TUNING } from "../../src/directory/balancer/tuning.ts";
 import { AUTO } from "./actors/keyspaces.ts";
 import type { Healed } from "./properties/healing.ts";
 import { must } from "./properties/must.ts";

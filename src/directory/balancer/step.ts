@@ -5,9 +5,25 @@
 
 import type { Bytes } from "../../common/base/bytes.ts";
 import type { MoveCause } from "../machine/shard/moves/records.ts";
-import type { MoveReason } from "./types.ts";
 
 export type Step = Grant | Move | Split | Merge;
+
+/**
+ * The first three grant an unowned range: one that nobody had, one whose last owner is gone, one to
+ * its last owner. The others ask an owner to hand over: it is draining, it does not meet the
+ * keyspace's rules, it cannot serve the range, it is needed for suspect ranges, it has more than
+ * its share of ranges or of load.
+ */
+export type MoveReason =
+  | "assign"
+  | "failover"
+  | "return"
+  | "drain"
+  | "rules"
+  | "unready"
+  | "isolate"
+  | "balance"
+  | "load";
 
 /** A change of owner that copies no data. The range of a "grant" has no owner now. */
 export interface Grant {

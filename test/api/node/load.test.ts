@@ -1,6 +1,6 @@
 // Load reports, from the requests that a storage node admits to what the shard's leader tells.
 import { expect, test, vi } from "vitest";
-import { Trend } from "../../../src/directory/balancer/load/trend.ts";
+import { Trend } from "../../../src/directory/balancer/observe/load/trend.ts";
 import { bytesToUtf8, utf8ToBytes } from "../../../src/common/base/bytes.ts";
 import { headroomOf } from "../../../src/common/base/headroom.ts";
 import { NO_USAGE } from "../../../src/common/base/usage.ts";

@@ -1,12 +1,12 @@
 // A large keyspace in simulated time, one second per step, with a real shard, load windows and
 // planner. Only the storage nodes are modelled. A hand-over ends within the second of its plan.
-import { LoadAdvisor } from "../../../src/directory/balancer/by-load/advisor.ts";
-import type { Report } from "../../../src/directory/balancer/load/report.ts";
-import { LoadWindows } from "../../../src/directory/balancer/load/windows.ts";
-import { Observations } from "../../../src/directory/balancer/observations.ts";
+import { LoadAdvisor } from "../../../src/directory/balancer/choose/by-load/advisor.ts";
+import type { Report } from "../../../src/directory/balancer/observe/load/report.ts";
+import { LoadWindows } from "../../../src/directory/balancer/observe/load/windows.ts";
+import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
 import { plan } from "../../../src/directory/balancer/planner.ts";
 import { isGrant, type Step } from "../../../src/directory/balancer/step.ts";
-import { clusterView, type ViewSource } from "../../../src/directory/balancer/view.ts";
+import { clusterView, type ViewSource } from "../../../src/directory/balancer/view/read-cluster.ts";
 import type { Incarnation } from "../../../src/common/base/brands.ts";
 import { largest } from "../../../src/common/base/collections/largest.ts";
 import { NO_USAGE, REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../src/common/base/usage.ts";

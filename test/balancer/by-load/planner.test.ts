@@ -1,8 +1,8 @@
 // The load planner, on single pictures and over simulated time.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { planByLoad } from "../../../src/directory/balancer/by-load/planner.ts";
-import { LOAD_TUNING, type LoadPicture } from "../../../src/directory/balancer/by-load/types.ts";
+import { planByLoad } from "../../../src/directory/balancer/choose/by-load/search.ts";
+import { LOAD_TUNING, type LoadPicture } from "../../../src/directory/balancer/view/load.ts";
 import { there } from "../../there.ts";
 import {
   cells,

@@ -5,7 +5,7 @@
  * The rows by load do the same for a tenth of the nodes whose ranges are all somewhat busier.
  */
 
-import type { RangeView } from "../../../src/directory/balancer/types.ts";
+import type { RangeView } from "../../../src/directory/balancer/view/cluster.ts";
 import { sum, WINDOW_S } from "../../balancer/by-load/load-model.ts";
 import { PlannedShard } from "../../balancer/by-load/planned-shard.ts";
 import { grantsOf, Model } from "../../balancer/model.ts";

@@ -1,7 +1,7 @@
 // Replicas from a CockroachDB listing, from `cadastre import` to a failover.
 import { expect, test } from "vitest";
-import { COPY_TUNING } from "../../../src/directory/balancer/copies/types.ts";
-import { TUNING } from "../../../src/directory/balancer/types.ts";
+import { COPY_TUNING } from "../../../src/directory/balancer/view/copies.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
 import { Movers } from "./movers.ts";
 
 const LISTING = "start_key\tend_key\treplicas\tlease_holder\nNULL\tNULL\t{1,2,3}\t1\n";

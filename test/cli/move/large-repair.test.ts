@@ -1,6 +1,6 @@
 // The repair of a keyspace that has more ranges than one plan looks at.
 import { expect, test } from "vitest";
-import { TUNING } from "../../../src/directory/balancer/types.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
 import { Movers } from "./movers.ts";
 
 test("copies are built and replaced without waiting for ticks", async () => {

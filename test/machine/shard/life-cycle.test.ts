@@ -1,8 +1,8 @@
 // Cluster version 2 in a shard: which node has a range's data, removed nodes, deleted keyspaces.
 import { expect, test } from "vitest";
-import { Observations } from "../../../src/directory/balancer/observations.ts";
+import { Observations } from "../../../src/directory/balancer/observe/observations.ts";
 import { grantsOf } from "../../balancer/model.ts";
-import { clusterView } from "../../../src/directory/balancer/view.ts";
+import { clusterView } from "../../../src/directory/balancer/view/read-cluster.ts";
 import type { Incarnation, Revision } from "../../../src/common/base/brands.ts";
 import { Prng } from "../../../src/common/base/prng.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";

@@ -1,7 +1,7 @@
 // Law 44 on real servers and nodes. test/sim/data/fleet runs whole deploys with default settings.
 import { expect, test } from "vitest";
 import type { JoinOptions, KeyspaceOptions } from "../../../src/index.ts";
-import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
+import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
 import { MemoryStore } from "../../../src/testing/replication/memory-store.ts";
 import { LEASE_MS, World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
+import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
 import { register } from "../../kit/virtual/calls.ts";
 import { ROOT, SHARD } from "../../kit/virtual/cluster.ts";
 import { byCode, LEASE_MS, VirtualNodes } from "../../kit/virtual/nodes.ts";

@@ -1,7 +1,7 @@
 // Laws 39 and 44 for a service that crashes or hangs while its node lives, as behind a sidecar.
 import { expect, test } from "vitest";
-import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
-import { TUNING } from "../../../src/directory/balancer/types.ts";
+import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
+import { TUNING } from "../../../src/directory/balancer/tuning.ts";
 import { StorageNode } from "../../../src/library/node/storage-node.ts";
 import { World } from "../../kit/virtual/world.ts";
 import { there } from "../../there.ts";

@@ -6,11 +6,11 @@ import {
   Agenda,
   AGENDA_TUNING,
   type Picture,
-} from "../../../src/directory/balancer/agenda/agenda.ts";
-import { Settlement } from "../../../src/directory/balancer/agenda/settled.ts";
-import { copiesView } from "../../../src/directory/balancer/copies/view.ts";
+} from "../../../src/directory/balancer/view/agenda/agenda.ts";
+import { Settlement } from "../../../src/directory/balancer/view/agenda/settled.ts";
+import { copiesView } from "../../../src/directory/balancer/view/read-copies.ts";
 import { plan } from "../../../src/directory/balancer/planner.ts";
-import { clusterView, type ViewSource } from "../../../src/directory/balancer/view.ts";
+import { clusterView, type ViewSource } from "../../../src/directory/balancer/view/read-cluster.ts";
 import { keyspaceOf } from "../../../src/directory/machine/shard/ranges/ranges.ts";
 import { DutyRunner } from "../../../src/directory/server/groups/duty-runner.ts";
 import type { KeyspaceOptions } from "../../../src/index.ts";

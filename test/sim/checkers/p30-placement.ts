@@ -4,7 +4,7 @@
  * it reaches even counts and comes to rest. That every range gets an owner is property 24.
  */
 
-import { BLAME_TUNING } from "../../../src/directory/balancer/blame/types.ts";
+import { BLAME_TUNING } from "../../../src/directory/balancer/observe/blame/suspects.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import type { ShardState } from "../../../src/directory/machine/shard/state.ts";
 import { must } from "../properties/must.ts";

@@ -3,7 +3,7 @@
  */
 
 import type { RpcMetrics } from "../../admin/port.ts";
-import type { ViewSource } from "../../balancer/view.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { ApiServices, Unary } from "../../../common/wire/api-services.ts";
 import type { Abstention } from "../../../common/wire/api.ts";

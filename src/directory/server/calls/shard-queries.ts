@@ -3,7 +3,7 @@
  * function of one shard's state. It runs after a linearizable read, here or on a holder.
  */
 
-import type { ViewSource } from "../../balancer/view.ts";
+import type { ViewSource } from "../../balancer/view/read-cluster.ts";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Codec } from "../../../common/base/codec.ts";
 import { failed, ok } from "../../../common/base/result.ts";

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServerId } from "../../../../src/common/base/brands.ts";
 import { GROWTH_VERSION } from "../../../../src/common/base/cluster-version.ts";
-import { AGENDA_TUNING } from "../../../../src/directory/balancer/agenda/agenda.ts";
+import { AGENDA_TUNING } from "../../../../src/directory/balancer/view/agenda/agenda.ts";
 import { localError } from "../../../../src/library/client/errors.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";
 import { VirtualNodes } from "../../../kit/virtual/nodes.ts";

@@ -1,9 +1,12 @@
 // How the planner leaves time for the renewals of a large fleet (decision 0113), on virtual time.
 import { expect, test, vi } from "vitest";
-import { Agenda } from "../../../../src/directory/balancer/agenda/agenda.ts";
-import { LateNodes, PAUSE_MS_MAX } from "../../../../src/directory/balancer/agenda/late-nodes.ts";
-import { Blame } from "../../../../src/directory/balancer/blame/blame.ts";
-import { TUNING } from "../../../../src/directory/balancer/types.ts";
+import { Agenda } from "../../../../src/directory/balancer/view/agenda/agenda.ts";
+import {
+  LateNodes,
+  PAUSE_MS_MAX,
+} from "../../../../src/directory/balancer/view/agenda/late-nodes.ts";
+import { Blame } from "../../../../src/directory/balancer/observe/blame/blame.ts";
+import { TUNING } from "../../../../src/directory/balancer/tuning.ts";
 import { Executor } from "../../../../src/directory/server/features/placement/executor.ts";
 import { localError } from "../../../../src/library/client/errors.ts";
 import { SHARD } from "../../../kit/virtual/cluster.ts";

@@ -13,7 +13,7 @@ import {
   type StreamContext,
 } from "../../../../src/common/wire/api-services.ts";
 import { byMethod, type NamedRow } from "../../../../src/common/wire/methods.ts";
-import { reportEveryMs } from "../../../../src/directory/balancer/readiness/types.ts";
+import { reportEveryMs } from "../../../../src/directory/balancer/observe/readiness/fitness.ts";
 import type { ServerChannel } from "../../../../src/library/client/channel.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
 import { FrameInbox } from "../../../../src/testing/frame-inbox.ts";

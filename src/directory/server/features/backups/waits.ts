@@ -3,7 +3,7 @@
  * ask for, and the metrics.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Epoch, GroupId } from "../../../../common/base/brands.ts";
 import { gateOf, highestForeign, missingReports } from "../../../machine/shard/restore/gate.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";

@@ -8,7 +8,7 @@ import { LINEAGE_VERSION } from "../../../../common/base/cluster-version.ts";
 import { bool, text } from "../../../../common/base/codec.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { NO_DATA_UUID, type NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
-import { nodeView } from "../../../balancer/node-view.ts";
+import { nodeView } from "../../../balancer/view/read-node.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { shardQuery } from "../../calls/shard-queries.ts";
 import { hasMissedRenewals } from "../problems/node-findings.ts";

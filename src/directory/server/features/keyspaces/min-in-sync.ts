@@ -3,7 +3,7 @@
  * without a mover, would acknowledge writes with fewer (law 38).
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { list, oneOf, struct, text } from "../../../../common/base/codec.ts";
 import { nodeProfile, replicaCount } from "../../../machine/root/state.ts";
 import { hasCopiesProtocol, liveMover } from "../../../machine/shard/moves/in-sync.ts";

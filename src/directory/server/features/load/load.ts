@@ -4,10 +4,10 @@
  */
 
 import { thinOut } from "../../../../common/base/collections/thin-out.ts";
-import { LOAD_TUNING } from "../../../balancer/by-load/types.ts";
-import { type KeySample, namedHotKeys } from "../../../balancer/load/key-samples.ts";
-import { LOAD_WINDOW_MS } from "../../../balancer/load/loads.ts";
-import { tenantLoads } from "../../../balancer/load/tenants.ts";
+import { LOAD_TUNING } from "../../../balancer/view/load.ts";
+import { type KeySample, namedHotKeys } from "../../../balancer/observe/load/key-samples.ts";
+import { LOAD_WINDOW_MS } from "../../../balancer/observe/load/loads.ts";
+import { tenantLoads } from "../../../balancer/observe/load/tenants.ts";
 import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
 import { failed, ok } from "../../../../common/base/result.ts";

@@ -5,8 +5,8 @@
 
 import type { LoadMetrics } from "../../../admin/port.ts";
 import { headroomOf } from "../../../../common/base/headroom.ts";
-import { Trend } from "../../../balancer/load/trend.ts";
-import { LoadWindows } from "../../../balancer/load/windows.ts";
+import { Trend } from "../../../balancer/observe/load/trend.ts";
+import { LoadWindows } from "../../../balancer/observe/load/windows.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { BusyNode, ReportLoadRequest } from "../../../../common/wire/api.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";

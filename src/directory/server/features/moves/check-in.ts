@@ -2,7 +2,7 @@
  * CheckIn: a storage node says how it is, and learns what it should delete, probe and report.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bytesEqual } from "../../../../common/base/bytes.ts";
 import { COPIES_PROTOCOL, GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";

@@ -4,8 +4,8 @@
  * differences go into the log.
  */
 
-import { stopObstacles } from "../../../balancer/copies/can-stop.ts";
-import { compareHoldings } from "../../../balancer/copies/holdings.ts";
+import { stopObstacles } from "../../../balancer/explain/can-stop.ts";
+import { compareHoldings } from "../../../balancer/explain/holdings.ts";
 import { compareBytes } from "../../../../common/base/bytes.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";

@@ -4,7 +4,7 @@
 
 import type { Incarnation, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import { isBelowMinInSync } from "../../../balancer/copies/urgency.ts";
+import { isBelowMinInSync } from "../../../balancer/view/rules/urgency.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
 import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";

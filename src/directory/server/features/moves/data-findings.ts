@@ -2,7 +2,7 @@
  * What a node's answer to a check says about the data of copies, its own and those that it feeds.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { type Epoch, FIRST_SHARD } from "../../../../common/base/brands.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
 import { hasOtherCopyInSync } from "../../../machine/shard/moves/copies.ts";

@@ -3,8 +3,8 @@
  * and labels, are checked here; the shard checks the rest when it applies the command.
  */
 
-import { ruleAgainst } from "../../../balancer/rules.ts";
-import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { type GroupId, type Revision, ROOT_GROUP } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { keyspaceProfile } from "../../../machine/root/state.ts";

@@ -2,7 +2,7 @@
  * The linearizable read that the calls about moves begin with.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { defined } from "../../../../common/base/assert.ts";
 import type { GroupId } from "../../../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";

@@ -7,7 +7,7 @@ import { FOREIGN_STORE, NODE_NAMES_VERSION } from "../../../../common/base/clust
 import { failed, ok } from "../../../../common/base/result.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
-import { automaticKeyspaces, type ViewSource } from "../../../balancer/view.ts";
+import { automaticKeyspaces, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
 import type { NoteStore } from "../../../machine/shard/moves/new-stores.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";

@@ -5,10 +5,10 @@
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import { noEligibleNodeText } from "../../../balancer/explain.ts";
-import { obstacleOf } from "../../../balancer/rules.ts";
-import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
-import { clusterView, type ViewSource } from "../../../balancer/view.ts";
+import { noEligibleNodeText } from "../../../balancer/explain/range.ts";
+import { obstacleOf } from "../../../balancer/view/rules/eligibility.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
+import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { forgottenNodesOf } from "../../../machine/root/registry/forgotten-nodes.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -22,8 +22,8 @@ import { type Phrases, refuseByRoot } from "../../calls/refusals.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { RESTORE_WAITS } from "../backups/waits.ts";
 import { countOldCopies } from "./old-copies.ts";
-import { drainCounts } from "../../../balancer/copies/explain.ts";
-import { copiesView } from "../../../balancer/copies/view.ts";
+import { drainCounts } from "../../../balancer/explain/local-data.ts";
+import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { queryShards, surveyShards, tellEveryShard } from "../../calls/every-shard.ts";
 import { preferLeader, shardQuery } from "../../calls/shard-queries.ts";
 import { optional, struct, text, uint } from "../../../../common/base/codec.ts";

@@ -3,8 +3,8 @@
  * node behind a load balancer may never reach the leader.
  */
 
-import { isOptional } from "../../../balancer/readiness/asks.ts";
-import { reportEveryMs } from "../../../balancer/readiness/types.ts";
+import { isOptional } from "../../../balancer/observe/readiness/asks.ts";
+import { reportEveryMs } from "../../../balancer/observe/readiness/fitness.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";

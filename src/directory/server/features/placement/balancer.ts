@@ -2,14 +2,18 @@
  * The operator's controls of the balancer, and its dry run.
  */
 
-import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/by-load/texts.ts";
-import { copiesView } from "../../../balancer/copies/view.ts";
+import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/explain/balancing.ts";
+import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { plan } from "../../../balancer/planner.ts";
-import { unfitText } from "../../../balancer/readiness/explain.ts";
-import { eligibleNodes, isMassLoss } from "../../../balancer/rules.ts";
+import { unfitText } from "../../../balancer/explain/sickness.ts";
+import { eligibleNodes, isMassLoss } from "../../../balancer/view/rules/eligibility.ts";
 import { shownKind, type Step } from "../../../balancer/step.ts";
-import type { ClusterView, KeyspaceView } from "../../../balancer/types.ts";
-import { automaticKeyspaces, clusterView, type ViewSource } from "../../../balancer/view.ts";
+import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
+import {
+  automaticKeyspaces,
+  clusterView,
+  type ViewSource,
+} from "../../../balancer/view/read-cluster.ts";
 import { defined } from "../../../../common/base/assert.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";

@@ -4,22 +4,16 @@
  * descriptor revision that it expects, so a late or deposed controller changes nothing.
  */
 
-import { Agenda, type Picture } from "../../../balancer/agenda/agenda.ts";
-import { SurplusCopies } from "../../../balancer/copies/surplus.ts";
-import type { CopiesView } from "../../../balancer/copies/types.ts";
-import { copiesView } from "../../../balancer/copies/view.ts";
-import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import { SurplusCopies } from "../../../balancer/choose/surplus.ts";
+import type { CopiesView } from "../../../balancer/view/copies.ts";
+import { copiesView } from "../../../balancer/view/read-copies.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
-import { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
-import { isAway } from "../../../balancer/node-view.ts";
-import { Observations } from "../../../balancer/observations.ts";
-import { plan, type Policy } from "../../../balancer/planner.ts";
-import { isUnchanged } from "../../../balancer/processes.ts";
-import { Readiness } from "../../../balancer/readiness/readiness.ts";
-import { queueForTurns } from "../../../balancer/readiness/turn-demands.ts";
-import { hasLargeOutage, Takers } from "../../../balancer/takers.ts";
-import { TUNING } from "../../../balancer/types.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import { LoadAdvisor } from "../../../balancer/choose/by-load/advisor.ts";
+import { NODES_PER_MS, Planner } from "../../../balancer/planner.ts";
+import { isUnchanged } from "../../../balancer/observe/processes.ts";
+import { Readiness } from "../../../balancer/observe/readiness/readiness.ts";
+import { TUNING } from "../../../balancer/tuning.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
 import type { Schedule, Work } from "../../groups/duty-runner.ts";
@@ -30,10 +24,8 @@ import { logAborts, moveUpkeep } from "./move-upkeep.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
 
-/** The least time between two looks at the movers, and at their moves. */
+/** The least time between two looks at the moves. */
 const UPKEEP_EVERY_MS = 200;
-/** A plan's time grows with the nodes, so the pause of a plan that waits for them does too. */
-const NODES_PER_MS = 10;
 /** In a large fleet, rounds begin so many times their own length apart, up to a limit. */
 const LENGTHS_PER_GAP = 5;
 const MEASURED_GAP_MS_MAX = 1_000;
@@ -45,14 +37,9 @@ export class PlacementController {
   readonly #logger: Logger;
   readonly #contact: RootContact;
   readonly #advisor: LoadAdvisor;
-  readonly #observations = new Observations();
-  readonly #agenda = new Agenda();
-  readonly #takers = new Takers();
   readonly #surplus = new SurplusCopies();
-  readonly #policiesDueAtMs = new Map<Policy, number>();
+  readonly #planner: Planner;
   readonly #readiness = new Readiness((hasAnswers) => this.#onReport(hasAnswers));
-  #cursors = new Map<number, Bytes>();
-  #moversSeenAtMs = -Infinity;
   #lastUpkeep: { readonly atMs: number; readonly logTimeMs: number } | undefined;
   #schedule: Schedule | undefined;
   #awaitsSlots = false;
@@ -61,7 +48,6 @@ export class PlacementController {
   #observedRevision = 0;
   /** The stamp at which the shard was last found to know all that it needs of the registry. */
   #syncedStamp: number | undefined;
-  #round = 0;
   #restsUntilMs = -Infinity;
 
   constructor(groups: ClusterGroups, shard: ShardGroup, logger: Logger) {
@@ -70,6 +56,7 @@ export class PlacementController {
     this.#logger = logger;
     this.#contact = new RootContact(groups, shard, logger);
     this.#advisor = new LoadAdvisor(() => loadsOf(groups, shard));
+    this.#planner = new Planner(this.#readiness, this.#advisor);
     this.executor = new Executor(shard, this.#advisor, logger);
   }
 
@@ -77,7 +64,7 @@ export class PlacementController {
   source(): ViewSource {
     const { access, counts, state } = this.shard;
     const nowMs = this.#groups.clock.nowMs();
-    const observations = this.#observations;
+    const { observations } = this.#planner;
     const logTimeMs =
       access.replica.core.leaderTimeMs ?? state.timeMs + observations.ageMs(state.revision, nowMs);
     const root = this.#groups.rootState;
@@ -99,7 +86,7 @@ export class PlacementController {
 
   /** This runs on every tick, even during a round, because the ages of ranges derive from it. */
   noteRevision(): undefined {
-    this.#observations.noteRevision(this.shard.state.revision, this.#groups.clock.nowMs());
+    this.#planner.observations.noteRevision(this.shard.state.revision, this.#groups.clock.nowMs());
   }
 
   runRound(schedule: Schedule): Work {
@@ -123,8 +110,8 @@ export class PlacementController {
     this.noteRevision();
     this.#observe(this.source());
     if (!this.#contact.check(this.#groups.clock.nowMs())) {
-      this.#readiness.turns.withdrawOffers();
-      return this.#agenda.forget();
+      this.#planner.rest();
+      return undefined;
     }
     const steps = this.#nextSteps();
     if (steps.length === 0) return this.#awaitSlots();
@@ -144,19 +131,7 @@ export class PlacementController {
         this.#readiness.acceptances.doubt(one, source.nowMs);
     this.#observedRevision = history.revision;
     const events = [...history.after(seenRevision)].flatMap((entry) => entry.events);
-    for (const event of events) {
-      this.#agenda.noteEvent(event);
-      this.#readiness.noteEvent(source, event);
-      if (this.shard.access.isLeader) this.#advisor.noteEvent(source, event);
-    }
-    this.#observations.observe(source, events);
-    // Every server does this, so that a change of leader does not restart the repair delay.
-    if (source.nowMs - this.#moversSeenAtMs >= UPKEEP_EVERY_MS) {
-      this.#moversSeenAtMs = source.nowMs;
-      this.#observations.noteAway(source, (nodeId) => isAway(source, nodeId));
-      this.#observations.attempts.prune(state);
-    }
-    this.#readiness.observe(source);
+    this.#planner.observe(source, events, this.shard.access.isLeader);
     this.executor.review(source);
   }
 
@@ -190,39 +165,18 @@ export class PlacementController {
   }
 
   #nextSteps(): readonly Promise<unknown>[] {
-    const source = { ...this.source(), cursors: new Map(this.#cursors), skipsAbsent: true };
+    const source = this.source();
     const { root, shard, stamp } = source;
     const sync = isUnchanged(source, this.#syncedStamp) ? undefined : nextRegistrySync(root, shard);
     if (sync !== undefined) return [this.executor.submit(sync)];
     this.#syncedStamp = stamp;
     const bars = nextBar(source).map((command) => this.executor.submit(command));
     const wideStamp = root.revision + this.shard.counts.otherChanges;
-    const picture = this.#agenda.open(source, wideStamp, this.#round);
-    return [...bars, ...this.#plan(source, picture), ...this.#keepUp(source, picture.copies)];
-  }
-
-  #plan(source: ViewSource, { cluster, copies }: Picture): readonly Promise<unknown>[] {
-    const { cursors } = source;
-    const kept = { advisor: this.#advisor, sweep: this.#agenda.sweep, takers: this.#takers };
-    const round = { number: this.#round++, source, copies, ...kept };
-    const mayPause = cluster.keyspaces.some(
-      (one) => one.unownedCount > 0 && hasLargeOutage(cluster, one),
-    );
-    this.#takers.beginPlan(source, mayPause && this.#agenda.lateNodes.pausesGrants(source));
-    const draft = plan(cluster, round, this.#policiesDueAtMs);
-    const { isPaced, steps, waiting } = draft;
-    queueForTurns(source, draft);
-    for (const name of waiting) {
-      const id = source.root.keyspaceIds.get(name);
-      if (id !== undefined) cursors.set(id, this.#cursors.get(id) ?? EMPTY_BYTES);
-    }
-    if (waiting.size > 0) this.#schedule?.dueIn(Math.floor(cluster.nodes.size / NODES_PER_MS));
-    // A large keyspace is searched for unowned ranges over several ticks.
-    const isSearching = [...cursors].some(([id, key]) => this.#cursors.get(id) !== key);
-    if (isPaced || isSearching) this.#schedule?.dueIn(0);
-    // After a paced plan the next looks at the same ranges, by when their nodes may have caught up.
-    if (!isPaced) this.#cursors = cursors;
-    return this.executor.start(source, steps);
+    const view = this.#planner.view(source, wideStamp);
+    const { dueInMs, steps } = this.#planner.choose(view);
+    if (dueInMs !== undefined) this.#schedule?.dueIn(dueInMs);
+    const started = this.executor.start(view.source, steps);
+    return [...bars, ...started, ...this.#keepUp(view.source, view.copies)];
   }
 
   #keepUp(source: ViewSource, planned: CopiesView | undefined): readonly Promise<unknown>[] {

@@ -4,8 +4,8 @@
  * 40). Any other owner learns of the hand-over from the recorded successor.
  */
 
-import type { LoadAdvisor } from "../../../balancer/by-load/advisor.ts";
-import { reviewAsks } from "../../../balancer/readiness/review.ts";
+import type { LoadAdvisor } from "../../../balancer/choose/by-load/advisor.ts";
+import { reviewAsks } from "../../../balancer/choose/review.ts";
 import {
   causeOf,
   type Grant,
@@ -14,7 +14,7 @@ import {
   shownKind,
   type Step,
 } from "../../../balancer/step.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { defined } from "../../../../common/base/assert.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import { DEFAULT_MOVE_OPTIONS } from "../../../machine/shard/moves/records.ts";

@@ -3,7 +3,7 @@
  * nodes whose crashes the leader is watching.
  */
 
-import { automaticKeyspaces, type ViewSource } from "../../../balancer/view.ts";
+import { automaticKeyspaces, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { type BarInheritance, barOf, NO_BAR } from "../../../machine/shard/grants/inheritance.ts";

@@ -4,9 +4,9 @@
  */
 
 import type { CopyMetrics } from "../../../admin/port.ts";
-import type { CopiesView } from "../../../balancer/copies/types.ts";
-import { ruleAgainst } from "../../../balancer/rules.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { CopiesView } from "../../../balancer/view/copies.ts";
+import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { keyspaceProfile, nodeProfile, replicaCount } from "../../../machine/root/state.ts";
 import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import { isCleanUpDue } from "../../../machine/shard/moves/cleanup.ts";

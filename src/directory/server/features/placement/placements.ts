@@ -4,7 +4,7 @@
  */
 
 import type { PlacementMetrics } from "../../../admin/port.ts";
-import { clusterView } from "../../../balancer/view.ts";
+import { clusterView } from "../../../balancer/view/read-cluster.ts";
 import { pausedUntilMs } from "../../../machine/root/balancing.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import type { ClusterGroups } from "../../groups/cluster-groups.ts";

@@ -4,7 +4,7 @@
  * shard's leadership on, so that failover does not wait for the network to heal.
  */
 
-import { automaticKeyspaces } from "../../../balancer/view.ts";
+import { automaticKeyspaces } from "../../../balancer/view/read-cluster.ts";
 import { memberOn } from "../../../replica/host.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import { successors } from "../cluster/leader-spreader.ts";

@@ -2,10 +2,10 @@
  * The suspects of crashes (law 44): the release, single nodes, or ranges.
  */
 
-import { crashesText, named, releaseText, suspicionText } from "../../../balancer/blame/explain.ts";
-import { BLAME_TUNING } from "../../../balancer/blame/types.ts";
-import type { ClusterView } from "../../../balancer/types.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import { named, releaseText, suspicionText } from "../../../balancer/explain/crashes.ts";
+import { BLAME_TUNING, crashesText } from "../../../balancer/observe/blame/suspects.ts";
+import type { ClusterView } from "../../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 

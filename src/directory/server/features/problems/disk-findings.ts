@@ -5,11 +5,11 @@
 import { list, struct, text } from "../../../../common/base/codec.ts";
 import { type DiskSpace, diskSpaceText, isDiskLow } from "../../../../common/base/room.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
-import { hasRoomForAny, ROOM_REMEDY } from "../../../balancer/copies/room.ts";
-import { heirsOf, lackOfRoomText } from "../../../balancer/copies/rules.ts";
-import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.ts";
-import { ruleAgainst, some } from "../../../balancer/rules.ts";
-import type { NodeView } from "../../../balancer/types.ts";
+import { hasRoomForAny, ROOM_REMEDY } from "../../../balancer/view/rules/room.ts";
+import { heirsOf, lackOfRoomText } from "../../../balancer/view/rules/copy-targets.ts";
+import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
+import { ruleAgainst, some } from "../../../balancer/view/rules/eligibility.ts";
+import type { NodeView } from "../../../balancer/view/cluster.ts";
 import type { Finding } from "../../../verdict/problems.ts";
 import { shardQuery, type ShardQuery } from "../../calls/shard-queries.ts";
 

@@ -3,7 +3,7 @@
  * keyspace's first shard keeps the reports in memory. Only the list of problems reads them.
  */
 
-import type { ViewSource } from "../../../balancer/view.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { ruleSetId, rulesText } from "../../../../common/base/key-rules.ts";

@@ -3,10 +3,10 @@
  * server that gathers their findings gives every node one state.
  */
 
-import { secondsText } from "../../../balancer/copies/explain.ts";
-import { nodeTroubles } from "../../../balancer/readiness/troubles.ts";
-import type { ClusterView } from "../../../balancer/types.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import { secondsText } from "../../../balancer/explain/local-data.ts";
+import { nodeTroubles } from "../../../balancer/explain/troubles.ts";
+import type { ClusterView } from "../../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import {
   FOREIGN_STORE,
   LOST_DATA,
@@ -18,7 +18,7 @@ import { BASE_DURATION_MS, BASE_KEYSPACE_ID, type Session } from "../../../machi
 import type { Finding, ProblemKind } from "../../../verdict/problems.ts";
 import type { NodeHealth } from "../../../../common/wire/api.ts";
 import type { ShardGroup } from "../../groups/cluster-groups.ts";
-import { isOfOtherKeyspaces } from "../../../balancer/misplaced.ts";
+import { isOfOtherKeyspaces } from "../../../balancer/observe/misplaced.ts";
 import { OWN_STORE_REMEDY } from "../moves/stores.ts";
 import { standingReports } from "./unreachable.ts";
 

@@ -5,12 +5,12 @@
 
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { NO_ROOM } from "../../../../common/base/room.ts";
-import { secondsText } from "../../../balancer/copies/explain.ts";
-import { workingIds } from "../../../balancer/copies/repair.ts";
-import type { CopiedKeyspace, CopiesView } from "../../../balancer/copies/types.ts";
-import { copiesView } from "../../../balancer/copies/view.ts";
-import type { ClusterView } from "../../../balancer/types.ts";
-import type { ViewSource } from "../../../balancer/view.ts";
+import { secondsText } from "../../../balancer/explain/local-data.ts";
+import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
+import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
+import { copiesView } from "../../../balancer/view/read-copies.ts";
+import type { ClusterView } from "../../../balancer/view/cluster.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
 import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";

@@ -3,8 +3,8 @@
  * the reports of nodes and clients.
  */
 
-import { secondsText } from "../../../balancer/copies/explain.ts";
-import { clusterView } from "../../../balancer/view.ts";
+import { secondsText } from "../../../balancer/explain/local-data.ts";
+import { clusterView } from "../../../balancer/view/read-cluster.ts";
 import { type Codec, list, optional, struct, text, uint } from "../../../../common/base/codec.ts";
 import { type Finding, inOrder } from "../../../verdict/problems.ts";
 import { restoreFindings } from "../../../verdict/restore.ts";

@@ -5,9 +5,9 @@
 
 import { assert } from "../../../../common/base/assert.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import { explain } from "../../../balancer/explain.ts";
-import { verdicts } from "../../../balancer/verdicts.ts";
-import { clusterView, rangeView, type ViewSource } from "../../../balancer/view.ts";
+import { explain } from "../../../balancer/explain/range.ts";
+import { verdicts } from "../../../balancer/explain/verdicts.ts";
+import { clusterView, rangeView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { keyspaceProfile, type RootState } from "../../../machine/root/state.ts";
 import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
 import { restoreBlock } from "../../../machine/shard/restore/gate.ts";
@@ -18,8 +18,8 @@ import { refusal } from "../../../../common/wire/refusal.ts";
 import { readGroups } from "../../calls/read-barrier.ts";
 import { explainBlock } from "../backups/phrases.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
-import { explainCopies } from "../../../balancer/copies/explain.ts";
-import { copiesView } from "../../../balancer/copies/view.ts";
+import { explainCopies } from "../../../balancer/explain/local-data.ts";
+import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { openShard } from "../../calls/open-shard.ts";
 import { noSuchRange } from "../../calls/range-search.ts";
 import { sourceOf } from "../moves/reading.ts";

@@ -2,7 +2,7 @@
  * The root leader's duty of recording the moves that balancer/shard-servers.ts plans.
  */
 
-import { planShardMove } from "../../../balancer/shard-servers.ts";
+import { planShardMove } from "./shard-servers.ts";
 import type { GroupId, ServerId } from "../../../../common/base/brands.ts";
 import { MOVES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { serversOf } from "../../../replica/host.ts";

@@ -1,0 +1,106 @@
+/**
+ * The policy that moves copies to the nodes that an import intends, and then evens out their number
+ * (laws 26 and 35).
+ */
+
+import { hasJustFailed, moveTo, moveToBest, restMs } from "../copy-moves.ts";
+import { delayLeftMs } from "../../view/rules/missing-copies.ts";
+import { mayReceive, receivers } from "../../view/rules/copy-targets.ts";
+import { type CopiedKeyspace, COPY_TUNING } from "../../view/copies.ts";
+import type { Draft } from "../draft.ts";
+import { suitsBalance, takesShare } from "../../view/rules/ready-nodes.ts";
+import { allowsBalance, mayTakeForBalance, reaches, some } from "../../view/rules/eligibility.ts";
+import type { NodeView } from "../../view/cluster.ts";
+import { TUNING } from "../../tuning.ts";
+
+export function balanceCopies(draft: Draft): number {
+  const keyspaces = draft.isCalm("local") ? draft.copies.keyspaces : [];
+  for (const keyspace of keyspaces) replaceStandIns(draft, keyspace);
+  draft.budget.startSearch();
+  // Replicas serve no requests, so they are evened out by count in every keyspace.
+  for (const keyspace of keyspaces.filter(({ view }) => allowsBalance(view))) {
+    if (keyspace.copyCount > 1 || !keyspace.view.isByLoad) balance(draft, keyspace);
+  }
+  return restMs(draft);
+}
+
+/** Moves replicas that an import did not list to the intended nodes that have started since. */
+function replaceStandIns(draft: Draft, keyspace: CopiedKeyspace): void {
+  // A failure pauses the whole node, because the shard remembers only the last few moves.
+  const targets = receivers(draft.copies, keyspace.view).filter(
+    ({ blame, nodeId, upMs }) =>
+      !blame && upMs >= TUNING.settleMs && !draft.copies.failedTargetIds.has(nodeId),
+  );
+  for (const range of keyspace.withStandIns) {
+    if (draft.budget.slots.full("rules") !== undefined || !draft.budget.spend(targets.length))
+      return;
+    if (range.ageMs < TUNING.residenceMs) continue;
+    const { copyIds, intendedIds, ownerId } = range;
+    const intended = targets.filter(({ nodeId }) => intendedIds.includes(nodeId));
+    for (const fromNodeId of copyIds) {
+      if (fromNodeId === ownerId || intendedIds.includes(fromNodeId)) continue;
+      moveToBest(draft, keyspace, { cause: "rules", range, fromNodeId }, intended);
+    }
+  }
+}
+
+/** Moves copies from the heaviest nodes to the lightest that the zone rule allows. */
+function balance(draft: Draft, keyspace: CopiedKeyspace): void {
+  const { view } = keyspace;
+  if (keyspace.copyCount > 1 && expectsCopies(draft, keyspace)) return;
+  const sources = new Set(receivers(draft.copies, view));
+  const steady = [...sources].filter((node) =>
+    keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesShare(view, node),
+  );
+  // Any move made before a new node may receive might have to be undone.
+  if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;
+  while (draft.budget.spend(2 * steady.length)) {
+    const from = draft.copyShares.heaviest(view, [...sources]);
+    if (from === undefined) return;
+    const targets = steady.filter((to) => draft.copyShares.gain(view, from, to) === "keyspace");
+    const outcome = targets.length === 0 ? "wait" : shed(draft, keyspace, from, targets);
+    if (outcome === "wait") return;
+    if (outcome === "stuck") sources.delete(from);
+  }
+}
+
+/** Until absent nodes are back with their copies, the counts show an imbalance that will pass. */
+function expectsCopies(draft: Draft, keyspace: CopiedKeyspace): boolean {
+  if (keyspace.isRepairing || draft.delayed.has(keyspace)) return true;
+  const nodes = [...draft.copies.cluster.nodes.values()];
+  return nodes.some((node) => node.awayMs !== undefined && delayLeftMs(node, keyspace) > 0);
+}
+
+/** Moves one copy of the node. The zone rule may keep all of them where they are. */
+function shed(
+  draft: Draft,
+  keyspace: CopiedKeyspace,
+  from: NodeView,
+  targets: readonly NodeView[],
+): "moved" | "wait" | "stuck" {
+  const { nodeId } = from;
+  const ranges = keyspace.copyCount > 1 ? keyspace.replicatedOn(nodeId) : keyspace.ownedBy(nodeId);
+  let outcome: "wait" | "stuck" = "stuck";
+  let illegalCount = 0;
+  for (const range of some(ranges)) {
+    if (!draft.budget.spend(targets.length) || illegalCount === COPY_TUNING.illegalMax) break;
+    const owner = draft.copies.cluster.nodes.get(range.ownerId ?? "");
+    const legal = targets
+      .filter((to) => mayReceive(draft.copies, range, to, nodeId))
+      .filter((to) =>
+        owner === from
+          ? mayTakeForBalance(from, to) && suitsBalance(range, to)
+          : reaches(owner, to),
+      );
+    const to = draft.copyShares.lightest(keyspace.view, legal);
+    if (to === undefined) illegalCount++;
+    if (to === undefined || hasJustFailed(range, "balance")) continue;
+    if (draft.budget.slots.full("balance", to.nodeId) !== undefined) return "wait";
+    if (owner === from && !draft.budget.intake.hasRoom(keyspace.view, to)) return "wait";
+    const intent = { cause: "balance", range, fromNodeId: nodeId } as const;
+    const mayLeave = range.ageMs >= TUNING.residenceMs;
+    if (mayLeave && moveTo(draft, keyspace, intent, to) === "moved") return "moved";
+    outcome = "wait";
+  }
+  return outcome;
+}

@@ -1,0 +1,34 @@
+/**
+ * The load planner's states, steps and findings as lines for operators.
+ */
+
+import type { Step } from "../step.ts";
+import type { Finding, LoadState } from "../view/load.ts";
+
+export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
+  collecting: "the load windows of some nodes are not full yet",
+  idle: "there is too little load to balance",
+  balanced: "no node stays above its share",
+  balancing: "moves, splits or merges are planned or under way",
+  waiting: "a move would help, but waits for a residence time, another move or a node to be ready",
+  stuck: "a node is above its share, and no move or split would help",
+};
+
+export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
+  hotKey:
+    "one key takes most of its requests, so no split helps; cache the key, spread it over " +
+    "several keys, or give it a larger node",
+  appendOnly:
+    "its requests go to its newest keys, so a split only moves the edge; put a bucket number " +
+    "before the keys, or use a hash keyspace",
+  parked:
+    "it keeps crashing its owners, so it stays without one until its next trial; " +
+    "`cadastre explain range` has the evidence",
+};
+
+export function stepText(step: Step): string {
+  if (step.kind === "merge") return `with ${step.rightId}`;
+  if (step.kind === "split") return `into ${step.keys.length + 1} ranges, for its ${step.reason}`;
+  const { fromNodeId, toNodeId } = step;
+  return `${fromNodeId === undefined ? "a new copy" : `from ${fromNodeId}`} to ${toNodeId}`;
+}

@@ -1,0 +1,180 @@
+/**
+ * Why a range with local data is where it is, and why it lacks a copy (law 35).
+ */
+
+import { type Explanation, OBSTACLES } from "./range.ts";
+import { waitingFor } from "../../machine/shard/moves/records.ts";
+import { explainReadiness } from "./sickness.ts";
+import { isMerelySlow, isTooOld, obstacleOf, ruleAgainst } from "../view/rules/eligibility.ts";
+import { type Repair, repairsOf, workingIds } from "../view/rules/missing-copies.ts";
+import { hasRoomForAny, ROOM_REMEDY } from "../view/rules/room.ts";
+import {
+  awaitedIds,
+  hasSender,
+  heirsOf,
+  lackOfRoomText,
+  mayReceive,
+  receivers,
+  refugesOf,
+} from "../view/rules/copy-targets.ts";
+import {
+  type CopiedKeyspace,
+  type CopiedRange,
+  type CopiesView,
+  COPY_TUNING,
+} from "../view/copies.ts";
+import type { NodeView } from "../view/cluster.ts";
+
+/** undefined: copies do not explain it, and the general explanation holds. */
+export function explainCopies(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  range: CopiedRange,
+): Explanation | undefined {
+  const { minInSync = 1 } = keyspace.view;
+  const owner = copies.cluster.nodes.get(range.ownerId ?? "");
+  const next = explainNextStep(copies, keyspace, range);
+  if (owner?.health !== "up") return next;
+  const workingCount = workingIds(copies, keyspace.view, range).length;
+  const isBlocked = minInSync > 1 && workingCount < minInSync && owner.isLeaving !== true;
+  const blocked =
+    `writes are refused, because they need ${minInSync} working in-sync copies ` +
+    `and it has ${workingCount}`;
+  const parts = [
+    ...(isBlocked ? [blocked] : []),
+    ...(owner.storeError === undefined ? [] : [faultText(copies, keyspace, owner.nodeId)]),
+    ...(next === undefined ? [] : [next.message]),
+  ];
+  const reason = next?.reason ?? (owner.storeError === undefined ? undefined : "storeFails");
+  return reason === undefined ? undefined : { reason, message: parts.join("; ") };
+}
+
+function explainNextStep(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  range: CopiedRange,
+): Explanation | undefined {
+  const { copyCount, view } = keyspace;
+  const { copyIds, move, ownerId, successorId } = range;
+  if (move !== undefined && move.step !== "settle" && move.step !== "cleanup") {
+    return { reason: "moving", message: `move ${move.moveId} waits for ${waitingFor(move)}` };
+  }
+  if (successorId !== undefined || !hasSender(copies, range)) return undefined;
+  if (view.policy.placement === "auto" && (range.failure ?? range.askedForId) !== undefined) {
+    const refuges = refugesOf(copies, view, range, receivers(copies, view));
+    return explainReadiness(view, range, [...heirsOf(copies, view, range), ...refuges]);
+  }
+  const failure = range.aborted?.move;
+  const last = failure === undefined ? "" : `; its last move was aborted: ${failure.reason}`;
+  const judge = (why: string, reason: string, fromNodeId?: string): Explanation =>
+    hasTarget(copies, keyspace, range, fromNodeId)
+      ? { reason, message: `${why}, so a copy is about to be made${last}` }
+      : {
+          reason: "noLegalTarget",
+          message: `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`,
+        };
+  const repairs = repairsOf(copies, keyspace, range);
+  const isDelayed = (one: Repair): boolean =>
+    one.waitMs > 0 &&
+    (one.fromNodeId !== undefined ||
+      !receivers(copies, view).some(({ nodeId }) => one.awaitedIds.includes(nodeId)));
+  const due = repairs.filter((one) => !isDelayed(one));
+  const repair =
+    due.find((one) => hasTarget(copies, keyspace, range, one.fromNodeId)) ?? repairs[0];
+  if (repair !== undefined) {
+    const { fromNodeId, waitMs } = repair;
+    const lacks = `it has ${copyIds.length} of its ${copyCount} copies`;
+    const why = fromNodeId === undefined ? lacks : faultText(copies, keyspace, fromNodeId);
+    if (isDelayed(repair)) {
+      const wait = `${secondsText(waitMs)} more for ${repair.awaitedIds.join(", ")} to come back`;
+      return { reason: "repairDelayed", message: `${why}; the repair waits up to ${wait}` };
+    }
+    const awaited = fromNodeId === undefined ? awaitedIds(copies, view, range).join(", ") : "";
+    if (awaited === "") return judge(why, "rebuilding", fromNodeId);
+    const left = secondsText(COPY_TUNING.intendedWaitMs - range.ageMs);
+    const wait = `waits up to ${left} for ${awaited} (intended) to start with a mover`;
+    return { reason: "rebuilding", message: `${why}, and ${wait}` };
+  }
+  for (const nodeId of copyIds) {
+    const node = copies.cluster.nodes.get(nodeId);
+    const isOwner = nodeId === ownerId;
+    if (node === undefined || (isOwner && view.policy.placement === "manual")) continue;
+    const rule = ruleAgainst(node, view);
+    if (rule === undefined || node.isLeaving === true) continue;
+    const why = `${nodeId} ${rule === "draining" ? "is draining" : "breaks the keyspace's rules"}`;
+    const hasHeir = isOwner && heirsOf(copies, view, range).length > 0;
+    if (hasHeir) return { reason: "moving", message: `${why}, so a replica is about to take over` };
+    return judge(why, "moving", nodeId);
+  }
+  return undefined;
+}
+
+export function secondsText(ms: number): string {
+  return `${Math.ceil(ms / 1_000)}s`;
+}
+
+/** Why the copy on this node cannot take writes. */
+function faultText({ cluster }: CopiesView, { view }: CopiedKeyspace, nodeId: string): string {
+  const node = cluster.nodes.get(nodeId);
+  if (node?.health !== "up") return `${nodeId} ${OBSTACLES[node?.health ?? "down"]}`;
+  if (isMerelySlow(node)) return `${nodeId} is avoided, because ${node.storeError}`;
+  if (node.storeError !== undefined) return `the store of ${nodeId} fails (${node.storeError})`;
+  if (obstacleOf(node, view) === "newStore") return `${nodeId} ${OBSTACLES.newStore}`;
+  if (node.isLeaving === true) return `${nodeId} is shutting down`;
+  if (node.hasMover !== true) return `${nodeId} has no mover`;
+  return `${nodeId} ${isTooOld(node, view) ? OBSTACLES.tooOld : "does not answer the owner"}`;
+}
+
+function hasTarget(
+  copies: CopiesView,
+  { view }: CopiedKeyspace,
+  range: CopiedRange,
+  fromNodeId: string | undefined,
+): boolean {
+  return receivers(copies, view).some((node) => mayReceive(copies, range, node, fromNodeId));
+}
+
+/** What a drain of the node still has to move, and what it cannot. */
+export function drainCounts(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  node: NodeView,
+): Record<"movable" | "withoutTarget" | "staying", number> {
+  const { copyCount, view } = keyspace;
+  const { isLeaving = false, nodeId } = node;
+  const targets = isLeaving ? [] : receivers(copies, view).filter((one) => one.nodeId !== nodeId);
+  const counts = { movable: 0, withoutTarget: 0, staying: 0 };
+  const stuck = isLeaving ? "staying" : "withoutTarget";
+  const kindOf = (range: CopiedRange): keyof typeof counts =>
+    targets.some((to) => mayReceive(copies, range, to, nodeId)) ? "movable" : stuck;
+  const areAlike = copyCount === 1 && (targets.length === 0 || targets.some(hasRoomForAny));
+  if (view.policy.placement === "auto" && areAlike) {
+    counts[targets.length > 0 ? "movable" : stuck] += view.counts.get(nodeId) ?? 0;
+  } else if (view.policy.placement === "auto") {
+    for (const range of keyspace.ownedBy(nodeId)) {
+      counts[heirsOf(copies, view, range).length > 0 ? "movable" : kindOf(range)]++;
+    }
+  }
+  for (const range of isLeaving ? [] : keyspace.replicatedOn(nodeId)) counts[kindOf(range)]++;
+  return counts;
+}
+
+function blockedText(
+  copies: CopiesView,
+  keyspace: CopiedKeyspace,
+  range: CopiedRange,
+  fromNodeId?: string,
+): string {
+  const lack = lackOfRoomText(copies, keyspace.view, range, fromNodeId);
+  if (lack !== undefined) return `blocked: ${lack}; ${ROOM_REMEDY}`;
+  const others = range.copyIds.filter((nodeId) => nodeId !== fromNodeId);
+  const zones = [...new Set(others.map((id) => copies.zones.get(id) ?? ""))].filter(Boolean);
+  const where = zones.length === 0 ? "" : ` in a zone other than ${zones.join(", ")}`;
+  const unfit = [...copies.cluster.nodes.values()].find((node) => {
+    const obstacle = obstacleOf(node, keyspace.view);
+    const isUnfit = obstacle === "storeFails" || obstacle === "newStore" || obstacle === "tooOld";
+    return isUnfit && mayReceive(copies, range, node, fromNodeId);
+  });
+  const note = unfit === undefined ? "" : `, as ${faultText(copies, keyspace, unfit.nodeId)}`;
+  return `blocked: no legal target${note}; start another storage node with a mover${where}`;
+}

@@ -1,0 +1,144 @@
+/**
+ * The hand-overs that a shard's leader has asked owners for in its term (law 40). An ask is only in
+ * memory and records no successor, so the owner's renewals still count while it finishes its work.
+ */
+
+import type { Epoch } from "../../../../common/base/brands.ts";
+import type { Bytes } from "../../../../common/base/bytes.ts";
+import type { Owner, RangeRecord } from "../../../machine/shard/types.ts";
+import type { MoveReason, Step } from "../../step.ts";
+import { READINESS_TUNING as TUNING, type Report } from "./fitness.ts";
+
+const ASKS_PER_TERM = 2 ** 28;
+/** One ask is often followed by another, so the node keeps reporting quickly for so long. */
+const LINGER_MS = 1_000;
+/** After a withdrawn hand-over, the range is served for so long before its owner is asked again. */
+const WITHDRAWN_MS = 2_000;
+
+export interface Ask {
+  readonly askId: number;
+  readonly rangeId: string;
+  readonly keyspaceId: number;
+  readonly epoch: Epoch;
+  /** A split or merge keeps the id and the epoch of the left range, but changes this. */
+  readonly endKey: Bytes | undefined;
+  readonly ownerId: string;
+  /** undefined: the target became unfit, and the planner may name another. */
+  to: Owner | undefined;
+  /** The target was sick already when it was chosen. undefined: that has not been checked yet. */
+  isLastResort: boolean | undefined;
+  reason: MoveReason;
+  state: "waiting" | "ready" | "proposed" | "recorded";
+  /** When the owner last named the ask, or else when it was made. */
+  heardAtMs: number;
+  /** When its target was last found fit. */
+  fitAtMs: number;
+  refusalCount: number;
+}
+
+interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
+  readonly delayMs: number;
+  readonly untilMs: number;
+}
+
+export function isOptional({ reason }: Pick<Step, "reason">): boolean {
+  return reason === "balance" || reason === "load";
+}
+
+export class Asks {
+  /** By range id. */
+  readonly standing: Map<string, Ask> = new Map();
+  /** By range id: when its recorded successor was found withdrawn. */
+  readonly withdrawnAtMs: Map<string, number> = new Map();
+  readonly #putOff = new Map<string, PutOff>();
+  /** By node: when an answer last listed an ask. */
+  readonly #listedAtMs = new Map<string, number>();
+  #lastId: number;
+
+  constructor(term: number) {
+    this.#lastId = term * ASKS_PER_TERM;
+  }
+
+  /** An ask that stands for the range keeps its id, so that the owner does not start again. */
+  add(record: RangeRecord, reason: MoveReason, to: Owner, nowMs: number): void {
+    const { endKey, epoch, keyspaceId, owner, rangeId } = record;
+    if (this.withdrawnAtMs.has(rangeId)) return;
+    const known = this.standing.get(rangeId) ?? {
+      askId: ++this.#lastId,
+      state: "waiting" as const,
+      heardAtMs: nowMs,
+      refusalCount: 0,
+    };
+    const subject = { rangeId, keyspaceId, epoch, endKey, ownerId: owner?.nodeId ?? "" };
+    this.standing.set(rangeId, {
+      ...known,
+      ...subject,
+      to,
+      isLastResort: undefined,
+      reason,
+      fitAtMs: nowMs,
+    });
+  }
+
+  /** Returns whether any of the node's asks has become ready or was put off. */
+  noteReport({ handOvers, owner }: Report, nowMs: number): boolean {
+    if (handOvers.length === 0) return false;
+    const states = new Map(handOvers.map(({ askId, state }) => [askId, state]));
+    let hasNews = false;
+    for (const ask of this.standing.values()) {
+      const state = ask.ownerId === owner.nodeId ? states.get(ask.askId) : undefined;
+      if (state === undefined || ask.state === "proposed" || ask.state === "recorded") continue;
+      hasNews ||= state !== ask.state;
+      ask.heardAtMs = nowMs;
+      if (state === "putOff") this.putOff(ask, nowMs);
+      else ask.state = state;
+    }
+    return hasNews;
+  }
+
+  /** The node's asks, and whether more are likely to follow. */
+  listFor(nodeId: string, nowMs: number): { asks: readonly Ask[]; isBusy: boolean } {
+    const asks = [...this.standing.values()].filter(({ ownerId }) => ownerId === nodeId);
+    if (asks.length > 0) this.expect(nodeId, nowMs);
+    return { asks, isBusy: this.#listedAtMs.has(nodeId) };
+  }
+
+  /** Has the node report quickly for a moment. */
+  expect(nodeId: string, nowMs: number): void {
+    this.#listedAtMs.set(nodeId, nowMs);
+  }
+
+  /** Ends the ask. Only optional hand-overs wait for the delay. */
+  putOff({ epoch, keyspaceId, rangeId }: Ask, nowMs: number): void {
+    const last = this.#putOff.get(rangeId);
+    const delayMs =
+      last?.epoch === epoch ? Math.min(TUNING.putOffMsMax, 2 * last.delayMs) : TUNING.putOffMs;
+    this.#putOff.set(rangeId, { epoch, keyspaceId, delayMs, untilMs: nowMs + delayMs });
+    this.standing.delete(rangeId);
+  }
+
+  putOffMs({ epoch, rangeId }: RangeRecord, nowMs: number): number | undefined {
+    const last = this.#putOff.get(rangeId);
+    return last?.epoch === epoch ? Math.max(0, last.untilMs - nowMs) : undefined;
+  }
+
+  countsOf(keyspaceId: number, nowMs: number): Record<"standing" | "putOff", number> {
+    const isOurs = (one: Ask | PutOff): boolean => one.keyspaceId === keyspaceId;
+    return {
+      standing: [...this.standing.values()].filter(isOurs).length,
+      putOff: [...this.#putOff.values()].filter((one) => isOurs(one) && nowMs < one.untilMs).length,
+    };
+  }
+
+  prune(nowMs: number): void {
+    for (const [rangeId, atMs] of this.withdrawnAtMs) {
+      if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);
+    }
+    for (const [rangeId, { untilMs }] of this.#putOff) {
+      if (nowMs - untilMs > TUNING.memoryMs) this.#putOff.delete(rangeId);
+    }
+    for (const [nodeId, atMs] of this.#listedAtMs) {
+      if (nowMs - atMs > LINGER_MS) this.#listedAtMs.delete(nodeId);
+    }
+  }
+}

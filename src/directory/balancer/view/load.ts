@@ -1,0 +1,159 @@
+/**
+ * What the load planner is given for one keyspace, and what it answers. The picture holds a sum
+ * for each node, and ranges are read only on demand, so a plan's cost does not grow with the map.
+ */
+
+import type { Bytes } from "../../../common/base/bytes.ts";
+import type { Sums, Vector } from "../observe/load/loads.ts";
+import type { Step } from "../step.ts";
+
+export interface Measured {
+  /** Over the whole window. */
+  readonly mean: Vector;
+  /** Ascending. They divide the range's requests into about equal parts. */
+  readonly splitKeys: readonly Bytes[];
+  /** Of the range's requests, from 0 to 1. */
+  readonly hottestKeyShare: number;
+  /** Most requests go to keys above all earlier ones. */
+  readonly isAppendOnly: boolean;
+}
+
+export interface LoadedRange {
+  readonly rangeId: string;
+  /** The owner once a move that is under way has ended, so that no move is planned twice. */
+  readonly nodeId: string;
+  /** undefined: its window is not full. */
+  readonly load: Measured | undefined;
+  /** 0: not reported. */
+  readonly bytes: number;
+  /** Where its owner would halve its data: one key, or none yet. undefined: it cannot tell. */
+  readonly middleKeys?: readonly Bytes[] | undefined;
+  /** A change of owner has to copy its data. */
+  readonly needsCopy?: boolean;
+  /** What a move would copy. 0 for a hand-over. */
+  readonly copyBytes: number;
+  /** Since its owner last changed. */
+  readonly residentMs: number;
+  /** Since its owner or its bounds last changed. */
+  readonly ageMs: number;
+  /** It is being moved, split or merged, or an attempt has just failed. */
+  readonly isBusy: boolean;
+  /** It begins where the range before it in the stretch ends. */
+  readonly followsPrevious: boolean;
+  /** If this is set, no other node can take it. */
+  readonly replicaIds?: readonly string[] | undefined;
+  /** The rules that depend on the range: zones, and where its data is. */
+  mayGoTo(nodeId: string): boolean;
+}
+
+export interface LoadedNode {
+  readonly nodeId: string;
+  /** 0: not stated. */
+  readonly capacity: number;
+  /** It has not just joined. */
+  readonly isSteady: boolean;
+  /** How many ranges it may be given now. Default: any number. */
+  readonly room?: number;
+  /** This counts the moves under way as done. undefined: the node's load is not known. */
+  readonly load: Sums | undefined;
+  readonly rangeCount: number;
+}
+
+export interface LoadPicture {
+  /** Only the eligible ones. */
+  readonly nodes: readonly LoadedNode[];
+  readonly rangeCount: number;
+  /** Lists the node's tracked ranges, the largest first. */
+  hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Iterable<LoadedRange>;
+  /** Lists the owned ranges that this plan may merge or split by size, in key order. */
+  stretch(): readonly LoadedRange[];
+  /** Some node reports the sizes of its ranges. */
+  readonly hasSizes: boolean;
+  readonly effort: Effort;
+  readonly progress?: Progress | undefined;
+  /** For each resource: a node that uses less is never overloaded. */
+  readonly noise: Vector;
+  readonly movesUnderWay: number;
+  readonly bytesUnderWay: number;
+  /** 0: no splits by size. */
+  readonly splitBytes: number;
+}
+
+/** The work of a plan so far, in comparisons of nodes. Both the search and its reads add to it. */
+export interface Effort {
+  spent: number;
+}
+
+/** What one plan passes on to the next. */
+export interface Progress {
+  /** These nodes have begun to shed load, and have not yet reached `stopBelow`. */
+  readonly sheddingIds: ReadonlySet<string>;
+  /** These were searched in vain by plans that ran out of effort, so others have their turn. */
+  readonly searchedIds: ReadonlySet<string>;
+}
+
+/** A problem that balancing cannot solve. */
+export interface Finding {
+  readonly kind: "hotKey" | "appendOnly" | "parked";
+  readonly rangeId: string;
+}
+
+export type LoadState = "collecting" | "idle" | "balanced" | "balancing" | "waiting" | "stuck";
+
+export interface LoadPlan {
+  readonly state: LoadState;
+  readonly steps: readonly Step[];
+  readonly progress: Progress;
+  readonly findings: readonly Finding[];
+  /** Each measured node's load over its fair share, before and after the steps. */
+  readonly nodes: readonly {
+    readonly nodeId: string;
+    readonly before: number;
+    readonly after: number;
+  }[];
+}
+
+/** Loads are in fair shares: 1 is what a node would carry if all were equally busy. */
+export const LOAD_TUNING = {
+  /** The hysteresis band: a node sheds load once it is above the first, down to the second. */
+  startAbove: 1.12,
+  stopBelow: 1.05,
+  /** A move must lower the higher of its two nodes by so much. */
+  gainMin: 0.002,
+  /** On a node with many ranges, this much divided by their number is enough. */
+  gainsMin: 0.1,
+  /** Smaller ranges are interchangeable, so the search takes the first that fits. */
+  lightBelow: 0.01,
+  residenceMs: 60_000,
+  movesMax: 8,
+  /** A large keyspace has lighter ranges, so it may have more moves under way, up to a limit. */
+  rangesPerMove: 2_500,
+  scaledMovesMax: 400,
+  bytesMax: 1_073_741_824,
+  /** Copying so many bytes costs as much as the change of owner itself. */
+  bytesPerHandOver: 67_108_864,
+  /** Of the lightest nodes, for each range that might move. */
+  targetsMax: 8,
+  /** An overloaded node splits a range above this if no move helps. */
+  splitAbove: 0.06,
+  /** Above this, it splits the range without waiting for other moves. */
+  splitAtOnceAbove: 0.3,
+  /** A split makes parts of about this size at once, because each split costs a new window. */
+  partSize: 0.15,
+  splitsMax: 8,
+  /** A split cannot relieve a range in which one key has this share of the requests. */
+  hotKeyShare: 0.8,
+  /** Far below `splitAbove`, so that a merge is not undone. */
+  mergeBelow: 0.01,
+  mergeAfterMs: 3_600_000,
+  mergeBytesMax: 268_435_456,
+  /** Merges leave so many ranges for each node. */
+  rangesPerNodeMin: 16,
+  /** A keyspace with so many ranges in one shard is not split any further. */
+  rangesMax: 2_000_000,
+  stretchRanges: 1_000,
+  /** The search for moves stops after this effort, and so does that for splits (law 36). */
+  effortMax: 100_000,
+  effortPerRead: 40,
+  effortPerKey: 15,
+} as const;

@@ -1,0 +1,287 @@
+/**
+ * Reads the load planner's picture of one keyspace from a shard's state and its leader's load
+ * windows. The picture is valid until the next entry is applied.
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
+import { RESOURCES, type Usage } from "../../../common/base/usage.ts";
+import { balancingOf } from "../../machine/root/balancing.ts";
+import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
+import type { Keyspace } from "../../machine/shard/state.ts";
+import type { RangeSlot } from "../../machine/shard/types.ts";
+import { heirsOf, mayReceive } from "./rules/copy-targets.ts";
+import { type CopiedRange, COPY_TUNING } from "./copies.ts";
+import { copiesView, type LiveCopiesView } from "./read-copies.ts";
+import { shiftedBy } from "../observe/load/account.ts";
+import {
+  type KeyFacts,
+  LOAD_WINDOW_MS,
+  plus,
+  type Vector,
+  vectorOf,
+  ZERO,
+} from "../observe/load/loads.ts";
+import type { RangeWindow } from "../observe/load/range-window.ts";
+import type { LoadWindows } from "../observe/load/windows.ts";
+import { fitnessOf, suitsBalance, takesShare } from "./rules/ready-nodes.ts";
+import { eligibleNodes, mayTakeForBalance } from "./rules/eligibility.ts";
+import type { ClusterView, KeyspaceView } from "./cluster.ts";
+import { TUNING } from "../tuning.ts";
+import type { ViewSource } from "./read-cluster.ts";
+import {
+  type Effort,
+  LOAD_TUNING,
+  type LoadedRange,
+  type LoadPicture,
+  type Measured,
+} from "./load.ts";
+
+/** A node that uses less of a resource is not worth relieving of it. */
+const NOISE: Usage = {
+  requests: 10,
+  readCpuMicros: 10_000,
+  writeCpuMicros: 10_000,
+  logBytes: 2 ** 17,
+  networkBytes: 2 ** 17,
+  storedBytes: 2 ** 30,
+  compactionDebtBytes: 2 ** 30,
+};
+
+/** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
+const ANSWER_MS = 30_000;
+const REFUSAL_MS = 600_000;
+const MEASURED = ["logBytes", "networkBytes", "storedBytes"] as const;
+const STORED_BYTES = RESOURCES.indexOf("storedBytes");
+/** With so many moves under way no other is planned, so the further ones need not be read. */
+const UNDER_WAY_MAX = 2 * LOAD_TUNING.scaledMovesMax;
+
+export class PictureReader {
+  readonly effort: Effort = { spent: 0 };
+  /** The key at which the stretch begins. Reading the stretch moves it on, for the next plan. */
+  cursor: Bytes = EMPTY_BYTES;
+  readonly #source: ViewSource;
+  readonly #loads: LoadWindows;
+  readonly #keyspace: Keyspace;
+  readonly #view: KeyspaceView;
+  readonly #copies: LiveCopiesView | undefined;
+
+  constructor(source: ViewSource, loads: LoadWindows, keyspace: Keyspace, view: KeyspaceView) {
+    this.#source = source;
+    this.#loads = loads;
+    this.#keyspace = keyspace;
+    this.#view = view;
+    this.#copies = view.hasLocalData ? copiesView(source, [keyspace]) : undefined;
+  }
+
+  picture(cluster: ClusterView): LoadPicture {
+    const [view, { keyspaceId }] = [this.#view, this.#keyspace.terms];
+    const { shifts, ...underWay } = this.#underWay();
+    const nodes = eligibleNodes(cluster, view)
+      .filter((node) => (node.hasMover === true || !view.hasLocalData) && takesShare(view, node))
+      .map(({ capacity, nodeId, upMs }) => {
+        const { room } = fitnessOf(view, { nodeId });
+        const rangeCount = view.counts.get(nodeId) ?? 0;
+        const isSteady = upMs >= TUNING.settleMs;
+        const isEmpty = rangeCount === 0 && !shifts.has(nodeId);
+        const sums = isEmpty ? { mean: ZERO, floor: ZERO } : this.#loads.sumsOf(keyspaceId, nodeId);
+        const load = sums && shiftedBy(sums, shifts.get(nodeId) ?? ZERO);
+        return { nodeId, capacity, room, isSteady, rangeCount, load };
+      });
+    let stretch: readonly LoadedRange[] | undefined;
+    return {
+      ...underWay,
+      nodes,
+      rangeCount: this.#keyspace.ranges.size,
+      hottestOf: (nodeId, sizeOf) => this.#hottestOf(nodeId, sizeOf),
+      stretch: () => (stretch ??= this.#stretch()),
+      hasSizes: nodes.some(({ load }) => (load?.mean[STORED_BYTES] ?? 0) > 0),
+      effort: this.effort,
+      noise: this.#noise(nodes),
+      splitBytes: balancingOf(this.#source.root, keyspaceId).splitBytes,
+    };
+  }
+
+  /**
+   * A node before 0.4.0 measures no bytes. Beside nodes that do, it would look idle and be given
+   * their ranges, so such a figure counts as noise.
+   */
+  #noise(nodes: LoadPicture["nodes"]): Vector {
+    const noise = { ...NOISE };
+    const { keyspaceId } = this.#keyspace.terms;
+    const others = nodes.filter(({ nodeId }) => !this.#loads.measuresBytes(nodeId));
+    for (const resource of others.length === nodes.length ? [] : MEASURED) {
+      const at = RESOURCES.indexOf(resource);
+      const isLacking = others.some(
+        ({ nodeId, rangeCount }) =>
+          rangeCount > 0 && this.#loads.sumsOf(keyspaceId, nodeId)?.mean[at] === 0,
+      );
+      if (isLacking) noise[resource] = Infinity;
+    }
+    return vectorOf(noise);
+  }
+
+  /** `shifts` has the load that each node gains once the moves have ended. */
+  #underWay(): { movesUnderWay: number; bytesUnderWay: number; shifts: Map<string, Vector> } {
+    const [shifts, seenIds] = [new Map<string, Vector>(), new Set<string>()];
+    let bytesUnderWay = 0;
+    for (const slot of this.#changing()) {
+      const [range, ownerId] = [slot && this.#read(slot), slot?.status.owner?.nodeId];
+      if (!slot || !range || !ownerId || range.nodeId === ownerId || seenIds.has(range.rangeId))
+        continue;
+      const mean = this.#loads.windowOf(slot.record)?.mean ?? ZERO;
+      shifts.set(ownerId, plus(shifts.get(ownerId) ?? ZERO, mean, -1));
+      shifts.set(range.nodeId, plus(shifts.get(range.nodeId) ?? ZERO, mean));
+      bytesUnderWay += range.copyBytes;
+      if (seenIds.add(range.rangeId).size === UNDER_WAY_MAX) break;
+    }
+    return { movesUnderWay: seenIds.size, bytesUnderWay, shifts };
+  }
+
+  *#changing(): Generator<RangeSlot | undefined> {
+    const [{ readiness, shard }, { keyspaceId }] = [this.#source, this.#keyspace.terms];
+    for (const one of [
+      ...shard.moves.active.values(),
+      ...(readiness?.asks.standing.values() ?? []),
+    ]) {
+      if (one.keyspaceId === keyspaceId) yield shard.rangesById.get(one.rangeId);
+    }
+    for (const { sets } of shard.succeeding.values()) yield* sets.get(keyspaceId)?.values() ?? [];
+  }
+
+  *#hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Generator<LoadedRange> {
+    const account = this.#loads.accountOf(this.#keyspace.terms.keyspaceId, nodeId);
+    for (const { rangeId } of account?.ranked(sizeOf) ?? []) {
+      const slot = this.#source.shard.rangesById.get(rangeId);
+      const range = slot && this.#loads.windowOf(slot.record) && this.#read(slot);
+      if (range?.nodeId === nodeId) yield range;
+    }
+  }
+
+  #stretch(): LoadedRange[] {
+    const ranges: LoadedRange[] = [];
+    let [looks, followsPrevious] = [0, false];
+    for (const slot of this.#keyspace.ranges.valuesFrom(this.cursor)) {
+      const range = this.#read(slot, followsPrevious);
+      followsPrevious = range !== undefined;
+      if (range !== undefined) ranges.push(range);
+      // Stretches overlap by one range, so that every pair of neighbours is in one of them.
+      this.cursor = slot.record.startKey;
+      if (looks++ === LOAD_TUNING.stretchRanges) return ranges;
+    }
+    this.cursor = EMPTY_BYTES;
+    return ranges;
+  }
+
+  /** Returns undefined if the range has no owner. */
+  #read(slot: RangeSlot, followsPrevious = false): LoadedRange | undefined {
+    const { nowMs, observations, readiness, shard } = this.#source;
+    const { record } = slot;
+    const { epoch, keyspaceId, owner, rangeId, successor } = record;
+    this.effort.spent += LOAD_TUNING.effortPerRead;
+    if (owner === undefined) return undefined;
+    const { nodeId, wish } = owner;
+    const ageMs = observations.ageMs(record.descriptorRevision, nowMs);
+    const wishMs = wish === undefined ? Infinity : observations.ageMs(wish.revision, nowMs);
+    const isAsked = wish?.refusal === undefined && wishMs < ANSWER_MS;
+    const window = this.#loads.windowOf(record);
+    const mean = window?.mean ?? this.#loads.accountOf(keyspaceId, nodeId)?.unlisted ?? ZERO;
+    const isKnown = this.#loads.isWarm() && (ageMs >= LOAD_WINDOW_MS || window?.isFull(nowMs));
+    const known = readiness?.ofRange(this.#source, record) ?? {};
+    const nextId = successor?.nodeId ?? known.askedForId;
+    const untrustedId = untrustedNodeId(shard, record);
+    const suspects = observations.blame.cases.of(rangeId);
+    const lasting = { failure: known.failure, failedOn: known.failedOn, suspects };
+    const range: LoadedRange = {
+      rangeId,
+      nodeId: nextId ?? nodeId,
+      load: isKnown ? new LazyMeasured(mean, window, wishMs >= REFUSAL_MS, this.effort) : undefined,
+      bytes: mean[STORED_BYTES] ?? 0,
+      middleKeys: middleKeysOf(window, wishMs >= REFUSAL_MS),
+      copyBytes: 0,
+      // The epoch is the revision of the grant, and a split keeps it (law 3).
+      residentMs: observations.ageMs(epoch as number as Revision, nowMs),
+      ageMs: Math.min(ageMs, wishMs),
+      isBusy:
+        isAsked ||
+        nextId !== undefined ||
+        Boolean(known.putOffMs) ||
+        record.acceptedEpoch !== epoch,
+      followsPrevious,
+      mayGoTo: (to) => to !== untrustedId && suitsBalance(lasting, { nodeId: to }),
+    };
+    const copies = this.#copies;
+    return copies
+      ? withCopies(range, copies, this.#view, copies.rangeOf(this.#keyspace, slot))
+      : range;
+  }
+}
+
+function middleKeysOf(window: RangeWindow | undefined, maySplit: boolean): Bytes[] | undefined {
+  if (window?.findsMiddle !== true) return undefined;
+  return maySplit && window.middleKey !== undefined ? [window.middleKey] : [];
+}
+
+/** Analyzing a range's keys takes long, and a plan needs it for few of the ranges that it reads. */
+class LazyMeasured implements Measured {
+  readonly mean: Vector;
+  readonly #window: RangeWindow | undefined;
+  readonly #maySplit: boolean;
+  readonly #effort: Effort;
+
+  constructor(mean: Vector, window: RangeWindow | undefined, maySplit: boolean, effort: Effort) {
+    this.mean = mean;
+    this.#window = window;
+    this.#maySplit = maySplit;
+    this.#effort = effort;
+  }
+
+  get splitKeys(): readonly Bytes[] {
+    const keys = (this.#maySplit ? this.#facts()?.splitKeys : undefined) ?? [];
+    return keys.filter((key) => !bytesEqual(key, this.#window?.span.startKey ?? key));
+  }
+
+  get hottestKeyShare(): number {
+    return this.#facts()?.hotKeys[0]?.share ?? 0;
+  }
+
+  get isAppendOnly(): boolean {
+    return this.#facts()?.isAppendOnly === true;
+  }
+
+  #facts(): KeyFacts | undefined {
+    this.#effort.spent += LOAD_TUNING.effortPerKey * (this.#window?.unanalyzedCount ?? 0);
+    return this.#window?.keyFacts();
+  }
+}
+
+/** A range with replicas goes only to one of them, by a hand-over. Any other moves its data. */
+function withCopies(
+  range: LoadedRange,
+  copies: LiveCopiesView,
+  view: KeyspaceView,
+  copied: CopiedRange,
+): LoadedRange {
+  const { aborted, copyIds, move, ownerId } = copied;
+  const hasReplicas = copyIds.length > 1;
+  const hasFailed = aborted !== undefined && aborted.agoMs < COPY_TUNING.balanceRetryMs;
+  const isLeaving = move !== undefined && move.fromNodeId === ownerId;
+  return {
+    ...range,
+    nodeId: isLeaving ? move.toNodeId : range.nodeId,
+    replicaIds: hasReplicas ? copyIds : undefined,
+    needsCopy: !hasReplicas,
+    copyBytes: hasReplicas ? 0 : range.bytes,
+    isBusy: range.isBusy || hasFailed || move !== undefined,
+    // The shard merges only ranges whose copies are on the same nodes.
+    followsPrevious: range.followsPrevious && !hasReplicas,
+    mayGoTo: (nodeId) => {
+      const node = copies.cluster.nodes.get(nodeId);
+      if (node === undefined || !range.mayGoTo(nodeId)) return false;
+      const owner = copies.cluster.nodes.get(ownerId ?? "");
+      if (owner === undefined || !mayTakeForBalance(owner, node)) return false;
+      if (hasReplicas) return heirsOf(copies, view, copied).includes(node);
+      return mayReceive(copies, copied, node, ownerId) && !copied.isDeletedAt(nodeId);
+    },
+  };
+}
