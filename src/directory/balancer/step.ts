@@ -64,6 +64,10 @@ export function causeOf({ reason }: Pick<Move, "reason">): MoveCause {
   return reason === "load" ? "balance" : reason;
 }
 
+export function changesOwner(step: Grant | Move): boolean {
+  return step.kind !== "move" || step.fromNodeId === step.ownerId;
+}
+
 export function isGrant(step: Step): step is Grant {
   return step.kind === "grant" || step.kind === "handOver";
 }

@@ -7,7 +7,7 @@ import type {
   LoadPicture,
   LoadPlan,
   Measured,
-} from "../../../src/directory/balancer/view/load.ts";
+} from "../../../src/directory/balancer/view/load/picture.ts";
 import type { Step } from "../../../src/directory/balancer/step.ts";
 import { there } from "../../there.ts";
 

@@ -2,7 +2,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { planByLoad } from "../../../src/directory/balancer/choose/by-load/search.ts";
-import { LOAD_TUNING, type LoadPicture } from "../../../src/directory/balancer/view/load.ts";
+import {
+  LOAD_TUNING,
+  type LoadPicture,
+} from "../../../src/directory/balancer/view/load/picture.ts";
 import { there } from "../../there.ts";
 import {
   cells,

@@ -9,7 +9,7 @@ import { MOVE_LIMITS } from "../../machine/shard/moves/records.ts";
 import { blockedKeyspaces } from "../../machine/shard/restore/gate.ts";
 import { isOptional } from "../observe/readiness/asks.ts";
 import { Intake } from "../view/rules/ready-nodes.ts";
-import { causeOf, type Grant, isEmptyCopy, type Move, type Step } from "../step.ts";
+import { causeOf, changesOwner, isEmptyCopy, type Step } from "../step.ts";
 import type { ClusterView, KeyspaceView } from "../view/cluster.ts";
 import { TUNING } from "../tuning.ts";
 import type { ViewSource } from "../view/read-cluster.ts";
@@ -130,8 +130,4 @@ export class Budget {
     this.#grantsByNode.set(nodeId, count + 1);
     return count < roomOf(source.shard, session);
   }
-}
-
-function changesOwner(step: Grant | Move): boolean {
-  return step.kind !== "move" || step.fromNodeId === step.ownerId;
 }

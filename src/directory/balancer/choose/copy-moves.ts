@@ -42,7 +42,11 @@ export function moveToBest(
   const hasIntended = best.some(({ nodeId }) => range.intendedIds.includes(nodeId));
   const mayWait = !hasIntended && fromNodeId === undefined;
   if (mayWait && awaitedIds(draft.copies, keyspace.view, range).length > 0) return "stays";
-  const to = draft.copyShares.lightest(keyspace.view, best);
+  // Only a sole copy takes the range's load along for good.
+  const to =
+    isOwners && keyspace.copyCount === 1
+      ? draft.lightest(keyspace.view, range, best, draft.copyShares)
+      : draft.copyShares.lightest(keyspace.view, best);
   return to && !hasJustFailed(range, cause) ? moveTo(draft, keyspace, intent, to) : "stays";
 }
 

@@ -5,12 +5,13 @@
 
 import type { LoadAdvisor } from "./by-load/advisor.ts";
 import { type Sweep, turnOf } from "../view/agenda/sweep.ts";
+import { Levels } from "../view/load/levels.ts";
 import { Budget } from "./budget.ts";
 import type { CopiedKeyspace, CopiesView } from "../view/copies.ts";
 import { isOptional } from "../observe/readiness/asks.ts";
 import { isMassLoss } from "../view/rules/eligibility.ts";
 import { copySharesOf, Shares } from "../view/shares.ts";
-import type { Grant, Step } from "../step.ts";
+import { changesOwner, type Grant, type Step } from "../step.ts";
 import type { Takers } from "./takers.ts";
 import {
   type ClusterView,
@@ -60,6 +61,8 @@ export class Draft {
   readonly copies: CopiesView;
   readonly owners: Shares;
   readonly copyShares: Shares;
+  /** It follows `owners`. Only a round with a keyspace that is balanced by load has it. */
+  readonly levels: Levels | undefined;
   /** By range id. `owners` counts them at their homes already. */
   readonly returns: Map<string, Return> = new Map();
   /** The keyspaces in which a repair waits for a node to take its copy back. */
@@ -85,6 +88,9 @@ export class Draft {
     this.copies = round.copies ?? { ...NO_COPIES, cluster };
     this.owners = new Shares(this.cluster);
     this.copyShares = copySharesOf(cluster, this.copies);
+    const { advisor, source } = round;
+    const hasLoads = advisor && source && keyspaces.some(({ isByLoad }) => isByLoad);
+    this.levels = hasLoads ? new Levels(source, cluster, advisor.loadsOf(source)) : undefined;
   }
 
   /** Returns whether the budget has admitted the step. */
@@ -104,7 +110,9 @@ export class Draft {
     if (!isOptional(step)) this.#urgent.add(data);
     this.#cancelReturn(step.rangeId);
     const shares = step.kind === "move" ? this.copyShares : this.owners;
-    shares.move(keyspace, step.kind === "grant" ? undefined : step.fromNodeId, step.toNodeId);
+    const fromNodeId = step.kind === "grant" ? undefined : step.fromNodeId;
+    shares.move(keyspace, fromNodeId, step.toNodeId);
+    if (changesOwner(step)) this.levels?.move(step, fromNodeId, step.toNodeId);
     return true;
   }
 
@@ -126,6 +134,7 @@ export class Draft {
       this.awaitingTurns.set(toNodeId, { keyspace: keyspace.name, isOptional: isOptional(step) });
     this.#cancelReturn(rangeId);
     this.owners.move(keyspace, fromNodeId, toNodeId);
+    this.levels?.move(step, fromNodeId, toNodeId);
     this.deferredCount++;
     return false;
   }
@@ -141,6 +150,7 @@ export class Draft {
     if (expected === undefined) return;
     this.returns.delete(rangeId);
     this.owners.add(expected.keyspace, expected.to.nodeId, -1);
+    this.levels?.move(expected.range, expected.to.nodeId, undefined);
   }
 
   /** Where a range that must leave its owner goes: home if it may, or to the lightest node. */
@@ -151,7 +161,23 @@ export class Draft {
   ): NodeView | undefined {
     const homeId = this.returns.get(range.rangeId)?.to.nodeId;
     const home = homeId === undefined ? undefined : nodes.find(({ nodeId }) => nodeId === homeId);
-    return home ?? this.owners.lightest(keyspace, nodes);
+    return home ?? this.lightest(keyspace, range, nodes);
+  }
+
+  /** The best owner for the range among the nodes: by load where that is known, or by count. */
+  lightest(
+    keyspace: KeyspaceView,
+    range: RangeView,
+    nodes: readonly NodeView[],
+    counts: Shares = this.owners,
+  ): NodeView | undefined {
+    const best = this.levels?.narrow(keyspace, range, nodes) ?? nodes;
+    return "nodeId" in best ? best : counts.lightest(keyspace, best);
+  }
+
+  /** The order in which ranges that need a new owner should get one. */
+  inOrder<T extends RangeView>(keyspace: KeyspaceView, ranges: Iterable<T>): Iterable<T> {
+    return this.levels?.heaviestFirst(keyspace, ranges) ?? ranges;
   }
 
   /** Proposes a change of owner that copies no data. */
@@ -170,8 +196,9 @@ export class Draft {
    * Counts a hand-over that has to wait as if it were made. A slow or busy node then holds up no
    * other, and no other is given its share. Returns false once the plan has done enough of this.
    */
-  defer(keyspace: KeyspaceView, from: NodeView, to: NodeView): boolean {
+  defer(keyspace: KeyspaceView, from: NodeView, to: NodeView, range?: RangeView): boolean {
     this.owners.move(keyspace, from.nodeId, to.nodeId);
+    if (range !== undefined) this.levels?.move(range, from.nodeId, to.nodeId);
     return ++this.deferredCount < DEFERRED_MAX;
   }
 

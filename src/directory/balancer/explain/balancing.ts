@@ -3,9 +3,13 @@
  */
 
 import type { Step } from "../step.ts";
-import type { Finding, LoadState } from "../view/load.ts";
+import type { Finding, LoadPlan, LoadState } from "../view/load/picture.ts";
+import { named } from "./crashes.ts";
 
-export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
+/** Nodes that one message names. */
+const NAMED_MAX = 5;
+
+const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
   collecting: "the load windows of some nodes are not full yet",
   idle: "there is too little load to balance",
   balanced: "no node stays above its share",
@@ -13,6 +17,19 @@ export const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
   waiting: "a move would help, but waits for a residence time, another move or a node to be ready",
   stuck: "a node is above its share, and no move or split would help",
 };
+
+export const SPREAD_TEXT = "there is too little load to balance, so the ranges are spread by count";
+
+export function planText({ crowdedIds, nodes, state }: LoadPlan): string {
+  const crowded = `other keyspaces alone overload ${named(crowdedIds)}`;
+  const isFine = state === "balanced" && crowdedIds.length > 0;
+  const overLimit = nodes.filter(({ limitUsed }) => limitUsed > 1);
+  const limits = overLimit.slice(0, NAMED_MAX).map(({ limitUsed, nodeId }) => {
+    return `${nodeId} runs at ${Math.round(100 * limitUsed)} % of its maxRequestsPerSecond`;
+  });
+  const first = isFine ? "this keyspace puts no node above its share" : STATE_TEXTS[state];
+  return [first, ...(crowdedIds.length > 0 ? [crowded] : []), ...limits].join("; ");
+}
 
 export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   hotKey:

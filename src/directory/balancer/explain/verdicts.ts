@@ -3,7 +3,7 @@
  * that decides.
  */
 
-import { LOAD_TUNING } from "../view/load.ts";
+import { LOAD_TUNING } from "../view/load/picture.ts";
 import { isMassLoss, ruleAgainst, serves } from "../view/rules/eligibility.ts";
 import type { ClusterView, KeyspaceView, RangeView } from "../view/cluster.ts";
 import { TUNING } from "../tuning.ts";

@@ -89,8 +89,10 @@ export interface KeyspaceView {
   readonly minInSync?: number;
   /** This is set if other shards hold parts of the keyspace, which the counts leave out. */
   readonly partInShard?: number | undefined;
-  /** The planner in by-load/ balances its owners. */
+  /** Its owners are chosen and balanced by load. */
   readonly isByLoad?: boolean;
+  /** It has too little load for that now, so its ranges are spread by count. */
+  readonly quiet?: Quiet | undefined;
   /** An operator has stopped its balancing. Failover, repair and drains go on. */
   readonly heldBy?: "pause" | "adviseOnly" | undefined;
   /** By node: its ranges once the hand-overs that are under way have ended. */
@@ -119,6 +121,15 @@ export interface KeyspaceView {
     | undefined;
   /** Whether the ranges that a stopping owner serves must wait until the target has room. */
   readonly isStopPaced?: (owner: NodeView, to: NodeView) => boolean;
+}
+
+export interface Quiet {
+  /** These nodes have few ranges because those were busy, and get no others. */
+  readonly busyIds: ReadonlySet<string>;
+  /** By node. They may come from the limits in the nodes' load reports. */
+  readonly capacities: ReadonlyMap<string, number>;
+  /** The capacity of a node that has joined since. */
+  readonly meanCapacity: number;
 }
 
 /** The members on which suspect ranges are kept apart. */

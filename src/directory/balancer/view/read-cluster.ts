@@ -19,7 +19,7 @@ import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
 import { PresentNodes, presentRecords, registryOf } from "./agenda/present-nodes.ts";
 import { planIsolation } from "./isolation.ts";
 import { crashesText, type Suspects } from "../observe/blame/suspects.ts";
-import type { LoadPlan } from "./load.ts";
+import type { LoadPlan } from "./load/picture.ts";
 import { nodeView } from "./read-node.ts";
 import type { Observations } from "../observe/observations.ts";
 import type { Moment } from "../observe/processes.ts";
@@ -28,7 +28,7 @@ import { FIT } from "./rules/ready-nodes.ts";
 import { isStopPaced } from "./rules/stops.ts";
 import { gathers, TurnRules } from "./rules/restarts.ts";
 import type { Fitness } from "../observe/readiness/fitness.ts";
-import type { ClusterView, KeyspaceView, NodeView, RangeView } from "./cluster.ts";
+import type { ClusterView, KeyspaceView, NodeView, Quiet, RangeView } from "./cluster.ts";
 import { isWithheld } from "./rules/unowned.ts";
 
 /** Ranges that one plan looks through for unowned ones: a few milliseconds. */
@@ -48,6 +48,7 @@ export interface ViewSource extends Moment {
       keyspace: Keyspace,
       view: KeyspaceView,
     ): LoadPlan;
+    quietOf(source: ViewSource, keyspace: Keyspace): Quiet | undefined;
     isUnmeasured(view: KeyspaceView, nodes: ClusterView["nodes"]): boolean;
   };
   /** Only the shard's leader has it. */
@@ -90,7 +91,9 @@ export function clusterView(
     });
     // The load planner would wait for reports for ever, and give a new node nothing.
     const isUnmeasured = view.isByLoad === true && source.advisor?.isUnmeasured(whole, nodes);
-    return isUnmeasured === true ? Object.assign(whole, { isByLoad: false }) : whole;
+    if (isUnmeasured === true) return Object.assign(whole, { isByLoad: false });
+    const quiet = view.isByLoad === true ? source.advisor?.quietOf(source, keyspace) : undefined;
+    return quiet ? Object.assign(whole, { quiet }) : whole;
   });
   const { cases, releaseVictimIds } = observations.blame;
   const moves = countRanges(source, tallies);

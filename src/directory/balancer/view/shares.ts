@@ -1,6 +1,6 @@
 /**
  * Range counts against capacities, as a plan changes them. This is the only place that knows what
- * "even" means, so other measures of load replace this file and not the planner.
+ * "even" means for counts, and load/scales.ts is the same for measured load.
  *
  * A node's n-th range costs (2n - 1) / capacity, which is the step of n² / capacity. A move is made
  * only if the range costs less at its new node, so each one lowers the sum of those squares and
@@ -86,12 +86,12 @@ export class Shares {
   /** Each node's share, rounded up, if these nodes had all of the keyspace's ranges. */
   sharesOf(keyspace: KeyspaceView, nodes: readonly NodeView[]): (node: NodeView) => number {
     const perWeight = this.#perWeight(keyspace, nodes);
-    return (node) => Math.ceil(perWeight * this.#weightOf(node) - 1e-9);
+    return (node) => Math.ceil(perWeight * this.#weightOf(keyspace, node) - 1e-9);
   }
 
   #perWeight(keyspace: KeyspaceView, nodes: readonly NodeView[]): number {
     const all = [...keyspace.counts.values()].reduce((a, b) => a + b, keyspace.unownedCount);
-    return all / nodes.reduce((sum, node) => sum + this.#weightOf(node), 0);
+    return all / nodes.reduce((sum, node) => sum + this.#weightOf(keyspace, node), 0);
   }
 
   count(keyspace: KeyspaceView, nodeId: string): number {
@@ -132,7 +132,8 @@ export class Shares {
   *lacking(keyspace: KeyspaceView, nodes: readonly NodeView[]): Generator<[NodeView, number]> {
     const perWeight = this.#perWeight(keyspace, nodes);
     const lackOf = (node: NodeView): number =>
-      Math.floor(perWeight * this.#weightOf(node) + 1e-9) - this.count(keyspace, node.nodeId);
+      Math.floor(perWeight * this.#weightOf(keyspace, node) + 1e-9) -
+      this.count(keyspace, node.nodeId);
     const taken = new Set<NodeView>();
     const ranking = new Ranking(nodes, (node) =>
       taken.has(node) || lackOf(node) <= 0 ? undefined : this.#cost(keyspace, node, 1),
@@ -166,9 +167,9 @@ export class Shares {
     let then: Cost = [Infinity, 0];
     for (const node of nodes) {
       const count = counts?.get(node.nodeId) ?? 0;
-      const next = this.#costAt(count, node, 1);
+      const next = this.#costAt(keyspace, count, node, 1);
       if (isLess(next, then)) then = next;
-      const last = count > 0 ? this.#costAt(count, node, -1) : now;
+      const last = count > 0 ? this.#costAt(keyspace, count, node, -1) : now;
       if (isLess(now, last)) now = last;
     }
     return gainOf(now, then);
@@ -176,16 +177,17 @@ export class Shares {
 
   /** Of the node's next range (1), or of its last (-1). */
   #cost(keyspace: KeyspaceView, node: NodeView, step: 1 | -1): Cost {
-    return this.#costAt(this.count(keyspace, node.nodeId), node, step);
+    return this.#costAt(keyspace, this.count(keyspace, node.nodeId), node, step);
   }
 
-  #costAt(count: number, node: NodeView, step: 1 | -1): Cost {
+  #costAt(keyspace: KeyspaceView, count: number, node: NodeView, step: 1 | -1): Cost {
     const own = 2 * count + step;
     const total = 2 * (this.#totals.get(node.nodeId)?.count ?? 0) + step;
-    return [own / this.#weightOf(node), total / this.#capacityOf(node)];
+    return [own / this.#weightOf(keyspace, node), total / this.#capacityOf(node)];
   }
 
-  #weightOf(node: NodeView): number {
+  #weightOf({ quiet }: KeyspaceView, node: NodeView): number {
+    if (quiet !== undefined) return quiet.capacities.get(node.nodeId) ?? quiet.meanCapacity;
     if (node.member === undefined) return this.#capacityOf(node);
     return this.#capacityOf(node) / (this.#twins.get(node.nodeId)?.count ?? 1);
   }

@@ -9,13 +9,15 @@ import { keyspaceProfile } from "../../../machine/root/state.ts";
 import type { ShardEvent } from "../../../machine/shard/events.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { LoadWindows } from "../../observe/load/windows.ts";
-import { serves } from "../../view/rules/eligibility.ts";
+import { LOAD_WINDOW_MS } from "../../observe/load/loads.ts";
+import { NodeLoads } from "../../view/load/node-loads.ts";
+import { serves, some } from "../../view/rules/eligibility.ts";
 import type { Step } from "../../step.ts";
-import type { ClusterView, KeyspaceView } from "../../view/cluster.ts";
+import type { ClusterView, KeyspaceView, Quiet } from "../../view/cluster.ts";
 import type { ViewSource } from "../../view/read-cluster.ts";
 import { planByLoad } from "./search.ts";
-import { PictureReader } from "../../view/read-load.ts";
-import { LOAD_TUNING, type LoadPlan, type Progress } from "../../view/load.ts";
+import { PictureReader } from "../../view/load/read-picture.ts";
+import { LOAD_TUNING, type LoadPlan, type Progress } from "../../view/load/picture.ts";
 
 const SPLIT_WITHIN_MS = 30_000;
 /** An idle node reports every 25 s. */
@@ -28,31 +30,50 @@ interface Turn {
   readonly progress: Progress;
 }
 
+interface Planning {
+  readonly source: ViewSource;
+  readonly cluster: ClusterView;
+  readonly loads: NodeLoads;
+}
+
 export class LoadAdvisor {
   readonly #loads: () => LoadWindows;
   readonly #turns = new WeakMap<Keyspace, Turn>();
   /** A command splits at one key, so the other keys of a split wait here for the owner's answer. */
   #splits: { keyspace: string; keys: readonly Bytes[]; untilMs: number }[] = [];
+  #usedAtMs = -Infinity;
 
   constructor(loads: () => LoadWindows) {
     this.#loads = loads;
   }
 
   /** Reads only the start of a huge event. The nodes' next reports make up for the remainder. */
-  noteEvent({ root }: ViewSource, { cause, changes, keyspaceId }: ShardEvent): void {
-    if (balancingOf(root, keyspaceId).balanceBy !== "load" || cause === "accepted") return;
-    if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return;
+  noteEvent({ nowMs, root }: ViewSource, { cause, changes, keyspaceId }: ShardEvent): void {
+    const isByLoad =
+      balancingOf(root, keyspaceId).balanceBy === "load" &&
+      keyspaceProfile(root, keyspaceId).policy.placement === "auto";
+    // The other keyspaces' load matters only while some keyspace is planned by load.
+    if (cause === "accepted" || !(isByLoad || nowMs - this.#usedAtMs < LOAD_WINDOW_MS)) return;
     const loads = this.#loads();
     if (cause === "split" || cause === "merged") {
       const records = [...changes].flatMap(({ after, before }) => after ?? before ?? []);
       const rangeIds = records.map(({ rangeId }) => rangeId);
       return loads.noteReshape(keyspaceId, rangeIds, records[0]?.owner?.nodeId ?? "");
     }
-    let looks = 0;
-    for (const { after } of changes) {
-      if (looks++ === CHANGES_READ_MAX) return;
-      if (after?.owner) loads.noteOwner(keyspaceId, after.rangeId, after.owner.nodeId);
-    }
+    loads.noteOwners(keyspaceId, some(changes, undefined, CHANGES_READ_MAX));
+  }
+
+  /** The nodes' loads as they are now. They are valid until the next entry is applied. */
+  loadsOf(source: ViewSource): NodeLoads {
+    this.#usedAtMs = source.nowMs;
+    return new NodeLoads(source, this.#loads());
+  }
+
+  /** Returns undefined unless a recent plan of this term has found the keyspace quiet. */
+  quietOf({ nowMs }: ViewSource, keyspace: Keyspace): Quiet | undefined {
+    const turn = this.#turns.get(keyspace);
+    const isRecent = turn !== undefined && nowMs - turn.atMs < LOAD_WINDOW_MS;
+    return isRecent && this.#loads().isWarm() ? turn.progress.quiet : undefined;
   }
 
   noteSplit(keyspace: string, keys: readonly Bytes[], nowMs: number): void {
@@ -96,30 +117,36 @@ export class LoadAdvisor {
 
   /** Makes the keyspace's next plan, which goes on where the last one has stopped. */
   advance(
-    source: ViewSource,
-    cluster: ClusterView,
+    { cluster, loads, source }: Planning,
     keyspace: Keyspace,
     view: KeyspaceView,
   ): { readonly steps: readonly Step[]; readonly effort: number } {
-    const [loads, last] = [this.#loads(), this.#turns.get(keyspace)];
+    const last = this.#turns.get(keyspace);
     this.#splits = this.#splits.filter(({ untilMs }) => source.nowMs < untilMs);
     const reader = new PictureReader(source, loads, keyspace, view);
     reader.cursor = last?.cursor ?? EMPTY_BYTES;
     const { progress, steps } = planByLoad({
       ...reader.picture(cluster),
-      progress: last?.progress,
+      progress: this.#progressOf(source, keyspace),
     });
     this.#turns.set(keyspace, { atMs: source.nowMs, cursor: reader.cursor, progress });
-    for (const step of steps) if ("toNodeId" in step) loads.keep(step.rangeId);
+    for (const step of steps) if ("toNodeId" in step) loads.windows.keep(step.rangeId);
     return { steps, effort: reader.effort.spent + cluster.nodes.size * LOAD_TUNING.effortPerRead };
+  }
+
+  #progressOf(source: ViewSource, keyspace: Keyspace): Progress | undefined {
+    const { progress } = this.#turns.get(keyspace) ?? {};
+    const isStale = progress?.quiet && !this.quietOf(source, keyspace);
+    return isStale ? { ...progress, quiet: undefined } : progress;
   }
 
   /** The dry run changes nothing, and always starts with the busiest nodes. */
   plan(source: ViewSource, cluster: ClusterView, keyspace: Keyspace, view: KeyspaceView): LoadPlan {
     const [{ keyspaceId }, last] = [keyspace.terms, this.#turns.get(keyspace)];
-    const reader = new PictureReader(source, this.#loads(), keyspace, view);
+    const reader = new PictureReader(source, this.loadsOf(source), keyspace, view);
     reader.cursor = last?.cursor ?? EMPTY_BYTES;
-    const progress = last && { ...last.progress, searchedIds: new Set<string>() };
+    const earlier = this.#progressOf(source, keyspace);
+    const progress = earlier && { ...earlier, searchedIds: new Set<string>() };
     const plan = planByLoad({ ...reader.picture(cluster), progress });
     const { suspects } = source.observations.blame.cases;
     const parkedIds = suspects.flatMap(({ isParked, rangeIds }) => (isParked ? rangeIds : []));

@@ -4,13 +4,13 @@
  */
 
 import type { Step } from "../../step.ts";
-import type { Scales, Weighed } from "./scales.ts";
+import type { Scales, Weighed } from "../../view/load/scales.ts";
 import {
   type Finding,
   LOAD_TUNING as TUNING,
   type LoadedRange,
   type LoadPicture,
-} from "../../view/load.ts";
+} from "../../view/load/picture.ts";
 
 interface Candidate {
   readonly range: LoadedRange;
@@ -104,7 +104,8 @@ export class MoveSearch {
     const lists = [sources, this.#nodes, this.#takers];
     const withFrom = lists.filter((list) => remove(list, from));
     const withTo = lists.filter((list) => remove(list, to));
-    this.#scales.move(range, from, to);
+    this.#scales.add(from, range.load?.mean ?? [], -1);
+    this.#scales.add(to, range.load?.mean ?? [], 1);
     for (const list of withFrom) list.splice(countBelow(list, from), 0, from);
     for (const list of withTo) list.splice(countBelow(list, to), 0, to);
   }
@@ -113,7 +114,7 @@ export class MoveSearch {
     const [scales, { effort }] = [this.#scales, this.#picture];
     const targets = when === "now" ? this.#takers : this.#nodes;
     const gainMin = Math.min(TUNING.gainMin, TUNING.gainsMin / from.given.rangeCount);
-    const huge = [...this.rangesAbove(from, 1)];
+    const [huge, isCrowded] = [[...this.rangesAbove(from, 1)], scales.isCrowded(from)];
     let best: Candidate | undefined;
     for (const range of this.rangesAbove(from, gainMin)) {
       effort.spent++;
@@ -123,9 +124,12 @@ export class MoveSearch {
       const ceiling = Math.min(limit, from.level - TUNING.gainMin);
       if ((targets[0]?.level ?? Infinity) > ceiling) break;
       if (when === "now" && !this.#mayMove(range)) continue;
-      if (scales.level(from, range, -1) > from.level - gainMin) continue;
+      const load = range.load?.mean;
+      // Other keyspaces may decide the level by a resource that this range hardly uses.
+      if (!isCrowded && scales.level(from, load, -1) > from.level - gainMin) continue;
       // A hot key that overloads any node stays, and its neighbours leave instead.
       const isHopeless = (to: Weighed): boolean =>
+        !isCrowded &&
         scales.size(to, range) > TUNING.startAbove &&
         scales.size(to, range) >= size &&
         huge.every((other) => other === range) &&
@@ -136,7 +140,7 @@ export class MoveSearch {
         if (to.level > ceiling || looks === TUNING.targetsMax) break;
         if (!range.mayGoTo(to.nodeId)) continue;
         looks++;
-        if (scales.level(to, range) > ceiling) continue;
+        if (scales.level(to, load) > ceiling) continue;
         const cost = 1 + range.copyBytes / TUNING.bytesPerHandOver;
         const worth = scales.gain(range, from, to) / cost;
         if (worth > (best?.worth ?? 0) && !isHopeless(to)) best = { range, to, worth };

@@ -6,7 +6,8 @@
 
 import type { Step } from "../../step.ts";
 import { MoveSearch, unsplittable } from "./moves.ts";
-import { Scales, type Weighed } from "./scales.ts";
+import { capacitiesOf } from "../../view/load/fair-shares.ts";
+import { Scales, type Weighed } from "../../view/load/scales.ts";
 import {
   type Finding,
   LOAD_TUNING as TUNING,
@@ -14,12 +15,15 @@ import {
   type LoadPicture,
   type LoadPlan,
   type LoadState,
-} from "../../view/load.ts";
+  type Progress,
+} from "../../view/load/picture.ts";
 
 export function planByLoad(picture: LoadPicture): LoadPlan {
   const { effort, movesUnderWay, progress: earlier } = picture;
   const scales = new Scales(picture);
-  const before = scales.nodes.map(({ level }) => level);
+  const before = scales.nodes.map(({ given, level, mean, nodeId }) => {
+    return { nodeId, before: level, limitUsed: (mean[0] ?? 0) / (given.requestsMax || Infinity) };
+  });
   const overloaded = scales.nodes.filter((node) => {
     const limit = earlier?.sheddingIds.has(node.nodeId) ? TUNING.stopBelow : TUNING.startAbove;
     return node.level > limit && scales.lastingLevel(node) > limit;
@@ -34,7 +38,7 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
   let mustWait = false;
   for (const node of new Set([...moves.blocked, ...inTurn])) {
     if (node.level > TUNING.startAbove) {
-      search.splitByLoad(node);
+      if (!scales.isQuiet) search.splitByLoad(node);
       mustWait ||= moves.mustWait(node);
     }
     if (moves.blocked.has(node)) searchedIds.add(node.nodeId);
@@ -45,23 +49,51 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
   if (!isCutShort || moves.blocked.size === 0) searchedIds.clear();
   search.splitBySize();
   const isComplete = scales.nodes.length === picture.nodes.length;
-  if (isComplete && overloaded.length === 0 && !scales.isIdle) search.merge();
+  const ownFaults = overloaded.filter((node) => !scales.isCrowded(node));
+  if (isComplete && ownFaults.length === 0 && !scales.isQuiet) search.merge();
   const steps = [...moves.steps, ...search.steps];
   const state = (): LoadState => {
     if (steps.length > 0) return "balancing";
     if (mustWait) return "waiting";
     if (!isComplete) return "collecting";
-    if (overloaded.some(({ level }) => level > TUNING.startAbove)) return "stuck";
+    const isStuck = ownFaults.some(({ level }) => level > TUNING.startAbove);
+    if (isStuck && !scales.isQuiet) return "stuck";
     if (movesUnderWay > 0) return "balancing";
-    return scales.isIdle ? "idle" : "balanced";
+    return scales.isQuiet ? "idle" : "balanced";
   };
   const isMoving = movesUnderWay + moves.steps.length > 0;
   const shedding = overloaded.filter(({ level }) => isMoving && level > TUNING.stopBelow);
-  const progress = { searchedIds, sheddingIds: new Set(shedding.map(({ nodeId }) => nodeId)) };
-  const nodes = scales.nodes.map(({ level, nodeId }, at) => {
-    return { nodeId, before: before[at] ?? level, after: level };
-  });
-  return { state: state(), steps, progress, findings: search.findings, nodes };
+  const sheddingIds = new Set(idsOf(shedding));
+  const progress = { searchedIds, sheddingIds, ...quietness(picture, scales, moves.steps) };
+  const crowdedIds = idsOf(overloaded.filter((node) => scales.isCrowded(node)));
+  const nodes = before.map((one, at) => ({ ...one, after: scales.nodes[at]?.level ?? 0 }));
+  return { state: state(), steps, progress, findings: search.findings, crowdedIds, nodes };
+}
+
+/**
+ * A quiet keyspace is spread by count, but not onto the nodes that have few ranges because those
+ * were busy. The arrangement that the day's load has made thus lasts through the night.
+ */
+function quietness(
+  { nodes, progress: earlier }: LoadPicture,
+  scales: Scales,
+  moves: readonly Step[],
+): Pick<Progress, "busyIds" | "quiet"> {
+  if (!scales.isQuiet)
+    return { busyIds: new Set(idsOf(scales.nodes.filter((node) => scales.carries(node)))) };
+  const busyIds = new Set(idsOf(nodes).filter((nodeId) => earlier?.busyIds?.has(nodeId)));
+  for (const step of moves) if ("fromNodeId" in step) busyIds.add(step.fromNodeId ?? "");
+  // A node that has just got its first range is not measured until its next report.
+  const isKnown = scales.nodes.length === nodes.length || earlier?.quiet !== undefined;
+  if (!isKnown || nodes.length === 0) return { busyIds };
+  const capacities = capacitiesOf(nodes);
+  const entries = nodes.map(({ nodeId }, at) => [nodeId, capacities[at] ?? 1] as const);
+  const meanCapacity = capacities.reduce((a, b) => a + b, 0) / nodes.length;
+  return { busyIds, quiet: { busyIds, capacities: new Map(entries), meanCapacity } };
+}
+
+function idsOf(nodes: readonly { readonly nodeId: string }[]): string[] {
+  return nodes.map(({ nodeId }) => nodeId);
 }
 
 /** The search for splits and merges, which follows that for moves. */

@@ -8,8 +8,15 @@ import { delayLeftMs } from "../../view/rules/missing-copies.ts";
 import { mayReceive, receivers } from "../../view/rules/copy-targets.ts";
 import { type CopiedKeyspace, COPY_TUNING } from "../../view/copies.ts";
 import type { Draft } from "../draft.ts";
-import { suitsBalance, takesShare } from "../../view/rules/ready-nodes.ts";
-import { allowsBalance, mayTakeForBalance, reaches, some } from "../../view/rules/eligibility.ts";
+import { suitsBalance } from "../../view/rules/ready-nodes.ts";
+import {
+  allowsBalance,
+  isByCount,
+  mayTakeForBalance,
+  reaches,
+  some,
+  takesByCount,
+} from "../../view/rules/eligibility.ts";
 import type { NodeView } from "../../view/cluster.ts";
 import { TUNING } from "../../tuning.ts";
 
@@ -17,9 +24,9 @@ export function balanceCopies(draft: Draft): number {
   const keyspaces = draft.isCalm("local") ? draft.copies.keyspaces : [];
   for (const keyspace of keyspaces) replaceStandIns(draft, keyspace);
   draft.budget.startSearch();
-  // Replicas serve no requests, so they are evened out by count in every keyspace.
+  // Replicas are evened out by count in every keyspace. Only the ownership follows the load.
   for (const keyspace of keyspaces.filter(({ view }) => allowsBalance(view))) {
-    if (keyspace.copyCount > 1 || !keyspace.view.isByLoad) balance(draft, keyspace);
+    if (keyspace.copyCount > 1 || isByCount(keyspace.view)) balance(draft, keyspace);
   }
   return restMs(draft);
 }
@@ -50,7 +57,7 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   if (keyspace.copyCount > 1 && expectsCopies(draft, keyspace)) return;
   const sources = new Set(receivers(draft.copies, view));
   const steady = [...sources].filter((node) =>
-    keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesShare(view, node),
+    keyspace.copyCount > 1 ? node.blame?.state !== "sick" : takesByCount(view, node),
   );
   // Any move made before a new node may receive might have to be undone.
   if (steady.some(({ upMs }) => upMs < TUNING.settleMs)) return;

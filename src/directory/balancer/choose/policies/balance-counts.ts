@@ -5,18 +5,21 @@
 import type { Draft } from "../draft.ts";
 import { turnOf } from "../../view/agenda/sweep.ts";
 import { TUNING } from "../../tuning.ts";
-import { isAtRest, suitsBalance, takesShare } from "../../view/rules/ready-nodes.ts";
-import { allowsBalance, eligibleNodes, some } from "../../view/rules/eligibility.ts";
+import { isAtRest, suitsBalance } from "../../view/rules/ready-nodes.ts";
+import { allowsBalance, eligibleNodes, some, takesByCount } from "../../view/rules/eligibility.ts";
 import type { KeyspaceView, NodeView, RangeView } from "../../view/cluster.ts";
 
 export function balanceCounts(draft: Draft): void {
   const { keyspaces, nodes } = draft.cluster;
   if (!draft.isCalm("other") || !draft.budget.mayBalance(nodes.size)) return;
   const { number = 0, sweep } = draft.round;
-  const all = keyspaces.filter((one) => !one.hasLocalData && allowsBalance(one) && !one.isByLoad);
+  const free = keyspaces.filter((one) => !one.hasLocalData && allowsBalance(one));
+  const [all, quiet] = [free.filter((one) => !one.isByLoad), free.filter((one) => one.quiet)];
   const turn = turnOf(all, nodes.size, number, sweep && TUNING.pairsMax);
   const areEven = turn.map((keyspace) => balance(draft, keyspace, "keyspace")).every(Boolean);
   if (sweep) sweep.evenCount = areEven ? sweep.evenCount + turn.length : 0;
+  for (const keyspace of turnOf(quiet, nodes.size, number, sweep && TUNING.pairsMax))
+    balance(draft, keyspace, "keyspace");
   // Evening out the totals any sooner would move ranges that have to move back.
   if (draft.busy.size > 0 || !areEven || (sweep && sweep.evenCount < all.length)) return;
   for (const keyspace of turn) balance(draft, keyspace, "total");
@@ -32,7 +35,7 @@ function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total
   // Asking for every node's fitness costs far more than this.
   const best = draft.owners.bestGain(keyspace, eligible);
   if (best !== "keyspace" && best !== goal) return true;
-  const steady = eligible.filter((node) => takesShare(keyspace, node));
+  const steady = eligible.filter((node) => takesByCount(keyspace, node));
   const sources = new Map<NodeView, Offers>();
   const deferredBefore = draft.deferredCount;
   for (;;) {

@@ -6,8 +6,14 @@ import { isIdle, restMs } from "../copy-moves.ts";
 import { heirsOf, receivers } from "../../view/rules/copy-targets.ts";
 import type { CopiedKeyspace, CopiedRange } from "../../view/copies.ts";
 import type { Draft } from "../draft.ts";
-import { suitsBalance, takesShare } from "../../view/rules/ready-nodes.ts";
-import { allowsBalance, mayTakeForBalance, some } from "../../view/rules/eligibility.ts";
+import { suitsBalance } from "../../view/rules/ready-nodes.ts";
+import {
+  allowsBalance,
+  isByCount,
+  mayTakeForBalance,
+  some,
+  takesByCount,
+} from "../../view/rules/eligibility.ts";
 import type { NodeView } from "../../view/cluster.ts";
 import { TUNING } from "../../tuning.ts";
 
@@ -19,7 +25,7 @@ interface Link {
 export function balanceOwners(draft: Draft): number {
   for (const keyspace of draft.isCalm("local") ? draft.copies.keyspaces : []) {
     const { copyCount, view } = keyspace;
-    if (copyCount > 1 && allowsBalance(view) && !view.isByLoad) balance(draft, keyspace);
+    if (copyCount > 1 && allowsBalance(view) && isByCount(view)) balance(draft, keyspace);
   }
   return restMs(draft);
 }
@@ -28,7 +34,7 @@ function balance(draft: Draft, keyspace: CopiedKeyspace): void {
   const { view } = keyspace;
   const nodes = receivers(draft.copies, view);
   const sources = new Set(nodes);
-  const takers = nodes.filter((node) => takesShare(view, node));
+  const takers = nodes.filter((node) => takesByCount(view, node));
   while (draft.budget.spend(2 * nodes.length) && draft.budget.mayBalance()) {
     const from = draft.owners.heaviest(view, [...sources]);
     const to = draft.owners.lightest(view, takers);
@@ -54,7 +60,7 @@ function chainFrom(draft: Draft, keyspace: CopiedKeyspace, from: NodeView): read
       if (draft.returns.has(range.rangeId)) continue;
       for (const to of heirsOf(draft.copies, view, range)) {
         if (chains.has(to) || to.upMs < TUNING.settleMs) continue;
-        if (!mayTakeForBalance(node, to) || !takesShare(view, to) || !suitsBalance(range, to))
+        if (!mayTakeForBalance(node, to) || !takesByCount(view, to) || !suitsBalance(range, to))
           continue;
         const longer = [...chain, { range, to }];
         if (draft.owners.gain(view, from, to) === "keyspace") return longer;

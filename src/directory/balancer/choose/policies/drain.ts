@@ -23,24 +23,29 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
     const rule = node && ruleAgainst(node, keyspace);
     if (node === undefined || rule === undefined) continue;
     targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
-    for (const range of some(unservedFirst(keyspace, node), isAtRest)) {
+    for (const range of some(unservedFirst(draft, keyspace, node), isAtRest)) {
       const targets = targetsOf(range);
       const to = draft.targetOf(keyspace, range, keyspace.turns?.narrow(node, targets) ?? targets);
       if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;
       if (draft.budget.intake.admitsDrain(keyspace, range, node, to)) {
         const reason = rule === "draining" ? "drain" : "rules";
         if (!draft.grant(keyspace, reason, range, to) && draft.isOverlong) break;
-      } else if (!draft.returns.has(range.rangeId) && !draft.defer(keyspace, node, to)) break;
+      } else if (!draft.returns.has(range.rangeId) && !draft.defer(keyspace, node, to, range))
+        break;
     }
   }
 }
 
 /** The node's ranges. If it is stopping, those that it cannot serve come before the others. */
-function* unservedFirst(keyspace: KeyspaceView, node: NodeView): Generator<RangeView> {
+function* unservedFirst(
+  draft: Draft,
+  keyspace: KeyspaceView,
+  node: NodeView,
+): Generator<RangeView> {
   const unserved = node.isLeaving === true ? [...(keyspace.unreadyOf?.(node.nodeId) ?? [])] : [];
   yield* unserved;
   const unservedIds = new Set(unserved.map(({ rangeId }) => rangeId));
-  for (const range of keyspace.rangesOf(node.nodeId)) {
+  for (const range of draft.inOrder(keyspace, some(keyspace.rangesOf(node.nodeId)))) {
     if (!unservedIds.has(range.rangeId)) yield range;
   }
 }
@@ -55,7 +60,7 @@ function vacateCopies(draft: Draft, keyspace: CopiedKeyspace): void {
     const cause = rule === "draining" ? "drain" : "rules";
     const targets = node.isLeaving === true ? [] : receivers(draft.copies, view);
     const isAutomatic = view.policy.placement === "auto";
-    for (const range of isAutomatic ? some(keyspace.ownedBy(nodeId)) : []) {
+    for (const range of isAutomatic ? draft.inOrder(view, some(keyspace.ownedBy(nodeId))) : []) {
       const heirs = drainHeirs(draft, view, range, targets);
       const heir = draft.targetOf(view, range, heirs);
       if (heir === undefined) {

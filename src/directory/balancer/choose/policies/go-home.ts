@@ -33,8 +33,10 @@ export function expectReturns(draft: Draft): void {
       draft.owners.add(keyspace, fits ? one.to.nodeId : one.fromNodeId, 1);
       if (fits) draft.returns.set(one.range.rangeId, one);
     }
-    for (const { fromNodeId, range } of returns) {
-      if (draft.returns.has(range.rangeId)) draft.owners.add(keyspace, fromNodeId, 1);
+    for (const { fromNodeId, range, to } of returns) {
+      if (!draft.returns.has(range.rangeId)) continue;
+      draft.owners.add(keyspace, fromNodeId, 1);
+      draft.levels?.move(range, undefined, to.nodeId);
     }
   }
 }
@@ -49,7 +51,10 @@ export function goHome(draft: Draft): void {
     if (draft.cluster.nodes.get(range.ownerId ?? "")?.health === "up")
       draft.grant(keyspace, "balance", range, to);
   }
-  for (const one of draft.returns.values()) draft.owners.add(one.keyspace, one.fromNodeId, -1);
+  for (const { fromNodeId, keyspace, range } of draft.returns.values()) {
+    draft.owners.add(keyspace, fromNodeId, -1);
+    draft.levels?.move(range, fromNodeId, undefined);
+  }
 }
 
 function candidates(draft: Draft, keyspace: KeyspaceView, takers: readonly NodeView[]): Return[] {

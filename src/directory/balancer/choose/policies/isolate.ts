@@ -16,7 +16,7 @@ export function isolate(draft: Draft): void {
     const takers = eligibleNodes(draft.cluster, keyspace).filter((to) => takesShare(keyspace, to));
     const targetsOf = bestTargets(keyspace, takers);
     for (const nodeId of hostIds) {
-      for (const range of some(keyspace.rangesOf(nodeId), isAtRest)) {
+      for (const range of draft.inOrder(keyspace, some(keyspace.rangesOf(nodeId), isAtRest))) {
         if (range.suspects !== undefined) continue;
         const to = draft.targetOf(keyspace, range, targetsOf(range));
         if (to === undefined || !draft.budget.mayTakeFrom(nodeId)) break;

@@ -49,15 +49,19 @@ function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined)
     else if (draft.grant(keyspace, reason, range, to)) takers?.add(to.nodeId);
   };
   const free: RangeView[] = [];
+  const heirs = new Map<RangeView, readonly NodeView[]>();
   for (const range of keyspace.unowned) {
-    if (free.length >= budget.grantsLeft || (takers && !budget.spend(0))) break;
+    if (free.length + heirs.size >= budget.grantsLeft || (takers && !budget.spend(0))) break;
     const verdict = judgeUnowned(draft.cluster, keyspace, range);
     if (verdict.kind === "return") grant("return", range, verdict.node);
     else if (verdict.kind === "apart") grant("failover", range, verdict.node);
     else if (verdict.kind === "anywhere") free.push(range);
-    else if (verdict.kind === "failover")
-      grant("failover", range, owners.lightest(keyspace, verdict.nodes));
+    else if (verdict.kind !== "failover") continue;
+    else if (keyspace.isByLoad === true) heirs.set(range, verdict.nodes);
+    else grant("failover", range, owners.lightest(keyspace, verdict.nodes));
   }
+  for (const range of draft.inOrder(keyspace, heirs.keys()))
+    grant("failover", range, draft.lightest(keyspace, range, heirs.get(range) ?? []));
   if (free.length === 0) return;
   const isNewMap = free.length >= budget.grantsLeft && free.every(({ epoch }) => epoch === 0);
   if ((isNewMap || takers) && eligible.length > TAKERS_MAX) {
@@ -68,13 +72,14 @@ function place(draft: Draft, keyspace: KeyspaceView, takers: Takers | undefined)
   const shareOf = takers && owners.sharesOf(keyspace, eligible);
   let rankingsLeft = Math.ceil(TUNING.comparisonsMax / draft.cluster.nodes.size);
   let ranked: readonly NodeView[] | undefined;
-  for (const range of free) {
+  for (const range of draft.inOrder(keyspace, free)) {
     if (budget.hasStep(range.rangeId)) continue;
     const targets = targetsOf(range);
     // A grant compares all the nodes, unless it has the same choice as the one before.
     if ((targets !== ranked || shareOf) && --rankingsLeft < 0) return draft.awaitNodes(keyspace);
     ranked = targets;
-    let to = owners.lightest(keyspace, targets);
+    // A paced grant follows the counts, which say how many nodes must be reached.
+    let to = takers ? owners.lightest(keyspace, targets) : draft.lightest(keyspace, range, targets);
     if (to && shareOf && !takers.mayReach(to.nodeId)) {
       // More ranges cost little at a node that gets some anyway, if it need not give them back.
       const least = owners.count(keyspace, to.nodeId);

@@ -20,7 +20,7 @@ export function rescue(draft: Draft): void {
 function rescueIn(draft: Draft, keyspace: KeyspaceView): void {
   let targets: readonly NodeView[] | undefined;
   for (const nodeId of keyspace.counts.keys()) {
-    for (const range of keyspace.unreadyOf?.(nodeId) ?? []) {
+    for (const range of draft.inOrder(keyspace, keyspace.unreadyOf?.(nodeId) ?? [])) {
       // In a keyspace with local data, only a range that no node has accepted can go anywhere.
       if (range.isPinned) continue;
       targets ??= eligibleNodes(draft.cluster, forNewRanges(keyspace)).filter((to) =>
@@ -31,7 +31,7 @@ function rescueIn(draft: Draft, keyspace: KeyspaceView): void {
       if (!mayLeave(draft, range)) continue;
       if (!draft.budget.spend(targets.length, 0)) return;
       const rescuers = draft.budget.intake.rescuers(keyspace, range, targets);
-      const to = draft.owners.lightest(keyspace, rescuers);
+      const to = draft.lightest(keyspace, range, rescuers);
       if (to !== undefined) draft.grant(keyspace, "unready", range, to);
     }
   }
@@ -48,7 +48,7 @@ function rescueWithData(draft: Draft, keyspace: CopiedKeyspace): void {
     if (targets.length === 0 || !isIdle(draft, range)) continue;
     const refuges = refugesOf(draft.copies, view, range, targets);
     const nodes = draft.budget.intake.rescuers(view, range, refuges);
-    const to = draft.owners.lightest(view, nodes);
+    const to = draft.lightest(view, range, nodes);
     if (to && range.copyIds.includes(to.nodeId)) draft.grant(view, "unready", range, to);
     else moveToBest(draft, keyspace, { cause: "repair", range, fromNodeId: range.ownerId }, nodes);
   }
@@ -66,7 +66,7 @@ function takeBack(draft: Draft, view: KeyspaceView, range: CopiedRange): void {
     const isAble = node && obstacleOf({ ...node, isDraining: false }, view) === undefined;
     return isAble && hasData && isSound(node) ? [node] : [];
   });
-  const to = draft.owners.lightest(view, draft.budget.intake.rescuers(view, range, copies));
+  const to = draft.lightest(view, range, draft.budget.intake.rescuers(view, range, copies));
   if (to !== undefined) draft.grant(view, "unready", range, to);
 }
 

@@ -25,6 +25,8 @@ export class Account {
   readonly windows: Set<RangeWindow> = new Set();
   /** The estimated load of a range that the reports have only just left out. */
   unlisted: Vector = ZERO;
+  /** As of the last report: the ranges that it left out, and their load together. */
+  rest: { readonly count: number; readonly load: Vector } = { count: 0, load: ZERO };
   /** Until this time, the parts of a heavy range that was split or merged are being measured. */
   unsettledUntilMs: number = -Infinity;
   readonly #partIds = new Set<string>();
@@ -82,11 +84,16 @@ export class Account {
   /** Rewrites both accounts as if the range had always been with its new owner. */
   transfer(window: RangeWindow, to: Account, nowMs: number): void {
     this.windows.delete(window);
-    this.#shifted = plus(this.#shifted, window.mean, -1);
+    this.shift(window.mean, -1, nowMs);
     to.windows.add(window);
-    to.#shifted = plus(to.#shifted, window.mean);
-    const missedMs = nowMs - (to.#slices.at(-1)?.atMs ?? nowMs);
-    to.#carried = plus(to.#carried, window.mean, missedMs / 1_000);
+    to.shift(window.mean, 1, nowMs);
+  }
+
+  /** The node has gained so many ranges of this load. If the number is negative, it lost them. */
+  shift(load: Vector, count: number, nowMs: number): void {
+    this.#shifted = plus(this.#shifted, load, count);
+    const missedMs = nowMs - (this.#slices.at(-1)?.atMs ?? nowMs);
+    if (count > 0) this.#carried = plus(this.#carried, load, (count * missedMs) / 1_000);
   }
 
   /** `rangeIds` are the ranges before and after a split or merge, and `load` is what they had. */

@@ -5,7 +5,12 @@
 import type { Bytes } from "../../../../common/base/bytes.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
 import type { Span } from "../../../../common/base/span.ts";
-import { largestShare, REPORT_RANGES_MAX, type Usage } from "../../../../common/base/usage.ts";
+import {
+  FLOWS,
+  largestShare,
+  REPORT_RANGES_MAX,
+  type Usage,
+} from "../../../../common/base/usage.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import { plus, usageOf, type Vector, vectorOf, ZERO } from "./loads.ts";
 
@@ -33,6 +38,8 @@ export interface Part {
   readonly total: Vector;
   /** The estimated use of a range that has only just missed being among the hottest. */
   readonly unlisted: Vector;
+  /** The ranges that are not among the hottest, and their load together, with flows per second. */
+  readonly rest: { readonly count: number; readonly load: Vector };
 }
 
 /** Returns the parts by keyspace id. Ranges that the node has lost since it counted are ignored. */
@@ -60,7 +67,11 @@ export function partsOf(
     const total = plus(sumOf(ranges), stated ?? inferredRest(report, ranges, size));
     const whole = usageOf(total);
     const hottest = largest(ranges, hottestMax, ({ usage }) => largestShare(usage, whole));
-    parts.set(keyspaceId, { hottest, total, unlisted: unlistedOf(hottest, total, size) });
+    const load = plus(total, sumOf(hottest), -1).map((amount, at) =>
+      at < FLOWS.length ? (1_000 * amount) / report.elapsedMs : amount,
+    );
+    const rest = { count: size - hottest.length, load };
+    parts.set(keyspaceId, { hottest, total, rest, unlisted: unlistedOf(hottest, total, size) });
   }
   return parts;
 }

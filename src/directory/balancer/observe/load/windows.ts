@@ -7,17 +7,25 @@
 import { type Bytes, bytesEqual } from "../../../../common/base/bytes.ts";
 import { spanContains, spansEqual } from "../../../../common/base/span.ts";
 import { REPORT_EVERY_MS, REPORT_RANGES_MAX } from "../../../../common/base/usage.ts";
+import type { RecordChange } from "../../../machine/shard/events.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type { RangeRecord } from "../../../machine/shard/types.ts";
 import { Account, durationOf, type Interval } from "./account.ts";
-import { LOAD_WINDOW_MS, type NodeLoad, plus, type Sums, ZERO } from "./loads.ts";
+import { LOAD_WINDOW_MS, type NodeLoad, plus, type Sums, type Vector, ZERO } from "./loads.ts";
 import { RangeWindow } from "./range-window.ts";
 import { type Part, partsOf, type Report } from "./report.ts";
 
 /** The most range windows of a shard, which its accounts share equally, and the most accounts. */
 export const TRACKED_MAX = 50_000;
 const WINDOWS_PER_ACCOUNT_MAX = 2 * REPORT_RANGES_MAX;
-const IDLE: Part & Sums = { hottest: [], total: ZERO, unlisted: ZERO, mean: ZERO, floor: ZERO };
+const IDLE: Part & Sums = {
+  hottest: [],
+  rest: { count: 0, load: ZERO },
+  total: ZERO,
+  unlisted: ZERO,
+  mean: ZERO,
+  floor: ZERO,
+};
 
 export interface WindowWorld {
   nowMs(): number;
@@ -37,6 +45,8 @@ export class LoadWindows {
   readonly #trackedMax: number;
   readonly #ranges = new Map<string, RangeWindow>();
   readonly #nodes = new Map<string, Reporter>();
+  /** By keyspace id, since the last sweep. */
+  readonly #untracked = new Map<number, Vector>();
   #accountCount = 0;
   readonly #sinceMs: number;
   #firstReportMs = Infinity;
@@ -57,11 +67,12 @@ export class LoadWindows {
     const parts = partsOf(this.#world.shard(), nodeId, report, this.#quota());
     for (const keyspaceId of parts.keys()) this.#open(node, keyspaceId);
     for (const [keyspaceId, account] of node.accounts) {
-      const { hottest, total, unlisted } = parts.get(keyspaceId) ?? IDLE;
+      const { hottest, rest, total, unlisted } = parts.get(keyspaceId) ?? IDLE;
       for (const { rangeId } of hottest) this.noteOwner(keyspaceId, rangeId, nodeId);
       for (const range of this.#makeRoom(account, hottest))
         this.#track(nodeId, account, range, interval);
       account.add(interval, total, unlisted);
+      account.rest = rest;
       const isIdle = account.windows.size === 0 && account.sums.mean.every((rate) => rate === 0);
       if (isIdle) this.#close(node, keyspaceId);
     }
@@ -84,6 +95,38 @@ export class LoadWindows {
     from?.transfer(window, to ?? new Account([]), this.#world.nowMs());
     if (to === undefined) this.#ranges.delete(rangeId);
     [window.nodeId, window.keptUntilMs] = [nodeId, 0];
+  }
+
+  /** An untracked range takes the load of an average one along, or many would go to one node. */
+  noteOwners(keyspaceId: number, changes: Iterable<RecordChange>): void {
+    const counts = new Map<string, number>();
+    const count = (nodeId: string | undefined, sign: number): void => {
+      if (nodeId !== undefined) counts.set(nodeId, (counts.get(nodeId) ?? 0) + sign);
+    };
+    for (const { after, before } of changes) {
+      const [fromId, toId] = [before?.owner?.nodeId, after?.owner?.nodeId];
+      if (after === undefined || fromId === toId) continue;
+      if (!this.#ranges.has(after.rangeId)) {
+        count(fromId, -1);
+        count(toId, 1);
+      } else if (toId !== undefined) this.noteOwner(keyspaceId, after.rangeId, toId);
+    }
+    const load = counts.size === 0 ? ZERO : this.untracked(keyspaceId);
+    for (const [nodeId, gained] of load.some((rate) => rate > 0) ? counts : []) {
+      const node = this.#nodes.get(nodeId);
+      if (node) this.#open(node, keyspaceId)?.shift(load, gained, this.#world.nowMs());
+    }
+  }
+
+  /** Returns the average load of the keyspace's untracked ranges. */
+  untracked(keyspaceId: number): Vector {
+    let average = this.#untracked.get(keyspaceId);
+    if (average !== undefined) return average;
+    const rests = this.accountsOf(keyspaceId).map(({ rest }) => rest);
+    const count = rests.reduce((sum, rest) => sum + rest.count, 0);
+    average = rests.reduce((sum, { load }) => plus(sum, load, 1 / (count || Infinity)), ZERO);
+    this.#untracked.set(keyspaceId, average);
+    return average;
   }
 
   /** `rangeIds` are the ranges before and after one split or merge. */
@@ -116,6 +159,15 @@ export class LoadWindows {
 
   accountOf(keyspaceId: number, nodeId: string): Account | undefined {
     return this.#nodes.get(nodeId)?.accounts.get(keyspaceId);
+  }
+
+  keyspaceIdsOf(nodeId: string): Iterable<number> {
+    return this.#nodes.get(nodeId)?.accounts.keys() ?? [];
+  }
+
+  isReporting(nodeId: string): boolean {
+    const node = this.#nodes.get(nodeId);
+    return node !== undefined && this.#isReporting(node);
   }
 
   measuresBytes(nodeId: string): boolean {
@@ -225,6 +277,7 @@ export class LoadWindows {
   #sweep(): void {
     if (this.#world.nowMs() - this.#sweptMs < REPORT_EVERY_MS) return;
     this.#sweptMs = this.#world.nowMs();
+    this.#untracked.clear();
     for (const [nodeId, node] of this.#nodes) {
       if (this.#isReporting(node)) continue;
       for (const keyspaceId of node.accounts.keys()) this.#close(node, keyspaceId);

@@ -3,7 +3,7 @@
  */
 
 import { SLOW_NODE } from "../../../../common/base/cluster-version.ts";
-import { fittest } from "./ready-nodes.ts";
+import { fittest, takesShare } from "./ready-nodes.ts";
 import { READINESS_TUNING } from "../../observe/readiness/fitness.ts";
 import type { ClusterView, KeyspaceView, NodeView, RangeView } from "../cluster.ts";
 import { TUNING } from "../../tuning.ts";
@@ -112,16 +112,30 @@ export function suitsAnyNode({ failedOn, untrustedNodeId }: RangeView): boolean 
   return failedOn === undefined && untrustedNodeId === undefined;
 }
 
+/** Whether the search by count balances the keyspace's owners now. */
+export function isByCount({ isByLoad, quiet }: KeyspaceView): boolean {
+  return isByLoad !== true || quiet !== undefined;
+}
+
+/** Whether the search by count may make the node an owner. */
+export function takesByCount(keyspace: KeyspaceView, node: NodeView): boolean {
+  return takesShare(keyspace, node) && keyspace.quiet?.busyIds.has(node.nodeId) !== true;
+}
+
 export function allowsBalance(keyspace: KeyspaceView): boolean {
   const { heldBy, policy, unownedCount, withheldCount = 0 } = keyspace;
   return policy.placement === "auto" && unownedCount <= withheldCount && heldBy === undefined;
 }
 
 /** The matching ranges among as many as one search may look at. */
-export function* some<T>(all: Iterable<T>, matches?: (one: T) => boolean): Generator<T, undefined> {
+export function* some<T>(
+  all: Iterable<T>,
+  matches?: (one: T) => boolean,
+  looksMax: number = TUNING.looksMax,
+): Generator<T, undefined> {
   let looks = 0;
   for (const range of all) {
-    if (looks++ === TUNING.looksMax) return;
+    if (looks++ === looksMax) return;
     if (matches?.(range) !== false) yield range;
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { thinOut } from "../../../../common/base/collections/thin-out.ts";
-import { LOAD_TUNING } from "../../../balancer/view/load.ts";
+import { LOAD_TUNING } from "../../../balancer/view/load/picture.ts";
 import { type KeySample, namedHotKeys } from "../../../balancer/observe/load/key-samples.ts";
 import { LOAD_WINDOW_MS } from "../../../balancer/observe/load/loads.ts";
 import { tenantLoads } from "../../../balancer/observe/load/tenants.ts";

@@ -2,13 +2,18 @@
  * The operator's controls of the balancer, and its dry run.
  */
 
-import { FINDING_TEXTS, STATE_TEXTS, stepText } from "../../../balancer/explain/balancing.ts";
+import {
+  FINDING_TEXTS,
+  planText,
+  SPREAD_TEXT,
+  stepText,
+} from "../../../balancer/explain/balancing.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
 import { plan } from "../../../balancer/planner.ts";
 import { unfitText } from "../../../balancer/explain/sickness.ts";
 import { eligibleNodes, isMassLoss } from "../../../balancer/view/rules/eligibility.ts";
 import { shownKind, type Step } from "../../../balancer/step.ts";
-import type { ClusterView, KeyspaceView } from "../../../balancer/view/cluster.ts";
+import type { ClusterView, KeyspaceView, Quiet } from "../../../balancer/view/cluster.ts";
 import {
   automaticKeyspaces,
   clusterView,
@@ -103,14 +108,17 @@ function dryRun(
       notes.unshift("its nodes report no load, so it is balanced by count");
     return { ...counted, message: [counted.message, ...notes].join("; "), ...halted };
   }
-  const { findings, nodes, state, steps } = advisor.plan(source, cluster, keyspace, view);
+  const planned = advisor.plan(source, cluster, keyspace, view);
+  const { findings, nodes, progress, steps } = planned;
+  const spread = progress.quiet ? byCount(source, cluster, view, progress.quiet).steps : [];
+  const state = spread.length > 0 ? "balancing" : planned.state;
   return {
     state,
-    message: [STATE_TEXTS[state], ...notes].join("; "),
+    message: [spread.length > 0 ? SPREAD_TEXT : planText(planned), ...notes].join("; "),
     nodes: nodes.map(({ after, before, nodeId }) => {
       return { nodeId, beforePercent: percent(before), afterPercent: percent(after) };
     }),
-    steps: steps.map(shownStep),
+    steps: [...steps.map(shownStep), ...spread],
     findings: findings
       .slice(0, FINDINGS_MAX)
       .map((finding) => ({ ...finding, message: FINDING_TEXTS[finding.kind] })),
@@ -135,14 +143,23 @@ function readinessNotes(
 }
 
 /** Plans as if nothing held the balancer back. */
-function byCount(source: ViewSource, cluster: ClusterView, view: KeyspaceView): DryRun {
+function byCount(
+  source: ViewSource,
+  cluster: ClusterView,
+  view: KeyspaceView,
+  quiet?: Quiet,
+): DryRun {
   const free = { ...source, ignoresHolds: true };
   const copies = view.hasLocalData ? copiesView(free) : undefined;
   // Keyspaces without local data are balanced first, and would use up the budget of this round.
   const shown = automaticKeyspaces(source.root, source.shard).filter(
     ({ terms }) => !view.hasLocalData || terms.dataKind === "local",
   );
-  const planned = plan(clusterView(free, shown), { source: free, copies }).steps;
+  const whole = clusterView(free, shown);
+  // While the balancer is held, no round finds out that a keyspace is quiet.
+  for (const one of [...whole.keyspaces, ...(copies?.cluster.keyspaces ?? [])])
+    if (one.name === view.name) Object.assign(one, { quiet });
+  const planned = plan(whole, { source: free, copies }).steps;
   const own = planned.filter(({ rangeId }) => {
     const slot = source.shard.rangesById.get(rangeId);
     return slot !== undefined && keyspaceOf(source.shard, slot).terms.name === view.name;

@@ -3,72 +3,51 @@
  * windows. The picture is valid until the next entry is applied.
  */
 
-import type { Revision } from "../../../common/base/brands.ts";
-import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import { RESOURCES, type Usage } from "../../../common/base/usage.ts";
-import { balancingOf } from "../../machine/root/balancing.ts";
-import { untrustedNodeId } from "../../machine/shard/grants/untrusted-marks.ts";
-import type { Keyspace } from "../../machine/shard/state.ts";
-import type { RangeSlot } from "../../machine/shard/types.ts";
-import { heirsOf, mayReceive } from "./rules/copy-targets.ts";
-import { type CopiedRange, COPY_TUNING } from "./copies.ts";
-import { copiesView, type LiveCopiesView } from "./read-copies.ts";
-import { shiftedBy } from "../observe/load/account.ts";
-import {
-  type KeyFacts,
-  LOAD_WINDOW_MS,
-  plus,
-  type Vector,
-  vectorOf,
-  ZERO,
-} from "../observe/load/loads.ts";
-import type { RangeWindow } from "../observe/load/range-window.ts";
-import type { LoadWindows } from "../observe/load/windows.ts";
-import { fitnessOf, suitsBalance, takesShare } from "./rules/ready-nodes.ts";
-import { eligibleNodes, mayTakeForBalance } from "./rules/eligibility.ts";
-import type { ClusterView, KeyspaceView } from "./cluster.ts";
-import { TUNING } from "../tuning.ts";
-import type { ViewSource } from "./read-cluster.ts";
+import type { Revision } from "../../../../common/base/brands.ts";
+import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import { balancingOf } from "../../../machine/root/balancing.ts";
+import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
+import type { Keyspace } from "../../../machine/shard/state.ts";
+import type { RangeSlot } from "../../../machine/shard/types.ts";
+import { heirsOf, mayReceive } from "../rules/copy-targets.ts";
+import { type CopiedRange, COPY_TUNING } from "../copies.ts";
+import { copiesView, type LiveCopiesView } from "../read-copies.ts";
+import { type KeyFacts, LOAD_WINDOW_MS, type Vector, ZERO } from "../../observe/load/loads.ts";
+import type { RangeWindow } from "../../observe/load/range-window.ts";
+import type { LoadWindows } from "../../observe/load/windows.ts";
+import { fitnessOf, suitsBalance, takesShare } from "../rules/ready-nodes.ts";
+import { eligibleNodes, mayTakeForBalance } from "../rules/eligibility.ts";
+import type { ClusterView, KeyspaceView } from "../cluster.ts";
+import { TUNING } from "../../tuning.ts";
+import type { ViewSource } from "../read-cluster.ts";
+import { type NodeLoads, STORED_BYTES } from "./node-loads.ts";
 import {
   type Effort,
   LOAD_TUNING,
   type LoadedRange,
   type LoadPicture,
   type Measured,
-} from "./load.ts";
-
-/** A node that uses less of a resource is not worth relieving of it. */
-const NOISE: Usage = {
-  requests: 10,
-  readCpuMicros: 10_000,
-  writeCpuMicros: 10_000,
-  logBytes: 2 ** 17,
-  networkBytes: 2 ** 17,
-  storedBytes: 2 ** 30,
-  compactionDebtBytes: 2 ** 30,
-};
+} from "./picture.ts";
 
 /** How long an owner has to answer a request to split or merge, and how long its refusal counts. */
 const ANSWER_MS = 30_000;
 const REFUSAL_MS = 600_000;
-const MEASURED = ["logBytes", "networkBytes", "storedBytes"] as const;
-const STORED_BYTES = RESOURCES.indexOf("storedBytes");
-/** With so many moves under way no other is planned, so the further ones need not be read. */
-const UNDER_WAY_MAX = 2 * LOAD_TUNING.scaledMovesMax;
 
 export class PictureReader {
   readonly effort: Effort = { spent: 0 };
   /** The key at which the stretch begins. Reading the stretch moves it on, for the next plan. */
   cursor: Bytes = EMPTY_BYTES;
   readonly #source: ViewSource;
+  readonly #nodeLoads: NodeLoads;
   readonly #loads: LoadWindows;
   readonly #keyspace: Keyspace;
   readonly #view: KeyspaceView;
   readonly #copies: LiveCopiesView | undefined;
 
-  constructor(source: ViewSource, loads: LoadWindows, keyspace: Keyspace, view: KeyspaceView) {
+  constructor(source: ViewSource, loads: NodeLoads, keyspace: Keyspace, view: KeyspaceView) {
     this.#source = source;
-    this.#loads = loads;
+    this.#nodeLoads = loads;
+    this.#loads = loads.windows;
     this.#keyspace = keyspace;
     this.#view = view;
     this.#copies = view.hasLocalData ? copiesView(source, [keyspace]) : undefined;
@@ -76,77 +55,35 @@ export class PictureReader {
 
   picture(cluster: ClusterView): LoadPicture {
     const [view, { keyspaceId }] = [this.#view, this.#keyspace.terms];
-    const { shifts, ...underWay } = this.#underWay();
-    const nodes = eligibleNodes(cluster, view)
-      .filter((node) => (node.hasMover === true || !view.hasLocalData) && takesShare(view, node))
-      .map(({ capacity, nodeId, upMs }) => {
-        const { room } = fitnessOf(view, { nodeId });
-        const rangeCount = view.counts.get(nodeId) ?? 0;
-        const isSteady = upMs >= TUNING.settleMs;
-        const isEmpty = rangeCount === 0 && !shifts.has(nodeId);
-        const sums = isEmpty ? { mean: ZERO, floor: ZERO } : this.#loads.sumsOf(keyspaceId, nodeId);
-        const load = sums && shiftedBy(sums, shifts.get(nodeId) ?? ZERO);
-        return { nodeId, capacity, room, isSteady, rangeCount, load };
+    const [loads, { sessions }] = [this.#nodeLoads, this.#source.shard];
+    const { bytesUnderWay, movesUnderWay } = loads.changesOf(keyspaceId);
+    const able = eligibleNodes(cluster, view).filter(
+      (node) => (node.hasMover === true || !view.hasLocalData) && takesShare(view, node),
+    );
+    const nodes = loads.weights(keyspaceId, able).map((weights, at) => {
+      const { nodeId } = weights;
+      const isEmpty = !sessions.get(nodeId)?.held.get(keyspaceId)?.size;
+      const isKnown = isEmpty || this.#loads.sumsOf(keyspaceId, nodeId) !== undefined;
+      return Object.assign(weights, {
+        room: fitnessOf(view, weights).room,
+        isSteady: (able[at]?.upMs ?? 0) >= TUNING.settleMs,
+        rangeCount: view.counts.get(nodeId) ?? 0,
+        load: isKnown ? loads.ofNode(keyspaceId, nodeId) : undefined,
       });
+    });
     let stretch: readonly LoadedRange[] | undefined;
     return {
-      ...underWay,
+      movesUnderWay,
+      bytesUnderWay,
       nodes,
       rangeCount: this.#keyspace.ranges.size,
       hottestOf: (nodeId, sizeOf) => this.#hottestOf(nodeId, sizeOf),
       stretch: () => (stretch ??= this.#stretch()),
       hasSizes: nodes.some(({ load }) => (load?.mean[STORED_BYTES] ?? 0) > 0),
       effort: this.effort,
-      noise: this.#noise(nodes),
+      noise: loads.noise(keyspaceId, nodes),
       splitBytes: balancingOf(this.#source.root, keyspaceId).splitBytes,
     };
-  }
-
-  /**
-   * A node before 0.4.0 measures no bytes. Beside nodes that do, it would look idle and be given
-   * their ranges, so such a figure counts as noise.
-   */
-  #noise(nodes: LoadPicture["nodes"]): Vector {
-    const noise = { ...NOISE };
-    const { keyspaceId } = this.#keyspace.terms;
-    const others = nodes.filter(({ nodeId }) => !this.#loads.measuresBytes(nodeId));
-    for (const resource of others.length === nodes.length ? [] : MEASURED) {
-      const at = RESOURCES.indexOf(resource);
-      const isLacking = others.some(
-        ({ nodeId, rangeCount }) =>
-          rangeCount > 0 && this.#loads.sumsOf(keyspaceId, nodeId)?.mean[at] === 0,
-      );
-      if (isLacking) noise[resource] = Infinity;
-    }
-    return vectorOf(noise);
-  }
-
-  /** `shifts` has the load that each node gains once the moves have ended. */
-  #underWay(): { movesUnderWay: number; bytesUnderWay: number; shifts: Map<string, Vector> } {
-    const [shifts, seenIds] = [new Map<string, Vector>(), new Set<string>()];
-    let bytesUnderWay = 0;
-    for (const slot of this.#changing()) {
-      const [range, ownerId] = [slot && this.#read(slot), slot?.status.owner?.nodeId];
-      if (!slot || !range || !ownerId || range.nodeId === ownerId || seenIds.has(range.rangeId))
-        continue;
-      const mean = this.#loads.windowOf(slot.record)?.mean ?? ZERO;
-      shifts.set(ownerId, plus(shifts.get(ownerId) ?? ZERO, mean, -1));
-      shifts.set(range.nodeId, plus(shifts.get(range.nodeId) ?? ZERO, mean));
-      bytesUnderWay += range.copyBytes;
-      if (seenIds.add(range.rangeId).size === UNDER_WAY_MAX) break;
-    }
-    return { movesUnderWay: seenIds.size, bytesUnderWay, shifts };
-  }
-
-  *#changing(): Generator<RangeSlot | undefined> {
-    const [{ readiness, shard }, { keyspaceId }] = [this.#source, this.#keyspace.terms];
-    for (const one of [
-      ...shard.moves.active.values(),
-      ...(readiness?.asks.standing.values() ?? []),
-    ]) {
-      if (one.keyspaceId === keyspaceId) yield shard.rangesById.get(one.rangeId);
-    }
-    for (const { sets } of shard.succeeding.values()) yield* sets.get(keyspaceId)?.values() ?? [];
   }
 
   *#hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Generator<LoadedRange> {

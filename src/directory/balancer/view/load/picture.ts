@@ -3,9 +3,10 @@
  * for each node, and ranges are read only on demand, so a plan's cost does not grow with the map.
  */
 
-import type { Bytes } from "../../../common/base/bytes.ts";
-import type { Sums, Vector } from "../observe/load/loads.ts";
-import type { Step } from "../step.ts";
+import type { Bytes } from "../../../../common/base/bytes.ts";
+import type { Sums, Vector } from "../../observe/load/loads.ts";
+import type { Quiet } from "../cluster.ts";
+import type { Step } from "../../step.ts";
 
 export interface Measured {
   /** Over the whole window. */
@@ -56,12 +57,24 @@ export interface LoadedNode {
   readonly room?: number;
   /** This counts the moves under way as done. undefined: the node's load is not known. */
   readonly load: Sums | undefined;
+  /** Its load in the shard's other keyspaces. Default: none. */
+  readonly others?: Sums;
+  /** The requests per second that it can take in this shard. 0: not stated. Default: not heard. */
+  readonly requestsMax?: number | undefined;
   readonly rangeCount: number;
 }
 
-export interface LoadPicture {
+/** What the scales are made from. */
+export interface Weights {
   /** Only the eligible ones. */
   readonly nodes: readonly LoadedNode[];
+  /** For each resource: a node that uses less is never overloaded. */
+  readonly noise: Vector;
+  /** The keyspace's load that is on none of these nodes yet, and has to go to them. */
+  readonly arriving?: Vector;
+}
+
+export interface LoadPicture extends Weights {
   readonly rangeCount: number;
   /** Lists the node's tracked ranges, the largest first. */
   hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Iterable<LoadedRange>;
@@ -71,8 +84,6 @@ export interface LoadPicture {
   readonly hasSizes: boolean;
   readonly effort: Effort;
   readonly progress?: Progress | undefined;
-  /** For each resource: a node that uses less is never overloaded. */
-  readonly noise: Vector;
   readonly movesUnderWay: number;
   readonly bytesUnderWay: number;
   /** 0: no splits by size. */
@@ -90,6 +101,9 @@ export interface Progress {
   readonly sheddingIds: ReadonlySet<string>;
   /** These were searched in vain by plans that ran out of effort, so others have their turn. */
   readonly searchedIds: ReadonlySet<string>;
+  /** These carried the keyspace's load when it last had some, or have shed load since. */
+  readonly busyIds?: ReadonlySet<string>;
+  readonly quiet?: Quiet | undefined;
 }
 
 /** A problem that balancing cannot solve. */
@@ -105,11 +119,15 @@ export interface LoadPlan {
   readonly steps: readonly Step[];
   readonly progress: Progress;
   readonly findings: readonly Finding[];
+  /** The nodes that other keyspaces would overload even without this one. */
+  readonly crowdedIds: readonly string[];
   /** Each measured node's load over its fair share, before and after the steps. */
   readonly nodes: readonly {
     readonly nodeId: string;
     readonly before: number;
     readonly after: number;
+    /** Before the steps: its requests over its stated limit. 0: it states none. */
+    readonly limitUsed: number;
   }[];
 }
 
@@ -124,6 +142,10 @@ export const LOAD_TUNING = {
   gainsMin: 0.1,
   /** Smaller ranges are interchangeable, so the search takes the first that fits. */
   lightBelow: 0.01,
+  /** A range with less than this part of the average range's load is placed by count. */
+  idleBelow: 0.1,
+  /** A keyspace ignores a flow of which it has less than this times its part of another. */
+  partMin: 0.05,
   residenceMs: 60_000,
   movesMax: 8,
   /** A large keyspace has lighter ranges, so it may have more moves under way, up to a limit. */
