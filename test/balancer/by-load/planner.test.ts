@@ -190,8 +190,8 @@ describe("one plan", () => {
     ];
     expect(stepsOf(picture("abc", ranges))).toEqual(["1 c"]);
     expect(planByLoad(picture("abc", ranges)).nodes).toEqual([
-      { nodeId: "a", before: 2, after: 1 },
-      { nodeId: "c", before: 0, after: 1 },
+      { nodeId: "a", before: 2, after: 1, limitUsed: 0 },
+      { nodeId: "c", before: 0, after: 1, limitUsed: 0 },
     ]);
   });
 

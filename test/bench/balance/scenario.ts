@@ -1,8 +1,9 @@
-/** The `balance` scenario: how even the load planner keeps nine nodes, a row per workload. */
+/** The `balance` scenario: how even the load planner keeps the nodes, a row per workload. */
 
 import { there } from "../../there.ts";
 import { type Finding, findingOf, type Scenario } from "../bench.ts";
 import { atMost } from "../report/results.ts";
+import { CLUSTER_WORKLOADS } from "./cluster-workloads.ts";
 import { compare, settledLevel, type Workload, workloads } from "./workloads.ts";
 
 /** In these, one key alone is more than a node's share. */
@@ -10,15 +11,31 @@ const HOT_KEY_WORKLOADS = new Set(["flash sale", "sequential edge"]);
 
 export const balance: Scenario = {
   name: "balance",
-  rows: workloads().map(({ name }, at) => ({
-    name: at === 0 ? "balance" : `balance-${name.replaceAll(" ", "-")}`,
-    what: `${name}, in simulated time: load of the busiest node`,
-    unit: "x the mean",
-    against: "consistent hashing",
-    floor: HOT_KEY_WORKLOADS.has(name) ? atMost(1, "peer") : atMost(1.15),
-  })),
+  rows: [
+    ...workloads().map(({ name }, at) => ({
+      name: at === 0 ? "balance" : `balance-${name.replaceAll(" ", "-")}`,
+      what: `${name}, in simulated time: load of the busiest node`,
+      unit: "x the mean",
+      against: "consistent hashing",
+      floor: HOT_KEY_WORKLOADS.has(name) ? atMost(1, "peer") : atMost(1.15),
+    })),
+    ...CLUSTER_WORKLOADS.map(({ name, what }) => ({
+      name: `balance-${name}`,
+      what: `${what}, in simulated time: load of the busiest node`,
+      unit: "x the mean",
+      against: "consistent hashing",
+      floor: atMost(1.15),
+    })),
+  ],
   isOfSource: true,
-  runAlone: () => Promise.resolve(workloads().map(measure)),
+  async runAlone() {
+    const findings = workloads().map(measure);
+    for (const workload of CLUSTER_WORKLOADS) {
+      const { hashedLevel, level, moves } = await workload.run();
+      findings.push(findingOf({ ours: [level], peer: [hashedLevel] }, Number, `${moves} moves`));
+    }
+    return findings;
+  },
 };
 
 function measure(workload: Workload): Finding {

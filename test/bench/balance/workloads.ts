@@ -86,18 +86,22 @@ const greedy: Policy = ({ nodes, ranges }) => {
   return [{ kind: "handOver", reason: "load", rangeId, fromNodeId, toNodeId: to.nodeId }];
 };
 
-function ringOwners(nodeIds: readonly string[]): string[] {
+/** Consistent hashing. Returns the owner of a key. */
+export function ringOf(nodeIds: readonly string[]): (key: string) => string {
   const ring = nodeIds
     .flatMap((id) => cells((at) => hash(`${id} ${at}`), POINTS_PER_NODE).map((at) => ({ id, at })))
     .toSorted((a, b) => a.at - b.at);
-  return cells((cell) => hash(`${cell}`)).map(
-    (key) => there(ring.find(({ at }) => at >= key) ?? ring[0]).id,
-  );
+  return (key) => {
+    const position = hash(key);
+    return there(ring.find(({ at }) => at >= position) ?? ring[0]).id;
+  };
 }
 
 function hashed({ demand, lost = [] }: Workload): Row["results"][number] {
   const nodeIds = NODES.filter((id) => !lost.includes(id));
-  const owners = ringOwners(nodeIds);
+  const owners = cells((cell) => cell)
+    .map(String)
+    .map(ringOf(nodeIds));
   const levels = cells((at) => {
     const rates = demand(CHANGE_S + at);
     const loads = nodeIds.map((id) => sum(rates.filter((_, cell) => owners[cell] === id)));

@@ -75,7 +75,7 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
  * were busy. The arrangement that the day's load has made thus lasts through the night.
  */
 function quietness(
-  { nodes, progress: earlier }: LoadPicture,
+  { nodes, noise, progress: earlier }: LoadPicture,
   scales: Scales,
   moves: readonly Step[],
 ): Pick<Progress, "busyIds" | "quiet"> {
@@ -85,7 +85,8 @@ function quietness(
   for (const step of moves) if ("fromNodeId" in step) busyIds.add(step.fromNodeId ?? "");
   // A node that has just got its first range is not measured until its next report.
   const isKnown = scales.nodes.length === nodes.length || earlier?.quiet !== undefined;
-  if (!isKnown || nodes.length === 0) return { busyIds };
+  // A figure that only some nodes measure may hide much load, or much data to copy.
+  if (!isKnown || nodes.length === 0 || noise.includes(Infinity)) return { busyIds };
   const capacities = capacitiesOf(nodes);
   const entries = nodes.map(({ nodeId }, at) => [nodeId, capacities[at] ?? 1] as const);
   const meanCapacity = capacities.reduce((a, b) => a + b, 0) / nodes.length;

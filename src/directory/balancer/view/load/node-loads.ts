@@ -117,10 +117,12 @@ export class NodeLoads {
     return held.every(({ size }) => size === 0);
   }
 
-  /** The node's load in the keyspace, whether or not its ranges are measured well enough to move. */
+  /** With replicas, stored bytes are no load, because a hand-over moves none of them. */
   ofNode(keyspaceId: number, nodeId: string): Sums {
     const shift = this.#changes.get(keyspaceId)?.shifts.get(nodeId);
-    return shiftedBy(this.#measured(keyspaceId, nodeId), shift ?? ZERO);
+    const sums = shiftedBy(this.#measured(keyspaceId, nodeId), shift ?? ZERO);
+    if (replicaCount(this.#source.root, keyspaceId) === 1) return sums;
+    return { mean: sums.mean.with(STORED_BYTES, 0), floor: sums.floor.with(STORED_BYTES, 0) };
   }
 
   /** What is left in the account of a node without ranges is the error of an estimate. */
@@ -183,12 +185,10 @@ export class NodeLoads {
 
   /**
    * A node before 0.4.0 measures no bytes. Beside nodes that do, it would look idle and be given
-   * their ranges, so such a figure counts as noise. So do the stored bytes of a keyspace with
-   * replicas, because a hand-over moves none of them.
+   * their ranges, so such a figure counts as noise.
    */
   noise(keyspaceId: number, nodes: readonly LoadedNode[]): Vector {
     const noise = { ...NOISE };
-    if (replicaCount(this.#source.root, keyspaceId) > 1) noise.storedBytes = Infinity;
     const older = nodes.filter(({ nodeId }) => !this.windows.measuresBytes(nodeId));
     for (const resource of older.length === nodes.length ? [] : MEASURED) {
       const at = RESOURCES.indexOf(resource);

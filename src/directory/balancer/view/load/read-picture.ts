@@ -79,7 +79,9 @@ export class PictureReader {
       rangeCount: this.#keyspace.ranges.size,
       hottestOf: (nodeId, sizeOf) => this.#hottestOf(nodeId, sizeOf),
       stretch: () => (stretch ??= this.#stretch()),
-      hasSizes: nodes.some(({ load }) => (load?.mean[STORED_BYTES] ?? 0) > 0),
+      hasSizes: nodes.some(
+        ({ nodeId }) => this.#loads.sumsOf(keyspaceId, nodeId)?.mean[STORED_BYTES],
+      ),
       effort: this.effort,
       noise: loads.noise(keyspaceId, nodes),
       splitBytes: balancingOf(this.#source.root, keyspaceId).splitBytes,

@@ -33,11 +33,13 @@ export class Scales {
   readonly own: Vector;
   /** The load of all keyspaces on the measured nodes. */
   readonly #total: Vector;
+  readonly #noise: Vector;
   /** The resources of which some node uses more than noise, and the keyspace has a part. */
   readonly #resources: readonly number[];
 
   constructor({ arriving = [], nodes, noise }: Weights) {
     const capacities = capacitiesOf(nodes);
+    this.#noise = noise;
     this.nodes = nodes.flatMap((given, at) => {
       const { load, nodeId, others } = given;
       if (!isSound(load) || (others !== undefined && !isSound(others))) return [];
@@ -92,8 +94,10 @@ export class Scales {
   /** The level that the node has kept up for the whole window. */
   lastingLevel(node: Weighed): number {
     const levels = this.#resources.map((at) => {
-      const floor = (node.floor[at] ?? 0) / (node.fair.floor[at] || Infinity);
-      return Math.min(floor, fair(node, node.mean[at] ?? 0, at));
+      const [floor = 0, mean = 0] = [node.floor[at], node.mean[at]];
+      // Before a peak there may have been only noise, which says nothing about the peak.
+      if (floor < Math.min(this.#noise[at] ?? 0, mean / 2)) return 0;
+      return Math.min(floor / (node.fair.floor[at] || Infinity), fair(node, mean, at));
     });
     return Math.max(0, ...levels);
   }
