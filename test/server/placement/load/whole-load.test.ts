@@ -1,10 +1,10 @@
 // One scale of load for every choice of owner, on whole servers and real storage nodes.
 import { describe, expect, test } from "vitest";
-import type { JoinOptions } from "../../../src/library/node/join-options.ts";
-import { MemoryStore } from "../../../src/testing/index.ts";
-import { VirtualNodes } from "../../kit/virtual/nodes.ts";
-import { evenRates, skewedRates, Traffic } from "../../kit/virtual/traffic.ts";
-import { there } from "../../there.ts";
+import type { JoinOptions } from "../../../../src/library/node/join-options.ts";
+import { MemoryStore } from "../../../../src/testing/index.ts";
+import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { evenRates, skewedRates, Traffic } from "../../../kit/virtual/traffic.ts";
+import { there } from "../../../there.ts";
 
 const TIMEOUT_MS = 120_000;
 
@@ -184,10 +184,9 @@ describe("balancing", { timeout: TIMEOUT_MS }, () => {
     const { [busyId]: left, ...loads } = traffic.loads("kv");
     expect(left).toBe(0);
     expect(Math.max(...Object.values(loads))).toBeLessThan(113);
-    expect(await status()).toMatchObject({
-      state: "balanced",
-      message: expect.stringContaining(`other keyspaces alone overload ${busyId}`),
-    });
+    const { message, state } = await status();
+    expect(state).toBe("balanced");
+    expect(message).toContain(`other keyspaces alone overload ${busyId}`);
   });
 
   test.each(["kv", "other"])("moves nothing for a spike of 30 s in %s", async (name) => {
