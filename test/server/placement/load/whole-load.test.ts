@@ -123,7 +123,9 @@ describe("a range that must leave its owner", { timeout: TIMEOUT_MS }, () => {
     traffic.offer("kv", evenRates(12_000, 4_000));
     await traffic.run(75);
     await placed.run(placed.client.keyspaces.pauseBalancer({ durationMs: 600_000 }));
-    await placed.kill("a");
+    await placed.join("e");
+    await traffic.run(10);
+    for (const id of "ab") await placed.kill(id);
     await traffic.run(15);
     expect(traffic.level()).toBeGreaterThan(0.99);
     expect(traffic.level()).toBeLessThan(1.08);
@@ -137,9 +139,9 @@ describe("a range that must leave its owner", { timeout: TIMEOUT_MS }, () => {
     const [before, levels] = [traffic.loads(), [] as number[]];
     for (const id of "abcdef") {
       await placed.run(there(placed.nodes.get(id)).leave());
-      levels.push(...(await traffic.run(2)));
-      await placed.join(id);
       levels.push(...(await traffic.run(8)));
+      await placed.join(id);
+      await traffic.run(1);
     }
     await traffic.run(10);
     expect(Math.max(...levels)).toBeLessThan(1.35);
