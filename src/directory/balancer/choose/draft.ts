@@ -150,7 +150,7 @@ export class Draft {
     if (expected === undefined) return;
     this.returns.delete(rangeId);
     this.owners.add(expected.keyspace, expected.to.nodeId, -1);
-    this.levels?.move(expected.range, expected.to.nodeId, undefined);
+    this.levels?.move(expected.range, expected.to.nodeId, expected.fromNodeId);
   }
 
   /** Where a range that must leave its owner goes: home if it may, or to the lightest node. */

@@ -139,12 +139,14 @@ describe("a range that must leave its owner", { timeout: TIMEOUT_MS }, () => {
     const [before, levels] = [traffic.loads(), [] as number[]];
     for (const id of "abcdef") {
       await placed.run(there(placed.nodes.get(id)).leave());
-      levels.push(...(await traffic.run(8)));
+      placed.nodes.delete(id);
+      await traffic.run(3);
+      levels.push(...(await traffic.run(5)));
       await placed.join(id);
       await traffic.run(1);
     }
     await traffic.run(10);
-    expect(Math.max(...levels)).toBeLessThan(1.35);
+    expect(Math.max(...levels)).toBeLessThan(1.12);
     expect(traffic.loads()).toEqual(before);
   });
 });

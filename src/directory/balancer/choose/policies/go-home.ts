@@ -2,7 +2,7 @@
  * The policies that return displaced ranges to their homes (law 44). Before any other policy
  * runs, a range that is expected to return is counted at both nodes. A drain then fills neither a
  * node that is about to get its own ranges back, nor one that still has those of others. Balancing
- * sees the returns as made.
+ * sees the returns as made, and so does every choice by load.
  */
 
 import { isIdle } from "../copy-moves.ts";
@@ -36,7 +36,7 @@ export function expectReturns(draft: Draft): void {
     for (const { fromNodeId, range, to } of returns) {
       if (!draft.returns.has(range.rangeId)) continue;
       draft.owners.add(keyspace, fromNodeId, 1);
-      draft.levels?.move(range, undefined, to.nodeId);
+      draft.levels?.move(range, fromNodeId, to.nodeId);
     }
   }
 }
@@ -51,10 +51,7 @@ export function goHome(draft: Draft): void {
     if (draft.cluster.nodes.get(range.ownerId ?? "")?.health === "up")
       draft.grant(keyspace, "balance", range, to);
   }
-  for (const { fromNodeId, keyspace, range } of draft.returns.values()) {
-    draft.owners.add(keyspace, fromNodeId, -1);
-    draft.levels?.move(range, fromNodeId, undefined);
-  }
+  for (const one of draft.returns.values()) draft.owners.add(one.keyspace, one.fromNodeId, -1);
 }
 
 function candidates(draft: Draft, keyspace: KeyspaceView, takers: readonly NodeView[]): Return[] {

@@ -53,8 +53,8 @@ export class Levels {
     this.loads = loads;
   }
 
-  /** Counts the range's load as having left one node, arrived at another, or both. */
-  move(range: Range, fromId: string | undefined, toId: string | undefined): void {
+  /** Counts the range's load at its next owner. `fromId` is undefined if it has none now. */
+  move(range: Range, fromId: string | undefined, toId: string): void {
     const slot = this.#source.shard.rangesById.get(range.rangeId);
     if (slot === undefined) return;
     const load = this.loads.ofRange(slot);
@@ -67,7 +67,7 @@ export class Levels {
       this.#last?.targets?.ranking?.update(nodeId);
     };
     if (fromId !== undefined) add(fromId, -1);
-    if (toId !== undefined) add(toId, 1);
+    add(toId, 1);
   }
 
   /** The light ranges come last, so that they can fill the gaps that the heavy ones leave. */
