@@ -33,8 +33,8 @@ export class Account {
   #slices: Slice[];
   /** The load of the ranges that have arrived since the last report, less those that have left. */
   #shifted = ZERO;
-  /** What the new ranges used at their former owners, in the interval of the next report. */
-  #carried = ZERO;
+  /** The load that has arrived since the last report, and its sum times the seconds of arrival. */
+  #arrived = { load: ZERO, moment: ZERO };
   #sums: Sums = { mean: ZERO, floor: ZERO };
   #ranked: readonly RangeWindow[] | undefined;
 
@@ -55,9 +55,14 @@ export class Account {
       amounts.map((amount, at) => (at < FLOWS.length ? (1_000 * amount) / elapsedMs : 0));
     const slices = this.#slices.filter((slice) => atMs - slice.atMs < LOAD_WINDOW_MS);
     for (const slice of slices) slice.total = plus(slice.total, this.#shifted);
-    const whole = perSecond(plus(total, this.#carried));
+    // The new ranges were with their former owners from the start of the interval. After a restart
+    // that start is later than the last report.
+    const { load, moment } = this.#arrived;
+    const carried = plus(moment, load, (elapsedMs - atMs) / 1_000).map((one) => Math.max(0, one));
+    const whole = perSecond(plus(total, carried));
     slices.push({ atMs, elapsedMs, total: whole, unlisted: perSecond(unlisted) });
-    [this.#slices, this.#shifted, this.#carried, this.#ranked] = [slices, ZERO, ZERO, undefined];
+    [this.#slices, this.#shifted, this.#ranked] = [slices, ZERO, undefined];
+    this.#arrived = { load: ZERO, moment: ZERO };
     this.unlisted = average(slices, "unlisted");
     const coveredMs = durationOf(slices);
     let tracked = ZERO;
@@ -92,8 +97,12 @@ export class Account {
   /** The node has gained so many ranges of this load. If the number is negative, it lost them. */
   shift(load: Vector, count: number, nowMs: number): void {
     this.#shifted = plus(this.#shifted, load, count);
-    const missedMs = nowMs - (this.#slices.at(-1)?.atMs ?? nowMs);
-    if (count > 0) this.#carried = plus(this.#carried, load, (count * missedMs) / 1_000);
+    if (count <= 0) return;
+    const { load: earlier, moment } = this.#arrived;
+    this.#arrived = {
+      load: plus(earlier, load, count),
+      moment: plus(moment, load, (count * nowMs) / 1_000),
+    };
   }
 
   /** `rangeIds` are the ranges before and after a split or merge, and `load` is what they had. */

@@ -170,6 +170,11 @@ export class LoadWindows {
     return node !== undefined && this.#isReporting(node);
   }
 
+  /** Returns 0 if the node states no limit, and undefined if it has not reported. */
+  limitOf(nodeId: string): number | undefined {
+    return this.#nodes.get(nodeId)?.maxRequestsPerSecond;
+  }
+
   measuresBytes(nodeId: string): boolean {
     return this.#nodes.get(nodeId)?.measuresBytes === true;
   }

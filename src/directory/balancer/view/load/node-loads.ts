@@ -140,11 +140,11 @@ export class NodeLoads {
     keyspaceId: number,
     nodes: readonly NodeView[],
   ): Pick<LoadedNode, "nodeId" | "capacity" | "requestsMax" | "others">[] {
-    const part = this.#partOfLimits(nodes);
+    let part: number | undefined;
     return nodes.map(({ capacity, nodeId }) => {
-      const stated = this.windows.ofNode(nodeId)?.maxRequestsPerSecond;
-      const others = this.#others(keyspaceId, nodeId);
-      return { nodeId, capacity, requestsMax: stated && stated * part, others };
+      const stated = this.windows.limitOf(nodeId);
+      const requestsMax = stated && stated * (part ??= this.#partOfLimits(nodes));
+      return { nodeId, capacity, requestsMax, others: this.#others(keyspaceId, nodeId) };
     });
   }
 
@@ -159,7 +159,12 @@ export class NodeLoads {
   }
 
   /** Each keyspace evens out its own stored bytes, so only flows count across keyspaces. */
-  #others(keyspaceId: number, nodeId: string): Sums {
+  #others(keyspaceId: number, nodeId: string): Sums | undefined {
+    const isOwn = (ids: Iterable<number>): boolean => {
+      for (const id of ids) if (id !== keyspaceId) return false;
+      return true;
+    };
+    if (isOwn(this.windows.keyspaceIdsOf(nodeId)) && isOwn(this.#changes.keys())) return undefined;
     const [total, own] = [this.#totalOf(nodeId), this.#measured(keyspaceId, nodeId)];
     const ownShift = this.#changes.get(keyspaceId)?.shifts.get(nodeId) ?? ZERO;
     const shift = plus(this.#shifts.get(nodeId) ?? ZERO, ownShift, -1);

@@ -58,7 +58,7 @@ export interface LoadedNode {
   /** This counts the moves under way as done. undefined: the node's load is not known. */
   readonly load: Sums | undefined;
   /** Its load in the shard's other keyspaces. Default: none. */
-  readonly others?: Sums;
+  readonly others?: Sums | undefined;
   /** The requests per second that it can take in this shard. 0: not stated. Default: not heard. */
   readonly requestsMax?: number | undefined;
   readonly rangeCount: number;

@@ -48,18 +48,20 @@ export class Scales {
       const [capacity, fair] = [capacities[at] ?? 1, { mean: [], floor: [] }];
       return [{ nodeId, given, capacity, mean, floor, fair, level: 0 }];
     });
-    const sumOf = (part: (node: Weighed) => Vector | undefined): Vector =>
-      noise.map((_, at) =>
-        this.nodes.reduce((all, node) => all + (part(node)?.[at] ?? 0), arriving[at] ?? 0),
-      );
-    const isAboveNoise = (at: number, part: (node: Weighed) => Vector | undefined): boolean =>
-      [arriving, ...this.nodes.map(part)].some((load) => (load?.[at] ?? 0) > (noise[at] ?? 0));
-    this.own = sumOf(ownOf);
-    this.#total = sumOf(({ mean }) => mean);
-    this.isQuiet = !noise.some((_, at) => isAboveNoise(at, ownOf));
-    const used = [...noise.keys()].filter((at) => isAboveNoise(at, ({ mean }) => mean));
-    this.#resources = this.#influenced(used);
-    const totals = { mean: this.#total, floor: sumOf(({ floor }) => floor) };
+    const own = gather(this.nodes.map(ownOf), arriving, noise);
+    const mean = gather(
+      this.nodes.map((node) => node.mean),
+      arriving,
+      noise,
+    );
+    const floor = gather(
+      this.nodes.map((node) => node.floor),
+      arriving,
+      noise,
+    );
+    [this.own, this.#total, this.isQuiet] = [own.sum, mean.sum, own.used.length === 0];
+    this.#resources = this.#influenced(mean.used);
+    const totals = { mean: mean.sum, floor: floor.sum };
     for (const at of this.#resources)
       for (const part of ["mean", "floor"] as const)
         this.#share(part, at, totals[part][at] ?? 0, noise[at] ?? 0);
@@ -110,7 +112,7 @@ export class Scales {
   /** Whether the node has at least half of its share of the keyspace's own load. */
   carries(node: Weighed): boolean {
     return this.#resources.some((at) => {
-      const part = (ownOf(node)?.[at] ?? 0) / (this.own[at] ?? 1);
+      const part = (ownOf(node)[at] ?? 0) / (this.own[at] ?? 1);
       return 2 * part >= (node.fair.mean[at] ?? 0) / (this.#total[at] ?? 1);
     });
   }
@@ -156,12 +158,31 @@ export class Scales {
   }
 }
 
+/** The sum of the loads, and the resources of which one of them has more than noise. */
+function gather(
+  loads: readonly Vector[],
+  first: Vector,
+  noise: Vector,
+): { readonly sum: Vector; readonly used: number[] } {
+  const used: number[] = [];
+  const sum = noise.map((least, at) => {
+    let [all, most] = [first[at] ?? 0, first[at] ?? 0];
+    for (const load of loads) {
+      all += load[at] ?? 0;
+      most = Math.max(most, load[at] ?? 0);
+    }
+    if (most > least) used.push(at);
+    return all;
+  });
+  return { sum, used };
+}
+
 function fair(node: Weighed, load: number, at: number): number {
   return load / (node.fair.mean[at] ?? 1);
 }
 
-function ownOf({ given }: Weighed): Vector | undefined {
-  return given.load?.mean;
+function ownOf({ given }: Weighed): Vector {
+  return given.load?.mean ?? [];
 }
 
 function isSound(load: Sums | undefined): load is Sums {

@@ -1,5 +1,5 @@
 /**
- * The root leader's duty of recording the moves that balancer/shard-servers.ts plans.
+ * The root leader's duty of recording the moves that shard-servers.ts plans.
  */
 
 import { planShardMove } from "./shard-servers.ts";
