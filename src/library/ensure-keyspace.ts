@@ -6,6 +6,7 @@
 import { commandLine } from "../common/base/text/command-line.ts";
 import { type Bytes, compareBytes, EMPTY_BYTES } from "../common/base/bytes.ts";
 import { keyToBytes } from "../common/base/key.ts";
+import { givenSettings } from "../common/base/keyspace-settings.ts";
 import { CoordinationError, localError } from "./client/errors.ts";
 import { DELAYS, Retry } from "./client/retry.ts";
 import { partitionBounds } from "../common/keys/partitions.ts";
@@ -34,7 +35,7 @@ export async function ensureKeyspace(
   signal: AbortSignal,
 ): Promise<KeyspaceRecord> {
   const { client } = host;
-  const { leaseMs = LEASE_MS_DEFAULT, reassignAfterMs, requiredLabels, splitAt } = options;
+  const { leaseMs = LEASE_MS_DEFAULT, splitAt } = options;
   const { kind = splitAt === undefined ? "hash" : "range" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
   checkLimits({ leaseMs, minInSync: options.minInSync });
@@ -47,12 +48,8 @@ export async function ensureKeyspace(
     leaseMode: options.mode ?? "exclusive",
     leaseDurationMs: leaseMs,
     renewIntervalMs: renewMsMax(leaseMs),
+    ...givenSettings(options),
     placement: options.placement ?? "auto",
-    reassignAfterMs,
-    requiredLabels,
-    replicas: options.replicas,
-    minInSync: options.minInSync,
-    repairAfterMs: options.repairAfterMs,
     splitKeys: splitKeysOf(hashFunction, options),
   };
   const retry = new Retry(DELAYS.brief, host);

@@ -6,6 +6,7 @@
 import { type Bytes, compareBytes } from "../common/base/bytes.ts";
 import { commandLine } from "../common/base/text/command-line.ts";
 import { type Key, keyToBytes } from "../common/base/key.ts";
+import { mapSettings, type OptionalSettings } from "../common/base/keyspace-settings.ts";
 import { REPAIR_AFTER_MS_DEFAULT } from "../common/base/time/lease-timing.ts";
 import { warnOfIgnored } from "../common/base/text/unknown-options.ts";
 import { CoordinationError } from "./client/errors.ts";
@@ -23,7 +24,7 @@ import type { Host } from "./host.ts";
 const KEYS_PER_LOOKUP = 100;
 
 /** An existing keyspace must match the first four, if they are given. */
-export interface KeyspaceOptions extends PlacementSettings {
+export interface KeyspaceOptions extends OptionalSettings {
   /** Default: "hash", or "range" if `splitAt` is given. */
   readonly kind?: KeyspaceKind | undefined;
   /** For a hash keyspace. Default: "xxh64". */
@@ -73,11 +74,7 @@ export async function warnOfUnappliedTerms(
   };
   const settings = {
     leaseMs: record.leaseDurationMs,
-    placement: record.placement ?? "manual",
-    reassignAfterMs,
-    requiredLabels: record.requiredLabels ?? {},
-    replicas: record.replicas ?? 1,
-    minInSync: record.minInSync ?? 1,
+    ...mapSettings(({ byDefault }, setting) => record[setting] ?? byDefault ?? 0),
     repairAfterMs: record.repairAfterMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT),
   } satisfies Record<Exclude<keyof KeyspaceOptions, CheckedElsewhere>, unknown>;
   for (const [option, actual] of Object.entries(settings)) {

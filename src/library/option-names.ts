@@ -3,6 +3,7 @@
  * The type checker keeps the lists complete.
  */
 
+import { mapSettings } from "../common/base/keyspace-settings.ts";
 import { type OptionCheck, optionCheck } from "../common/base/text/unknown-options.ts";
 import type { WaitOptions } from "./client/until-available.ts";
 import type { Patience } from "./fence/guard/request-queue.ts";
@@ -54,15 +55,10 @@ export const warnOfKeyspaceOptions: OptionCheck = optionCheck<KeyspaceOptions & 
     hashFunction: true,
     data: true,
     mode: true,
-    placement: true,
     partitions: true,
     splitAt: true,
     leaseMs: true,
-    replicas: true,
-    minInSync: true,
-    repairAfterMs: true,
-    reassignAfterMs: true,
-    requiredLabels: true,
+    ...mapSettings(() => true as const),
     ...WAIT,
   },
 );

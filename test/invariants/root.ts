@@ -4,7 +4,6 @@
  */
 
 import { assert } from "../../src/common/base/assert.ts";
-import type { Revision } from "../../src/common/base/brands.ts";
 import { bytesEqual } from "../../src/common/base/bytes.ts";
 import { flawOfMemory, lossOfMemory, type MemoryPicture, pictureOfMemory } from "./requests.ts";
 import { claimTimesOf } from "../../src/directory/machine/root/registry/address-claims.ts";
@@ -22,9 +21,8 @@ import {
   pictureOfShards,
   type ShardsPicture,
 } from "./root-shards.ts";
-import { keyspaceProfile, type RootState } from "../../src/directory/machine/root/state.ts";
+import type { RootState } from "../../src/directory/machine/root/state.ts";
 import type {
-  CopySettings,
   KeyspaceRecord,
   KeyspaceSettings,
   NodeRecord,
@@ -36,9 +34,6 @@ export interface RootPicture extends ShardsPicture {
   readonly revision: number;
   readonly timeMs: number;
   readonly version: number;
-  readonly deletingIds: readonly number[];
-  readonly updates: ReadonlyMap<number, Revision>;
-  readonly copies: ReadonlyMap<number, CopySettings>;
   readonly nodes: readonly NodeRecord[];
   readonly rebindingIds: readonly string[];
   readonly servers: readonly ServerEntry[];
@@ -50,10 +45,7 @@ export function pictureOfRoot(state: RootState): RootPicture {
     revision: state.revision,
     timeMs: state.timeMs,
     version: state.version,
-    deletingIds: [...state.keyspaces.keys()].filter((id) => keyspaceProfile(state, id).isDeleting),
     ...pictureOfShards(state),
-    updates: new Map(state.keyspaceUpdates.entries()),
-    copies: new Map(state.keyspaceCopies.entries()),
     nodes: [...state.nodes.values()],
     rebindingIds: [...rebindingsOf(state).keys()],
     servers: [...state.servers.values()],
@@ -122,20 +114,16 @@ export function checkRootDelta(before: RootPicture, state: RootState): void {
   assert(loss === undefined, `MR9: ${loss}`);
   for (const earlier of before.keyspaces) {
     const now = state.keyspaces.get(earlier.keyspaceId);
-    if (now === undefined && before.deletingIds.includes(earlier.keyspaceId)) continue;
+    if (now === undefined && earlier.isDeleting === true) continue;
     assert(now !== undefined, "MR5: a keyspace does not vanish unless it was being deleted");
     assert(earlier.state === "creating" || now.state === "ready", "MR5: ready stays ready");
     const { settings } = earlier;
     const { leaseDurationMs, renewIntervalMs } = settings;
     const isSame = now.settings === settings;
     if (!isSame) checkSettings({ ...now.settings, leaseDurationMs, renewIntervalMs }, settings);
-    const updated = state.keyspaceUpdates.get(now.keyspaceId);
-    const { minInSync } = state.keyspaceCopies.get(now.keyspaceId) ?? {};
     const isAsBefore =
-      isSame &&
-      minInSync === before.copies.get(now.keyspaceId)?.minInSync &&
-      state.replicaUpdates.get(now.keyspaceId) !== state.revision;
-    const isNoted = updated === (isAsBefore ? before.updates.get(now.keyspaceId) : state.revision);
+      isSame && now.minInSync === earlier.minInSync && now.replicasRevision !== state.revision;
+    const isNoted = now.updatedRevision === (isAsBefore ? earlier.updatedRevision : state.revision);
     assert(isNoted, "MR5: the revision that last changed the lease terms is kept");
     assert(now.createdRevision === earlier.createdRevision, "MR5: nor does the creation");
   }

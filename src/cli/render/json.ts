@@ -14,6 +14,7 @@ import type {
 } from "../../common/wire/api.ts";
 import type { JsonValue } from "../context.ts";
 import { keyJson, spanJson } from "./keys.ts";
+import { mapSettings } from "../../common/base/keyspace-settings.ts";
 
 interface JsonObject {
   readonly [key: string]: JsonValue;
@@ -107,12 +108,7 @@ export function keyspaceJson(keyspace: KeyspaceRecord): JsonObject {
     createdRevision: String(keyspace.createdRevision),
     rangeCount: keyspace.uncounted ? null : String(keyspace.rangeCount),
     unownedCount: keyspace.uncounted ? null : String(keyspace.unownedCount),
-    placement: keyspace.placement ?? "manual",
-    reassignAfterMs: keyspace.reassignAfterMs ?? 0,
-    replicas: keyspace.replicas ?? 1,
-    minInSync: keyspace.minInSync ?? 1,
-    repairAfterMs: keyspace.repairAfterMs ?? null,
-    requiredLabels: { ...keyspace.requiredLabels },
+    ...mapSettings(({ byDefault }, name) => keyspace[name] ?? byDefault ?? null),
     deleting: keyspace.deleting === true,
   };
 }

@@ -8,7 +8,7 @@
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
- *   7  the lineage, witnesses of lost state, gaps in what a restore has learnt from the nodes
+ *   7  the lineage, witnesses of lost state, gaps in a restore's knowledge, tagged keyspaces
  */
 
 export const FIRST_VERSION = 1;
@@ -24,6 +24,7 @@ export const IDLE_GROUPS_VERSION = 6;
 export const SPARSE_PROGRESS_VERSION = 6;
 export const LINEAGE_VERSION = 7;
 export const LATE_NODES_VERSION = 7;
+export const KEYSPACE_FIELDS_VERSION = 7;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
 

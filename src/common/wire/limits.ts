@@ -7,6 +7,8 @@ import { assert } from "../base/assert.ts";
 import { GRACE_MS } from "../base/time/lease-timing.ts";
 import { RECENT_REVISION_MS, REQUEST_MEMORY_MS } from "../base/time/request-timing.ts";
 
+export { REASSIGN_MS_MAX, REPAIR_AFTER_MS_MAX, REPLICAS_MAX } from "../base/keyspace-settings.ts";
+
 /** Bytes of a key. Small, because every descriptor carries two and every event some of those. */
 export const KEY_BYTES_MAX: number = 4 * 1024;
 /** The epochs that a node shows to a cluster. So many of the longest keys fit into a request. */
@@ -32,9 +34,6 @@ export const LABELS_MAX = 32;
 export const LABEL_VALUE_CHARS_MAX = 256;
 /** Keyspaces that one storage node names as those that it serves. */
 export const SERVED_KEYSPACES_MAX = 64;
-export const REASSIGN_MS_MAX = 3_600_000;
-/** Copies of one range, the owner's included. */
-export const REPLICAS_MAX = 7;
 export const MOVE_SETTLE_MS_MAX = 86_400_000;
 export const MOVE_TIMEOUT_MS_MAX: number = 30 * 86_400_000;
 /** Spans in one storage node's report of what it holds. */
@@ -108,8 +107,6 @@ export const PAUSE_MS_MAX: number = 7 * 24 * 3_600_000;
 /** More metadata shards than a server can host; a first bound, not a promise. */
 export const SHARDS_MAX = 64;
 
-/** The longest that a keyspace's repair may wait for a node that is down. */
-export const REPAIR_AFTER_MS_MAX = 86_400_000;
 /** The nodes in each list of a check-in and of its answer. */
 export const PROBES_MAX = 64;
 /** What a crowded server may ask for. A default lease outlasts it, and a redial after it. */

@@ -15,7 +15,8 @@ import {
 } from "../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../common/base/cluster-version.ts";
 import { GROUPS_PER_GENERATION } from "../machine/root/splits.ts";
-import { keyspaceProfile, type RootState } from "../machine/root/state.ts";
+import { markedAsDeleting } from "../machine/root/keyspace-fields.ts";
+import type { RootState } from "../machine/root/state.ts";
 import type { ServerRecord } from "../machine/root/types.ts";
 import type { ShardMachine } from "../machine/shard/machine.ts";
 import { highestForeign } from "../machine/shard/restore/gate.ts";
@@ -135,10 +136,8 @@ export function longestLeaseMs(shards: readonly ShardMachine[]): number {
 function followShards(root: RootState, shards: readonly ShardMachine[]): void {
   for (const keyspace of root.keyspaces.toValues()) {
     const { keyspaceId } = keyspace;
-    const profile = keyspaceProfile(root, keyspaceId);
     if (isBeingDeleted(root, shards, keyspace)) {
-      root.keyspaces.set(keyspaceId, { ...keyspace, state: "ready" });
-      root.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
+      root.keyspaces.set(keyspaceId, { ...markedAsDeleting(root, keyspace), state: "ready" });
     } else if (!shards.some(({ state }) => state.keyspaces.has(keyspaceId))) {
       root.keyspaces.set(keyspaceId, { ...keyspace, state: "creating" });
     }
@@ -160,11 +159,10 @@ function resetOf(
     acceptsLoss: next.acceptDataLoss,
     lostKeyspaceIds,
     recordedTerms(keyspaceId) {
-      const { settings } = root.keyspaces.get(keyspaceId) ?? {};
-      if (settings === undefined) return undefined;
-      const { leaseDurationMs, renewIntervalMs } = settings;
-      const updatedRevision = root.keyspaceUpdates.get(keyspaceId) ?? (0 as Revision);
-      const { minInSync, purgesData } = root.keyspaceCopies.get(keyspaceId) ?? {};
+      const keyspace = root.keyspaces.get(keyspaceId);
+      if (keyspace === undefined) return undefined;
+      const { leaseDurationMs, renewIntervalMs } = keyspace.settings;
+      const { minInSync, purgesData, updatedRevision = 0 as Revision } = keyspace;
       return { leaseDurationMs, renewIntervalMs, updatedRevision, minInSync, purgesData };
     },
     nodeOf(nodeId) {

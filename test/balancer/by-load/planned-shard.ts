@@ -14,7 +14,7 @@ import type { EntryMeta } from "../../../src/directory/machine/group.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import type { ShardCommand } from "../../../src/directory/machine/shard/commands.ts";
 import { ShardMachine } from "../../../src/directory/machine/shard/machine.ts";
-import { SETTINGS } from "../../machine/root/harness.ts";
+import { keyspaceWith, SETTINGS } from "../../machine/root/harness.ts";
 import { grantItem, GROUP } from "../../machine/shard/harness.ts";
 import { SENT_AGAIN } from "../../sent-again.ts";
 import { there } from "../../there.ts";
@@ -72,15 +72,9 @@ export class PlannedShard {
         own.map((range) => there(this.rangeIds[range])),
       );
     }
-    const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;
     const { terms } = there(this.#machine.state.keyspaces.get(keyspaceId));
     this.#root.keyspaceIds.set(terms.name, keyspaceId);
-    this.#root.keyspaceProfiles.set(keyspaceId, { policy, splitKeys: [], isDeleting: false });
-    this.#root.keyspaceBalancing.set(keyspaceId, {
-      balanceBy: "load",
-      adviseOnly: false,
-      splitBytes: 0,
-    });
+    this.#root.keyspaces.set(keyspaceId, keyspaceWith({ placement: "auto", balanceBy: "load" }));
   }
 
   run(seconds: number): void {

@@ -19,6 +19,8 @@ import { checkRoot, checkRootDelta, pictureOfRoot } from "../../invariants/root.
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
 import type {
   ClusterRecord,
+  KeyspaceFields,
+  KeyspaceRecord,
   KeyspaceSettings,
   NodeRecord,
   ProcessStart,
@@ -42,6 +44,13 @@ export const SETTINGS: KeyspaceSettings = {
   leaseDurationMs: 10_000,
   renewIntervalMs: 3_000,
 };
+
+/** The first keyspace's record, for a test that needs a root only to read settings from. */
+export function keyspaceWith(fields: KeyspaceFields): KeyspaceRecord {
+  const spans = [{ startKey: new Uint8Array(), endKey: undefined, group: 1 as GroupId }];
+  const head = { keyspaceId: 1, settings: SETTINGS, spans, createdRevision: 1 as Revision };
+  return { ...head, state: "ready", ...fields };
+}
 
 export interface RootStep {
   readonly revision: Revision;

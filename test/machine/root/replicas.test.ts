@@ -5,9 +5,9 @@
 import { expect, test } from "vitest";
 import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
-import type { UpdateKeyspace } from "../../../src/directory/machine/root/keyspaces.ts";
+import type { UpdateKeyspace } from "../../../src/directory/machine/root/keyspace-commands.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { replicaCount } from "../../../src/directory/machine/root/state.ts";
+import { replicaCount, resizedKeyspaceIds } from "../../../src/directory/machine/root/state.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";
 
@@ -29,7 +29,7 @@ test("the number and its mark outlast a snapshot, and need cluster version 5", (
   const { machine } = rootWithThree();
   const copy = new RootMachine(0);
   expect(restore(copy, snapshotOf(machine)).ok).toBe(true);
-  expect([replicaCount(copy.state, 1), copy.state.replicaUpdates.has(1)]).toEqual([3, true]);
+  expect([replicaCount(copy.state, 1), resizedKeyspaceIds(copy.state)]).toEqual([3, [1]]);
   expect(copy.state.keyspaces.get(1)?.settings).toEqual(SETTINGS);
   expect(ROOT.versionOf(update({ replicas: 3 }))).toBe(5);
 });

@@ -12,6 +12,7 @@ import { restore, snapshotOf } from "../snapshots.ts";
 import { GROUP, reasonOf, ShardHarness } from "./harness.ts";
 import { NODES, randomCommand } from "./random/random-commands.ts";
 import { there } from "../../there.ts";
+import { keyspaceWith } from "../root/harness.ts";
 
 const SESSION_MS = 11_000;
 
@@ -43,8 +44,7 @@ function planned({ machine, timeMs }: ShardHarness): string[] {
       labels: [],
       addresses: ["n:1"],
     } as never);
-  const policy = { placement: "auto", reassignAfterMs: 0, requiredLabels: [] } as const;
-  root.keyspaceProfiles.set(1, { policy, splitKeys: [], isDeleting: false });
+  root.keyspaces.set(1, keyspaceWith({ placement: "auto" }));
   const times = { observations: new Observations(), nowMs: 0, logTimeMs: timeMs };
   const view = clusterView({ root, shard: machine.state, ...times, cursors: new Map() });
   return grantsOf(view).map(({ toNodeId }) => toNodeId);

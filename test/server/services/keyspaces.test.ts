@@ -52,7 +52,7 @@ for (const [step, isReached] of Object.entries(STEPS)) {
 /** Which step of a change of lease terms the root's leader dies after. */
 const UPDATE_STEPS = {
   "the root has recorded it": (cluster: VirtualCluster, leader: ServerId) =>
-    cluster.core(leader).groups.rootState.keyspaceUpdates.size === 1,
+    cluster.core(leader).groups.rootState.keyspaces.get(1)?.updatedRevision !== undefined,
   "the shard has it": (cluster: VirtualCluster, leader: ServerId) =>
     termsAt(cluster, leader)?.leaseDurationMs === 30_000,
 } as const;
@@ -82,7 +82,7 @@ for (const [step, isReached] of Object.entries(UPDATE_STEPS)) {
     const again = { ...request, requestId: requestId(3) };
     const second = await cluster.answer(keyspaces.updateKeyspace(again, WAIT));
     expect(second).toMatchObject({ replayed: false, keyspace: terms });
-    expect(cluster.core(other).groups.rootState.keyspaceUpdates.size).toBe(1);
+    expect(cluster.core(other).groups.rootState.keyspaces.get(1)?.updatedRevision).toBeDefined();
   });
 }
 

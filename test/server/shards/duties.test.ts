@@ -34,7 +34,7 @@ describe.each(["crash", "deafen"] as const)("after a %s of two holders of shard 
     const keyspaceId = there(cluster.root.keyspaceIds.get("lost"));
     await expect(cluster.create("waiting", 1)).rejects.toThrow("refused");
     await record(cluster, { kind: "updateKeyspace", keyspaceId, ...TERMS });
-    expect(cluster.root.keyspaceUpdates.has(keyspaceId)).toBe(true);
+    expect(cluster.root.keyspaces.get(keyspaceId)?.updatedRevision).toBeDefined();
     await record(cluster, { kind: "deleteKeyspace", keyspaceId, step: "deleting" });
 
     const startMs = cluster.clock.nowMs();

@@ -1,13 +1,9 @@
 // The options of `keyspace create` and `keyspace update` that say how many copies a range has, how
 // many a write needs, and when a lost one is rebuilt.
-import { type Command, Option } from "commander";
 import { commandLine } from "../../../common/base/text/command-line.ts";
 import type { KeyspaceRecord } from "../../../common/wire/api.ts";
-import { REPAIR_AFTER_MS_MAX, REPLICAS_MAX } from "../../../common/wire/limits.ts";
-import { parseWholeNumber } from "../../flags/arguments.ts";
 import { usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
-import { parseDelay } from "./placement-options.ts";
 
 export interface Options {
   readonly replicas?: number;
@@ -16,29 +12,6 @@ export interface Options {
 }
 
 type Settings = Pick<KeyspaceRecord, "minInSync" | "repairAfterMs">;
-
-export function replicasOption(byDefault = "1"): Option {
-  const help = `copies of each range, the owner's included (default: ${byDefault})`;
-  return new Option("--replicas <n>", help).argParser(parseCount);
-}
-
-export function addOptions(command: Command): void {
-  command
-    .option(
-      "--min-in-sync <n>",
-      "refuse writes with fewer in-sync copies (initially 1)",
-      parseCount,
-    )
-    .option(
-      "--repair-after <duration>",
-      "how long a lost copy waits for its node (initially 20s, or --reassign-after if longer)",
-      (text) => parseDelay(text, REPAIR_AFTER_MS_MAX),
-    );
-}
-
-function parseCount(text: string): number {
-  return parseWholeNumber(text, { min: 1, max: REPLICAS_MAX, what: "a number of copies" });
-}
 
 /** The settings that the options change; undefined: no such option is given. */
 export function settingsOf(

@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import type { GroupId } from "../../../common/base/brands.ts";
 import type { Bytes } from "../../../common/base/bytes.ts";
+import { chosenSettings } from "../../../common/base/keyspace-settings.ts";
 import type { CallOptions } from "../../../library/client/calls/call.ts";
 import type { Client } from "../../../library/client/client.ts";
 import { CoordinationError } from "../../../library/client/errors.ts";
@@ -29,16 +30,12 @@ import * as balancing from "./balancing-options.ts";
 import * as copies from "./copy-options.ts";
 import * as resizing from "./change-replicas.ts";
 import { addExamples } from "../../messages/help.ts";
+import { addSettingOptions, settingsOfFlags } from "./setting-options.ts";
 import { shardOption } from "./shard-option.ts";
 import { readSplitKeys } from "./split-keys.ts";
 import { splitTextOf } from "./split-text.ts";
 import { registerDelete } from "./delete.ts";
-import {
-  addPlacementOptions,
-  placementOf,
-  type PlacementOptions,
-  placementText,
-} from "./placement-options.ts";
+import { placementOf, type PlacementOptions, placementText } from "./placement-options.ts";
 import { durationToText } from "../../render/duration.ts";
 import { keyspaceJson } from "../../render/json.ts";
 import { countText } from "../../render/table.ts";
@@ -144,8 +141,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     )
     .option("--split-file <file>", "file of split keys, one per line")
     .option("--if-not-exists", "succeed if the keyspace exists, and keep its settings");
-  copies.addOptions(create.addOption(copies.replicasOption()));
-  addPlacementOptions(create.addOption(shardOption()));
+  addSettingOptions(create.addOption(shardOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
@@ -173,11 +169,10 @@ function registerUpdate(keyspace: Command, context: CliContext, world: VerbWorld
       "how often owners renew (default: a third of the lease)",
       parseDurationMs,
     );
-  addPlacementOptions(update);
+  addSettingOptions(update);
   update.addOption(
     new Option("--any-labels", "remove all required labels").conflicts("requireLabel"),
   );
-  copies.addOptions(update.addOption(copies.replicasOption("unchanged")));
   balancing.addOptions(update);
   keyspaceAction<UpdateOptions>(update, "keyspace name", (name, options) =>
     updateKeyspace(world, context, name, options),
@@ -202,12 +197,9 @@ async function updateKeyspace(
   options: UpdateOptions,
 ): Promise<void> {
   const changesTerms = (options.lease ?? options.renew) !== undefined;
-  if (
-    !changesTerms &&
-    (options.replicas ?? options.minInSync ?? options.repairAfter) === undefined &&
-    !balancing.settingsOf(options) &&
-    placementOf(options, { placement: "auto" }) === undefined
-  ) {
+  const given = settingsOfFlags(options);
+  const changesRecord = changesTerms || Object.keys(given).length > 0 || options.anyLabels === true;
+  if (!changesRecord && !balancing.settingsOf(options)) {
     throw usageError("nothing to update", "give --lease, --renew or --placement");
   }
   await withConnection(world, context, async ({ client }, call) => {
@@ -215,14 +207,13 @@ async function updateKeyspace(
     const terms = changesTerms ? termsOf(options, before.leaseDurationMs) : undefined;
     const placement = placementOf(options, before);
     const copying = resizing.changeOf(before, options);
-    const request = { keyspace: name, ...terms, ...placement, ...copying?.now };
+    const request = { keyspace: name, ...given, ...terms, ...placement, ...copying?.now };
     const balanced = await balancing.update(client, { ...before, ...placement }, options, call);
-    let { keyspace } =
-      (terms ?? placement ?? copying)
-        ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
-            throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
-          })
-        : { keyspace: before };
+    let { keyspace } = changesRecord
+      ? await client.keyspaces.updateKeyspace(request, call).catch((error: unknown) => {
+          throw balanced.length > 0 ? failedAfter("the balancing is updated", error) : error;
+        })
+      : { keyspace: before };
     for (const line of resizing.warnings(before, keyspace, options)) context.note(line);
     if (copying?.minInSyncLater !== undefined) {
       const parts = { world, context, client, call };
@@ -314,7 +305,7 @@ function settingsOf(name: string, options: CreateOptions): Settings {
     throw usageError("--replicas: only with --data local and --mode exclusive", "leave it out");
   }
   return {
-    ...(replicas > 1 ? { replicas } : {}),
+    ...chosenSettings(settingsOfFlags(options)),
     ...copies.settingsOf(options, replicas),
     ...(options.shard === undefined ? {} : { shard: options.shard }),
     name,

@@ -1,12 +1,8 @@
 // The options of `keyspace create` and `keyspace update` that say who places the ranges, and by
 // which rules.
-import { type Command, InvalidArgumentError, Option } from "commander";
 import { printableLine } from "../../../common/base/text/printable.ts";
 import type { Placement, PlacementSettings } from "../../../common/wire/api.ts";
-import { REASSIGN_MS_MAX } from "../../../common/wire/limits.ts";
-import { parseDurationMs } from "../../flags/arguments.ts";
 import { checkLabels } from "../directory/nodes.ts";
-import { gatherPairs } from "../directory/options.ts";
 import { usageError } from "../../messages/failure.ts";
 import { durationToText } from "../../render/duration.ts";
 
@@ -15,32 +11,6 @@ export interface PlacementOptions {
   readonly reassignAfter?: number;
   readonly requireLabel?: Readonly<Record<string, string>>;
   readonly anyLabels?: boolean;
-}
-
-export function addPlacementOptions(command: Command): void {
-  command
-    .addOption(
-      new Option(
-        "--placement <who>",
-        "auto: the cluster assigns, fails over and balances ranges",
-      ).choices(["auto", "manual"]),
-    )
-    .option(
-      "--reassign-after <duration>",
-      "how long a range waits for its last owner to return (initially 0s)",
-      (text) => parseDelay(text, REASSIGN_MS_MAX),
-    )
-    .option(
-      "--require-label <name=value>",
-      "assign ranges only to nodes with this label; repeatable",
-      gatherPairs,
-    );
-}
-
-export function parseDelay(text: string, maxMs: number): number {
-  const ms = /^0(ms|s|m|h)?$/.test(text) ? 0 : parseDurationMs(text);
-  if (ms <= maxMs) return ms;
-  throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
 }
 
 /** All three settings, as the options change them; undefined: no such option is given. */

@@ -5,22 +5,22 @@
 
 import type { GroupId, Revision } from "../../base/brands.ts";
 import type { Bytes } from "../../base/bytes.ts";
+import { GROWTH_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "../../base/cluster-version.ts";
 import {
-  COPIES_VERSION,
-  GROWTH_VERSION,
-  MOVES_VERSION,
-  PLACEMENT_VERSION,
-} from "../../base/cluster-version.ts";
+  chosenSettings,
+  givenSettings,
+  mapSettings,
+  type OptionalSettings,
+  type SettingValues,
+  versionNeeded,
+} from "../../base/keyspace-settings.ts";
 import {
   ITEMS_MAX,
   LEASE_MS_DEFAULT,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
-  REASSIGN_MS_MAX,
   RENEW_MS_MIN,
   renewMsMax,
-  REPAIR_AFTER_MS_MAX,
-  REPLICAS_MAX,
 } from "../limits.ts";
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
@@ -29,6 +29,7 @@ import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
   header,
+  type Labels,
   labels,
   name,
   type RequestId,
@@ -57,34 +58,10 @@ export type LeaseMode = "exclusive" | "affinity";
 
 export type DataKind = "none" | "shared" | "local";
 
-export type Placement = "manual" | "auto";
-
-/** How a keyspace's ranges are assigned to nodes. Omitted fields have their defaults. */
-export interface PlacementSettings {
-  /** Default "manual". */
-  readonly placement?: Placement | undefined;
-  /** How long a range whose lease has ended waits for its last owner. Default 0. */
-  readonly reassignAfterMs?: number | undefined;
-  /** Only storage nodes with all these labels get ranges. */
-  readonly requiredLabels?: Readonly<Record<string, string>> | undefined;
-}
-
-/** Whether any setting differs from its default, so that cluster version 2 is needed. */
-export function usesPlacement(settings: PlacementSettings): boolean {
-  const { placement, reassignAfterMs = 0, requiredLabels = {} } = settings;
-  return placement === "auto" || reassignAfterMs > 0 || Object.keys(requiredLabels).length > 0;
-}
-
-/** How a keyspace's copies are kept (law 38). An update leaves an omitted field unchanged. */
-export interface CopySettings {
-  /** No write is acknowledged with fewer in-sync copies, the owner's included. Default 1. */
-  readonly minInSync?: number | undefined;
-  /** How long repair waits for a node. Default: the larger of `reassignAfterMs` and 20 s. */
-  readonly repairAfterMs?: number | undefined;
-}
+export type { CopySettings, Placement, PlacementSettings } from "../../base/keyspace-settings.ts";
 
 /** A keyspace's settings and range counts, as the cluster reports them. */
-export interface KeyspaceRecord extends PlacementSettings, CopySettings {
+export interface KeyspaceRecord extends OptionalSettings {
   readonly name: string;
   readonly keyspaceId: number;
   readonly kind: KeyspaceKind;
@@ -143,14 +120,26 @@ interface LeaseTerms {
   readonly renewIntervalMs: number;
 }
 
-const changeableSettings: Fields<LeaseTerms & PlacementSettings & CopySettings> = {
+const optionalSettings = mapSettings(({ hasPresence, values }) =>
+  (hasPresence ? present : optional)(codecOf(values) as Codec<unknown>),
+);
+
+function codecOf(values: SettingValues): Codec<number> | Codec<string> | Codec<Labels> {
+  switch (values.kind) {
+    case "count":
+    case "duration":
+      return uint32({ max: values.max });
+    case "word":
+      return enumOf(Object.fromEntries(values.words.map((word) => [word, word.toUpperCase()])));
+    case "labels":
+      return labels;
+  }
+}
+
+const changeableSettings: Fields<LeaseTerms & OptionalSettings> = {
   leaseDurationMs: uint32(),
   renewIntervalMs: uint32(),
-  placement: optional(enumOf({ manual: "MANUAL", auto: "AUTO" })),
-  reassignAfterMs: optional(uint32({ max: REASSIGN_MS_MAX })),
-  requiredLabels: optional(labels),
-  minInSync: optional(uint32({ max: REPLICAS_MAX })),
-  repairAfterMs: present(uint32({ max: REPAIR_AFTER_MS_MAX })),
+  ...(optionalSettings as Fields<OptionalSettings>),
 };
 
 const keyspaceRecord: Codec<KeyspaceRecord> = message({
@@ -164,7 +153,6 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   rangeCount: uint64(),
   unownedCount: uint64(),
   deleting: flag,
-  replicas: optional(uint32()),
   missingCopies: optional(uint64()),
   spans: optional(list(spanInShard)),
   partitions: optional(uint32()),
@@ -172,11 +160,9 @@ const keyspaceRecord: Codec<KeyspaceRecord> = message({
   replicasUpdated: flag,
 });
 
-export interface CreateKeyspaceRequest extends PlacementSettings, CopySettings {
+export interface CreateKeyspaceRequest extends OptionalSettings {
   /** The first boundaries. An auto keyspace needs them here: its ranges are granted at once. */
   readonly splitKeys?: readonly Bytes[] | undefined;
-  /** Copies of each range, the owner's included. Default: 1. */
-  readonly replicas?: number | undefined;
   /** The metadata shard that will hold it. Default: the cluster chooses. */
   readonly shard?: GroupId | undefined;
   readonly requestId: RequestId;
@@ -210,12 +196,10 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
     retry: "requestId",
     group: "root",
     needs: (request) => {
-      if ((request.minInSync ?? 1) > 1) return [COPIES_VERSION, "a minimum of in-sync copies"];
-      if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
-      if ((request.replicas ?? 1) > 1) return [MOVES_VERSION, "a keyspace with replicas"];
+      const needed = versionNeeded(chosenSettings(request));
+      if (needed !== undefined && needed[0] >= MOVES_VERSION) return needed;
       if (request.shard) return [MOVES_VERSION, "choosing a keyspace's shard"];
-      const isPlaced = usesPlacement(request) || Boolean(request.splitKeys?.length);
-      return isPlaced ? [PLACEMENT_VERSION, "automatic placement"] : undefined;
+      return request.splitKeys?.length ? [PLACEMENT_VERSION, "automatic placement"] : needed;
     },
     onSplit: "unaffected",
     request: refined(
@@ -225,7 +209,6 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
         ...settings,
         ...changeableSettings,
         splitKeys: optional(splitKeys),
-        replicas: optional(uint32({ max: REPLICAS_MAX })),
         shard: optional(uint32()),
       }),
       (request) => {
@@ -249,7 +232,7 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
 );
 
 /** With `placement` all three settings are replaced, and a lease duration of 0 keeps the terms. */
-export interface UpdateKeyspaceRequest extends PlacementSettings, CopySettings {
+export interface UpdateKeyspaceRequest extends OptionalSettings {
   readonly requestId: RequestId;
   readonly keyspace: string;
   readonly leaseDurationMs: number;
@@ -264,7 +247,6 @@ const updateFields: Fields<UpdateKeyspaceRequest> = {
   requestId,
   keyspace: name,
   ...changeableSettings,
-  replicas: optional(uint32({ max: REPLICAS_MAX })),
 };
 
 /** Changes the lease terms, the placement or the copy settings; see the proto. */
@@ -279,10 +261,9 @@ export const updateKeyspace: Rpc<
   retry: "requestId",
   group: "root",
   needs: (request) => {
-    if (request.replicas) return [GROWTH_VERSION, "changing the number of replicas"];
-    if (request.minInSync) return [COPIES_VERSION, "a minimum of in-sync copies"];
-    if (request.repairAfterMs !== undefined) return [COPIES_VERSION, "a repair delay"];
-    return request.placement && [PLACEMENT_VERSION, "automatic placement"];
+    const needed = versionNeeded(request);
+    if (!request.replicas || (needed?.[0] ?? 0) > GROWTH_VERSION) return needed;
+    return [GROWTH_VERSION, "changing the number of replicas"];
   },
   onSplit: "byHandler",
   request: refined(message(updateFields), (request) => {
@@ -290,8 +271,8 @@ export const updateKeyspace: Rpc<
     if (placement === undefined && (request.reassignAfterMs ?? request.requiredLabels)) {
       return new Flaw("must be given with reassign_after_ms or required_labels", "placement");
     }
-    const other = placement ?? request.minInSync ?? request.repairAfterMs ?? request.replicas;
-    const keepsTerms = other !== undefined && leaseDurationMs === 0 && renewIntervalMs === 0;
+    const hasOther = Object.keys(givenSettings(request)).length > 0;
+    const keepsTerms = hasOther && leaseDurationMs === 0 && renewIntervalMs === 0;
     return keepsTerms ? request : withLeaseTerms(request);
   }),
   answer: keyspaceAnswer,

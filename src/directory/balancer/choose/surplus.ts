@@ -5,7 +5,7 @@
 
 import type { Revision } from "../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import { keyspaceProfile, replicaCount } from "../../machine/root/state.ts";
+import { keyspaceProfile, replicaCount, resizedKeyspaceIds } from "../../machine/root/state.ts";
 import { isLost, isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { type DropCopies, isAtRest } from "../../machine/shard/moves/surplus.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
@@ -34,7 +34,7 @@ export class SurplusCopies {
 
   /** Each command removes at most one copy of a range. */
   next(source: ViewSource, cluster: ClusterView): DropCopies[] {
-    return [...source.root.replicaUpdates.keys()].flatMap((keyspaceId) => {
+    return resizedKeyspaceIds(source.root).flatMap((keyspaceId) => {
       const keyspace = source.shard.keyspaces.get(keyspaceId);
       const copies = keyspace?.isClosed === false ? this.#search(source, cluster, keyspace) : [];
       return copies.length === 0 ? [] : [{ kind: "dropCopies", copies } as const];

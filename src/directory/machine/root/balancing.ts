@@ -8,7 +8,7 @@ import { bool, oneOf, optional, struct, uint } from "../../../common/base/codec.
 import { mapTable } from "../common/snapshot/table.ts";
 import { refuse, type RootEvent, type RootResult } from "./commands.ts";
 import type { RootFeature, RootState } from "./state.ts";
-import type { Balancing } from "./types.ts";
+import { BALANCE_MEASURES, type Balancing } from "./types.ts";
 
 declare module "./commands.ts" {
   interface RootFeatures {
@@ -36,13 +36,13 @@ export interface EndBalancerPause {
   readonly kind: "endBalancerPause";
 }
 
-const DEFAULTS: Balancing = { balanceBy: "count", adviseOnly: false, splitBytes: 0 };
 /** The key of the pause that holds for all keyspaces. */
 const WHOLE_CLUSTER = 0;
-const balanceBy = oneOf(["count", "load"]);
 
 export function balancingOf(state: RootState, keyspaceId: number): Balancing {
-  return state.keyspaceBalancing.get(keyspaceId) ?? DEFAULTS;
+  const keyspace = state.keyspaces.get(keyspaceId);
+  const { adviseOnly = false, balanceBy = "count", splitBytes = 0 } = keyspace ?? {};
+  return { balanceBy, adviseOnly, splitBytes };
 }
 
 /** In the root's log time; undefined: the balancer is not paused. */
@@ -57,7 +57,7 @@ export const BALANCING: RootFeature<"balancing"> = {
       version: MOVES_VERSION,
       fields: struct({
         keyspaceId: uint,
-        balanceBy: optional(balanceBy),
+        balanceBy: optional(oneOf(BALANCE_MEASURES)),
         adviseOnly: optional(bool),
         splitBytes: optional(uint),
       }),
@@ -89,15 +89,6 @@ export const BALANCING: RootFeature<"balancing"> = {
   restored: (state) => void state.balancerPauses.delete(WHOLE_CLUSTER),
   tables: [
     mapTable({
-      tag: 130,
-      version: MOVES_VERSION,
-      map: (state: RootState) => state.keyspaceBalancing,
-      key: uint,
-      value: struct<Balancing>({ balanceBy, adviseOnly: bool, splitBytes: uint }),
-      loaded: (state, keyspaceId) =>
-        state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
-    }),
-    mapTable({
       tag: 131,
       version: MOVES_VERSION,
       map: (state: RootState) => state.balancerPauses,
@@ -113,9 +104,11 @@ function updateBalancing(
   command: UpdateBalancing,
 ): RootResult {
   const { keyspaceId } = command;
-  if (!state.keyspaces.has(keyspaceId)) return refuse("keyspaceNotFound", String(keyspaceId));
+  const keyspace = state.keyspaces.get(keyspaceId);
+  if (keyspace === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
   const before = balancingOf(state, keyspaceId);
-  state.keyspaceBalancing.set(keyspaceId, {
+  state.keyspaces.set(keyspaceId, {
+    ...keyspace,
     balanceBy: command.balanceBy ?? before.balanceBy,
     adviseOnly: command.adviseOnly ?? before.adviseOnly,
     splitBytes: command.splitBytes ?? before.splitBytes,

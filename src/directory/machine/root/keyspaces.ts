@@ -8,7 +8,7 @@ import type { GroupId } from "../../../common/base/brands.ts";
 import { EMPTY_BYTES } from "../../../common/base/bytes.ts";
 import {
   COPIES_VERSION,
-  GROWTH_VERSION,
+  KEYSPACE_FIELDS_VERSION,
   MOVES_VERSION,
   PLACEMENT_VERSION,
 } from "../../../common/base/cluster-version.ts";
@@ -22,21 +22,23 @@ import {
   uint,
 } from "../../../common/base/codec.ts";
 import { RECORD_BYTES, refuse, type RootEvent, type RootResult } from "./commands.ts";
-import { breaksMinimum, changeCopySettings, changeReplicas } from "./copy-settings.ts";
+import type { CreateKeyspace, UpdateKeyspace } from "./keyspace-commands.ts";
+import { keyspaceFieldsCodec, markedAsDeleting } from "./keyspace-fields.ts";
+import {
+  fieldsOf,
+  inReleasedForm,
+  RELEASED_CREATIONS,
+  RELEASED_UPDATES,
+} from "./released-keyspaces.ts";
 import { emptiestShard, homeShard, rememberShard } from "./shards.ts";
-import { keyspaceProfile, type RootFeature, type RootState } from "./state.ts";
+import { replicaCount, type RootFeature, type RootState } from "./state.ts";
 import { KEYSPACE_TABLES } from "./stored-keyspaces.ts";
 import {
-  type CopySettings,
-  copySettingsCodec,
-  type KeyspaceProfile,
-  keyspaceProfileCodec,
+  type KeyspaceFields,
+  type KeyspaceHead,
+  keyspaceHeadCodec,
   type KeyspaceRecord,
-  keyspaceRecordCodec,
-  type KeyspaceSettings,
   keyspaceSettingsCodec,
-  type PlacementPolicy,
-  placementPolicyCodec,
 } from "./types.ts";
 
 declare module "./commands.ts" {
@@ -48,46 +50,10 @@ declare module "./commands.ts" {
   }
 }
 
-/** Records a keyspace as "creating"; the root's leader then has the shard make its first range. */
-export interface CreateKeyspace {
-  readonly kind: "createKeyspace";
-  readonly settings: KeyspaceSettings;
-  /**
-   * The shard that will hold its ranges, unless all shards are in use. Then the machine chooses, so
-   * that a retry is the same command whatever was created in between.
-   */
-  readonly group: GroupId;
-  /** The shard that the operator asked for. From cluster version 3. */
-  readonly shard?: GroupId | undefined;
-  /** From cluster version 2. */
-  readonly profile?: KeyspaceProfile | undefined;
-  /** Copies of each range, if more than one. From cluster version 3, and only with a profile. */
-  readonly replicas?: number | undefined;
-  /** From cluster version 4. */
-  readonly copies?: CopySettings | undefined;
-  /** The machine chooses none of these shards if there is another. From cluster version 4. */
-  readonly avoided?: readonly GroupId[] | undefined;
-}
-
 /** The shard has made the first range. A repeat changes nothing. */
 export interface MarkKeyspaceReady {
   readonly kind: "markKeyspaceReady";
   readonly keyspaceId: number;
-}
-
-/** Records other lease terms; the root's leader then tells the shard. A repeat changes nothing. */
-export interface UpdateKeyspace {
-  readonly kind: "updateKeyspace";
-  readonly keyspaceId: number;
-  /** 0, with any other setting: the lease terms stay as they are. */
-  readonly leaseDurationMs: number;
-  readonly renewIntervalMs: number;
-  /** From cluster version 2. */
-  readonly policy?: PlacementPolicy | undefined;
-  /** From cluster version 4. */
-  readonly copies?: CopySettings | undefined;
-  /** From cluster version 5. */
-  readonly replicas?: number | undefined;
 }
 
 /**
@@ -108,7 +74,7 @@ const DELETION_STEPS = ["deleting", "deleted"] as const;
 
 export interface KeyspaceRecorded {
   readonly kind: "keyspaceRecorded";
-  readonly keyspace: KeyspaceRecord;
+  readonly keyspace: KeyspaceHead;
 }
 
 /**
@@ -117,98 +83,50 @@ export interface KeyspaceRecorded {
  */
 export const KEYSPACES_MAX = 1_000;
 
-const creation = { settings: keyspaceSettingsCodec, group: brandedUint<GroupId>() };
-const options = {
-  profile: optional(keyspaceProfileCodec),
-  replicas: optional(uint),
-  shard: optional(brandedUint<GroupId>()),
-};
+const groupCodec = brandedUint<GroupId>();
 const deletion = { keyspaceId: uint, step: oneOf(DELETION_STEPS) };
-const update = { keyspaceId: uint, leaseDurationMs: uint, renewIntervalMs: uint };
 
 export const KEYSPACES: RootFeature<"keyspaces"> = {
   commands: {
     createKeyspace: {
-      tag: 2,
-      fields: struct(creation),
+      ...RELEASED_CREATIONS,
       later: [
+        ...RELEASED_CREATIONS.later,
         {
-          tag: 11,
-          version: PLACEMENT_VERSION,
-          when: "profile",
-          fields: struct({ ...creation, profile: keyspaceProfileCodec }),
-        },
-        {
-          tag: 30,
-          version: MOVES_VERSION,
-          when: "replicas",
-          fields: struct({ ...creation, profile: keyspaceProfileCodec, replicas: uint }),
-        },
-        {
-          tag: 101,
-          version: MOVES_VERSION,
-          when: "shard",
+          tag: 241,
+          version: KEYSPACE_FIELDS_VERSION,
+          when: "fields",
           fields: struct({
-            ...creation,
-            profile: optional(keyspaceProfileCodec),
-            replicas: optional(uint),
-            shard: brandedUint<GroupId>(),
-          }),
-        },
-        {
-          tag: 140,
-          version: COPIES_VERSION,
-          when: "copies",
-          fields: struct({ ...creation, ...options, copies: copySettingsCodec }),
-        },
-        {
-          tag: 143,
-          version: COPIES_VERSION,
-          when: "avoided",
-          fields: struct({
-            ...creation,
-            ...options,
-            copies: optional(copySettingsCodec),
-            avoided: list(brandedUint<GroupId>()),
+            settings: keyspaceSettingsCodec,
+            group: groupCodec,
+            shard: optional(groupCodec),
+            avoided: optional(list(groupCodec)),
+            fields: keyspaceFieldsCodec,
           }),
         },
       ],
-      asRequested: (command) => ({ ...command, avoided: undefined }),
+      // The cluster version, and so the form, can change between two attempts of one request.
+      asRequested: (command) => inReleasedForm({ ...command, avoided: undefined }),
       apply: createKeyspace,
     },
     markKeyspaceReady: { tag: 3, fields: struct({ keyspaceId: uint }), apply: markKeyspaceReady },
     updateKeyspace: {
-      tag: 8,
-      fields: struct(update),
+      ...RELEASED_UPDATES,
       later: [
+        ...RELEASED_UPDATES.later,
         {
-          tag: 13,
-          version: PLACEMENT_VERSION,
-          when: "policy",
-          fields: struct({ ...update, policy: placementPolicyCodec }),
-        },
-        {
-          tag: 141,
-          version: COPIES_VERSION,
-          when: "copies",
+          tag: 242,
+          version: KEYSPACE_FIELDS_VERSION,
+          when: "fields",
           fields: struct({
-            ...update,
-            policy: optional(placementPolicyCodec),
-            copies: copySettingsCodec,
-          }),
-        },
-        {
-          tag: 190,
-          version: GROWTH_VERSION,
-          when: "replicas",
-          fields: struct({
-            ...update,
-            policy: optional(placementPolicyCodec),
-            copies: optional(copySettingsCodec),
-            replicas: uint,
+            keyspaceId: uint,
+            leaseDurationMs: uint,
+            renewIntervalMs: uint,
+            fields: keyspaceFieldsCodec,
           }),
         },
       ],
+      asRequested: inReleasedForm,
       apply: updateKeyspace,
     },
     deleteKeyspace: {
@@ -220,7 +138,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
           tag: 107,
           version: MOVES_VERSION,
           when: "home",
-          fields: struct({ ...deletion, home: brandedUint<GroupId>() }),
+          fields: struct({ ...deletion, home: groupCodec }),
         },
         {
           tag: 142,
@@ -235,7 +153,7 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
   results: {
     keyspaceRecorded: {
       tag: 2,
-      fields: struct({ keyspace: keyspaceRecordCodec }),
+      fields: struct({ keyspace: keyspaceHeadCodec }),
       bytes: () => RECORD_BYTES,
     },
   },
@@ -245,8 +163,9 @@ export const KEYSPACES: RootFeature<"keyspaces"> = {
 function createKeyspace(
   state: RootState,
   events: RootEvent[],
-  { settings, group: first, shard, profile, replicas, copies, avoided }: CreateKeyspace,
+  command: CreateKeyspace,
 ): RootResult {
+  const { settings, group: first, shard, avoided } = command;
   if (state.cluster === undefined) return refuse("clusterNotInitialised", settings.name);
   const { shardGroups } = state.cluster;
   if (!shardGroups.includes(first)) return refuse("groupNotFound", String(first));
@@ -263,6 +182,7 @@ function createKeyspace(
   rememberShard(state, settings.name, group);
   const keyspaceId = ++state.lastKeyspaceId;
   const keyspace: KeyspaceRecord = {
+    ...fieldsOf(command),
     keyspaceId,
     settings,
     state: "creating",
@@ -270,11 +190,8 @@ function createKeyspace(
     createdRevision: state.revision,
   };
   state.keyspaceIds.set(settings.name, keyspaceId);
-  if (profile !== undefined) state.keyspaceProfiles.set(keyspaceId, profile);
-  if (replicas !== undefined) state.keyspaceReplicas.set(keyspaceId, replicas);
-  if (copies !== undefined) state.keyspaceCopies.set(keyspaceId, copies);
   putKeyspace(state, events, keyspace);
-  return { kind: "keyspaceRecorded", keyspace };
+  return recorded(keyspace);
 }
 
 function markKeyspaceReady(
@@ -284,9 +201,9 @@ function markKeyspaceReady(
 ): RootResult {
   const keyspace = state.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
-  if (keyspace.state === "creating") putKeyspace(state, events, { ...keyspace, state: "ready" });
-  const profile = state.keyspaceProfiles.get(keyspaceId);
-  if (profile) state.keyspaceProfiles.set(keyspaceId, { ...profile, splitKeys: [] });
+  const ready = { ...keyspace, state: "ready", splitKeys: undefined } as const;
+  if (keyspace.state === "creating") putKeyspace(state, events, ready);
+  else state.keyspaces.set(keyspaceId, ready);
   return { kind: "done" };
 }
 
@@ -295,26 +212,40 @@ function updateKeyspace(
   events: RootEvent[],
   command: UpdateKeyspace,
 ): RootResult {
-  const { keyspaceId, leaseDurationMs, renewIntervalMs, policy, copies, replicas } = command;
+  const { keyspaceId, leaseDurationMs, renewIntervalMs } = command;
   const known = state.keyspaces.get(keyspaceId);
   if (known === undefined) return refuse("keyspaceNotFound", String(keyspaceId));
-  if (breaksMinimum(state, keyspaceId, command))
-    return refuse("tooFewReplicas", known.settings.name);
-  if (replicas !== undefined) changeReplicas(state, keyspaceId, replicas);
-  if (policy !== undefined) {
-    const profile = { ...keyspaceProfile(state, keyspaceId), policy };
-    state.keyspaceProfiles.set(keyspaceId, profile);
-  }
-  if (copies !== undefined) changeCopySettings(state, keyspaceId, copies);
-  const keepsTerms = (policy ?? copies ?? replicas) !== undefined && leaseDurationMs === 0;
+  const change = fieldsOf(command);
+  if (breaksMinimum(known, change)) return refuse("tooFewReplicas", known.settings.name);
+  const { replicas, ...others } = change;
   const { settings } = known;
+  const updatedRevision = state.revision;
+  let keyspace: KeyspaceRecord = { ...known, ...others };
+  if (keyspace.minInSync !== known.minInSync) keyspace = { ...keyspace, updatedRevision };
+  if (replicas !== undefined && replicas !== replicaCount(state, keyspaceId)) {
+    const stored = replicas === 1 ? undefined : replicas;
+    keyspace = { ...keyspace, replicas: stored, replicasRevision: state.revision, updatedRevision };
+  }
+  const keepsTerms = Object.keys(change).length > 0 && leaseDurationMs === 0;
   const isSame =
     settings.leaseDurationMs === leaseDurationMs && settings.renewIntervalMs === renewIntervalMs;
-  if (keepsTerms || isSame) return { kind: "keyspaceRecorded", keyspace: known };
-  const keyspace = { ...known, settings: { ...settings, leaseDurationMs, renewIntervalMs } };
-  state.keyspaceUpdates.set(keyspaceId, state.revision);
-  putKeyspace(state, events, keyspace);
-  return { kind: "keyspaceRecorded", keyspace };
+  if (keepsTerms || isSame) state.keyspaces.set(keyspaceId, keyspace);
+  else {
+    const withTerms = { ...settings, leaseDurationMs, renewIntervalMs };
+    keyspace = { ...keyspace, settings: withTerms, updatedRevision };
+    putKeyspace(state, events, keyspace);
+  }
+  return recorded(keyspace);
+}
+
+/**
+ * Whether the change would leave fewer replicas than `minInSync`. Only a number of replicas that
+ * changes can race with the servers' own check, and older logs must replay as they were.
+ */
+function breaksMinimum(known: KeyspaceRecord, change: KeyspaceFields): boolean {
+  if (change.replicas === undefined && known.replicasRevision === undefined) return false;
+  const { minInSync = 1, replicas = 1 } = { ...known, ...change };
+  return replicas < minInSync;
 }
 
 function deleteKeyspace(
@@ -328,23 +259,23 @@ function deleteKeyspace(
   if (keyspace.state !== "ready") return refuse("keyspaceNotFound", String(keyspaceId));
   if (state.split?.keyspaceId === keyspaceId)
     return refuse("splitUnderWay", String(state.split.parent));
-  const profile = keyspaceProfile(state, keyspaceId);
   if (step === "deleting") {
-    state.keyspaceProfiles.set(keyspaceId, { ...profile, isDeleting: true });
-    if (purgesData === true) changeCopySettings(state, keyspaceId, { purgesData });
-  } else if (profile.isDeleting) {
+    const marked = markedAsDeleting(state, keyspace);
+    state.keyspaces.set(keyspaceId, purgesData === true ? { ...marked, purgesData } : marked);
+  } else if (keyspace.isDeleting === true) {
     for (const { group } of keyspace.spans) rememberShard(state, keyspace.settings.name, group);
     if (home !== undefined) state.homeShards.set(keyspace.settings.name, home);
     state.keyspaces.delete(keyspaceId);
     state.keyspaceIds.delete(keyspace.settings.name);
-    state.keyspaceUpdates.delete(keyspaceId);
-    state.keyspaceProfiles.delete(keyspaceId);
-    state.keyspaceReplicas.delete(keyspaceId);
-    state.replicaUpdates.delete(keyspaceId);
-    state.keyspaceCopies.delete(keyspaceId);
-    state.keyspaceBalancing.delete(keyspaceId);
   }
   return { kind: "done" };
+}
+
+/** The result is kept for repeats of the request, in a form that has only the head. */
+function recorded(keyspace: KeyspaceRecord): KeyspaceRecorded {
+  const { createdRevision, keyspaceId, settings, spans, state } = keyspace;
+  const head = { keyspaceId, settings, state, spans, createdRevision };
+  return { kind: "keyspaceRecorded", keyspace: head };
 }
 
 function putKeyspace(state: RootState, events: RootEvent[], keyspace: KeyspaceRecord): void {

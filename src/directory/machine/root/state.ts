@@ -12,6 +12,7 @@ import {
   type ServerId,
 } from "../../../common/base/brands.ts";
 import { FIRST_VERSION } from "../../../common/base/cluster-version.ts";
+import { KEYSPACE_SETTINGS } from "../../../common/base/keyspace-settings.ts";
 import { REPAIR_AFTER_MS_DEFAULT } from "../../../common/base/time/lease-timing.ts";
 import {
   numberMap,
@@ -23,15 +24,13 @@ import { RequestMemory } from "../common/requests/request-memory.ts";
 import type { RootEvent, RootFeatures, RootResult } from "./commands.ts";
 import {
   type AbandonedSplit,
-  type Balancing,
   type ClusterRecord,
-  type CopySettings,
-  DEFAULT_KEYSPACE_PROFILE,
   DEFAULT_NODE_PROFILE,
-  type KeyspaceProfile,
+  type KeyspaceFields,
   type KeyspaceRecord,
   type NodeProfile,
   type NodeRecord,
+  type PlacementPolicy,
   type ServerEntry,
   type ShardPlacement,
   type ShardSplit,
@@ -57,19 +56,8 @@ export interface RootState {
   lastGroup: GroupId;
   readonly shardPlacements: OrderedMap<GroupId, ShardPlacement>;
   readonly keyspaces: OrderedMap<number, KeyspaceRecord>;
+  /** By name. Derived. */
   readonly keyspaceIds: OrderedMap<string, number>;
-  /** By keyspace id: the revision that last changed its lease terms or a number of copies. */
-  readonly keyspaceUpdates: OrderedMap<number, Revision>;
-  /** By keyspace id. Read it through {@link keyspaceProfile}. */
-  readonly keyspaceProfiles: OrderedMap<number, KeyspaceProfile>;
-  /** By keyspace id. Read it through {@link replicaCount}. */
-  readonly keyspaceReplicas: OrderedMap<number, number>;
-  /** By keyspace id: the revision that last changed its number of replicas, if any has. */
-  readonly replicaUpdates: OrderedMap<number, Revision>;
-  /** By keyspace id. */
-  readonly keyspaceCopies: OrderedMap<number, CopySettings>;
-  /** By keyspace id. Read it through `balancingOf`. */
-  readonly keyspaceBalancing: OrderedMap<number, Balancing>;
   /** Read it through `pausedUntilMs`. */
   readonly balancerPauses: OrderedMap<number, number>;
   /** By keyspace name, also after a deletion. Read it through `homeShard`. */
@@ -121,12 +109,6 @@ export function emptyRoot(
     shardPlacements: numberMap<GroupId, ShardPlacement>(),
     keyspaces: numberMap(),
     keyspaceIds: stringMap(),
-    keyspaceUpdates: numberMap(),
-    keyspaceProfiles: numberMap(),
-    keyspaceReplicas: numberMap(),
-    replicaUpdates: numberMap(),
-    keyspaceCopies: numberMap(),
-    keyspaceBalancing: numberMap(),
     balancerPauses: numberMap(),
     homeShards: stringMap(),
     lastKeyspaceId: 0,
@@ -142,19 +124,37 @@ export function emptyRoot(
   };
 }
 
-export function keyspaceProfile(state: RootState, keyspaceId: number): KeyspaceProfile {
-  return state.keyspaceProfiles.get(keyspaceId) ?? DEFAULT_KEYSPACE_PROFILE;
+export function keyspaceProfile(
+  state: RootState,
+  keyspaceId: number,
+): { readonly policy: PlacementPolicy; readonly isDeleting: boolean } {
+  const fields: KeyspaceFields = state.keyspaces.get(keyspaceId) ?? {};
+  return { policy: policyOf(fields), isDeleting: fields.isDeleting === true };
+}
+
+export function policyOf(fields: KeyspaceFields): PlacementPolicy {
+  return {
+    placement: fields.placement ?? KEYSPACE_SETTINGS.placement.byDefault,
+    reassignAfterMs: fields.reassignAfterMs ?? KEYSPACE_SETTINGS.reassignAfterMs.byDefault,
+    requiredLabels: fields.requiredLabels ?? [],
+  };
 }
 
 /** How many copies each range of the keyspace should have, the owner's included. */
 export function replicaCount(state: RootState, keyspaceId: number): number {
-  return state.keyspaceReplicas.get(keyspaceId) ?? 1;
+  return state.keyspaces.get(keyspaceId)?.replicas ?? KEYSPACE_SETTINGS.replicas.byDefault;
+}
+
+/** The ids of the keyspaces whose number of replicas an update has changed. */
+export function resizedKeyspaceIds({ keyspaces }: RootState): number[] {
+  const resized = keyspaces.toValues().filter((one) => one.replicasRevision !== undefined);
+  return resized.map(({ keyspaceId }) => keyspaceId);
 }
 
 /** How long the copies of a node that is down wait for it before they are replaced. */
 export function repairAfterMs(state: RootState, keyspaceId: number): number {
   const { reassignAfterMs } = keyspaceProfile(state, keyspaceId).policy;
-  const chosenMs = state.keyspaceCopies.get(keyspaceId)?.repairAfterMs;
+  const chosenMs = state.keyspaces.get(keyspaceId)?.repairAfterMs;
   return chosenMs ?? Math.max(reassignAfterMs, REPAIR_AFTER_MS_DEFAULT);
 }
 

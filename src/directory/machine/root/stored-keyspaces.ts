@@ -1,33 +1,61 @@
 /**
- * The keyspaces in a snapshot of the root.
+ * The keyspaces in a snapshot of the root. From cluster version 7 each is one record. Before that,
+ * its optional fields are spread over the tables of released-keyspaces.ts.
  */
 
 import type { Revision } from "../../../common/base/brands.ts";
-import { MOVES_VERSION, PLACEMENT_VERSION } from "../../../common/base/cluster-version.ts";
-import { brandedUint, struct, uint } from "../../../common/base/codec.ts";
-import { lastOf, mapTable, type Table, table } from "../common/snapshot/table.ts";
-import { COPY_SETTINGS_TABLE, REPLICA_UPDATES_TABLE } from "./copy-settings.ts";
+import { KEYSPACE_FIELDS_VERSION } from "../../../common/base/cluster-version.ts";
+import { brandedUint, struct } from "../../../common/base/codec.ts";
+import { lastOf, type Table, table } from "../common/snapshot/table.ts";
+import { keyspaceFieldsCodec } from "./keyspace-fields.ts";
+import { RELEASED_TABLES, releasedKeyspaces } from "./released-keyspaces.ts";
 import type { RootState } from "./state.ts";
-import { keyspaceProfileCodec, type KeyspaceRecord, keyspaceRecordCodec } from "./types.ts";
+import {
+  type KeyspaceFields,
+  type KeyspaceHead,
+  keyspaceHeadCodec,
+  type KeyspaceRecord,
+} from "./types.ts";
 
-type StoredKeyspace =
-  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceRecord }
+const recordsTable = table<RootState, { kind: "record"; head: KeyspaceHead; rest: KeyspaceFields }>(
+  {
+    // It follows the table with the cluster version, and precedes those that refer to keyspaces.
+    position: 25,
+    records: {
+      record: {
+        tag: 241,
+        version: KEYSPACE_FIELDS_VERSION,
+        fields: struct({ head: keyspaceHeadCodec, rest: keyspaceFieldsCodec }),
+      },
+    },
+    cut: ({ keyspaces, version }) =>
+      version < KEYSPACE_FIELDS_VERSION
+        ? []
+        : keyspaces
+            .toValues()
+            .map((keyspace) => ({ kind: "record", head: keyspace, rest: keyspace })),
+    load: (state) => ({ take: ({ head, rest }) => loadKeyspace(state, { ...head, ...rest }) }),
+  },
+);
+
+type StoredHead =
+  | { readonly kind: "keyspace"; readonly keyspace: KeyspaceHead }
   /** Follows a keyspace whose lease terms were changed. */
   | { readonly kind: "update"; readonly revision: Revision };
 
-const keyspacesTable = table<RootState, StoredKeyspace>({
+const headsTable = table<RootState, StoredHead>({
   position: 3,
   records: {
     keyspace: {
       tag: 2,
       after: ["start", "keyspace", "update"],
-      fields: struct({ keyspace: keyspaceRecordCodec }),
+      fields: struct({ keyspace: keyspaceHeadCodec }),
     },
     update: { tag: 8, after: ["keyspace"], fields: struct({ revision: brandedUint<Revision>() }) },
   },
-  cut: ({ keyspaces, keyspaceUpdates }) =>
-    keyspaces.toValues().flatMap((keyspace): StoredKeyspace[] => {
-      const revision = keyspaceUpdates.get(keyspace.keyspaceId);
+  cut: (state) =>
+    releasedKeyspaces(state).flatMap((keyspace): StoredHead[] => {
+      const revision = keyspace.updatedRevision;
       const stored = { kind: "keyspace", keyspace } as const;
       return revision === undefined ? [stored] : [stored, { kind: "update", revision }];
     }),
@@ -35,36 +63,14 @@ const keyspacesTable = table<RootState, StoredKeyspace>({
     take: (stored) =>
       stored.kind === "keyspace"
         ? loadKeyspace(state, stored.keyspace)
-        : loadUpdate(state, stored.revision),
+        : putLoaded(state, { ...lastOf(state.keyspaces), updatedRevision: stored.revision }),
   }),
 });
 
-const profilesTable = mapTable({
-  tag: 11,
-  version: PLACEMENT_VERSION,
-  map: (state: RootState) => state.keyspaceProfiles,
-  key: uint,
-  value: keyspaceProfileCodec,
-  loaded: (state, keyspaceId) =>
-    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
-});
-
-const replicasTable = mapTable({
-  tag: 30,
-  version: MOVES_VERSION,
-  map: (state: RootState) => state.keyspaceReplicas,
-  key: uint,
-  value: uint,
-  loaded: (state, keyspaceId) =>
-    state.keyspaces.has(keyspaceId) ? undefined : "a keyspace is missing",
-});
-
 export const KEYSPACE_TABLES: readonly Table<RootState>[] = [
-  keyspacesTable,
-  profilesTable,
-  replicasTable,
-  COPY_SETTINGS_TABLE,
-  REPLICA_UPDATES_TABLE,
+  recordsTable,
+  headsTable,
+  ...RELEASED_TABLES,
 ];
 
 function loadKeyspace(state: RootState, keyspace: KeyspaceRecord): string | undefined {
@@ -73,14 +79,14 @@ function loadKeyspace(state: RootState, keyspace: KeyspaceRecord): string | unde
   const isInOrder = keyspaceId > (keyspaces.last()?.[0] ?? 0) && keyspaceId <= lastKeyspaceId;
   if (!isInOrder) return "keyspace ids are not in order";
   if (keyspaceIds.has(settings.name)) return "two keyspaces have one name";
-  keyspaces.set(keyspaceId, keyspace);
   keyspaceIds.set(settings.name, keyspaceId);
-  return undefined;
+  return putLoaded(state, keyspace);
 }
 
-function loadUpdate(state: RootState, updated: Revision): string | undefined {
-  const { keyspaceId, createdRevision } = lastOf(state.keyspaces);
-  state.keyspaceUpdates.set(keyspaceId, updated);
+function putLoaded(state: RootState, keyspace: KeyspaceRecord): string | undefined {
+  const { createdRevision, keyspaceId, updatedRevision: updated } = keyspace;
+  state.keyspaces.set(keyspaceId, keyspace);
+  if (updated === undefined) return undefined;
   const isInOrder = updated > createdRevision && updated <= state.revision;
   return isInOrder ? undefined : "MR5: an update follows a creation";
 }

@@ -23,6 +23,7 @@ import {
   text,
   uint,
 } from "../../../common/base/codec.ts";
+import type { OptionalSettings, Placement } from "../../../common/base/keyspace-settings.ts";
 import {
   DATA_KINDS,
   type DataKind,
@@ -76,7 +77,8 @@ export interface KeyspaceSettings {
   readonly renewIntervalMs: number;
 }
 
-export interface KeyspaceRecord {
+/** The fields that every keyspace has. */
+export interface KeyspaceHead {
   /** Counts from 1, never reused. */
   readonly keyspaceId: number;
   readonly settings: KeyspaceSettings;
@@ -86,30 +88,35 @@ export interface KeyspaceRecord {
   readonly createdRevision: Revision;
 }
 
-export const PLACEMENTS = ["manual", "auto"] as const;
+export interface StoredSettings extends Omit<OptionalSettings, "requiredLabels"> {
+  /** Ascending by name. */
+  readonly requiredLabels?: readonly Label[] | undefined;
+}
+
+/** The fields that a keyspace may have. undefined: the default, or in an update no change. */
+export interface KeyspaceFields extends StoredSettings, Partial<Balancing> {
+  /** The boundaries of its first ranges, if there are any. Kept only while it is being created. */
+  readonly splitKeys?: readonly Bytes[] | undefined;
+  readonly isDeleting?: boolean | undefined;
+  /** It is being deleted together with its data. */
+  readonly purgesData?: boolean | undefined;
+  /** The revision that last changed what its shards must know: lease terms or numbers of copies. */
+  readonly updatedRevision?: Revision | undefined;
+  /** The revision that last changed `replicas`. */
+  readonly replicasRevision?: Revision | undefined;
+}
+
+/** All that the root knows of a keyspace. */
+export interface KeyspaceRecord extends KeyspaceHead, KeyspaceFields {}
 
 /** Who decides which storage node owns the ranges of a keyspace, and by which rules (law 34). */
 export interface PlacementPolicy {
-  readonly placement: (typeof PLACEMENTS)[number];
+  readonly placement: Placement;
   /** How long an unowned range waits for its last owner before it goes to another node. */
   readonly reassignAfterMs: number;
   /** Ascending by name. A node must have all of them. */
   readonly requiredLabels: readonly Label[];
 }
-
-/** What cluster version 2 adds to a keyspace's record. */
-export interface KeyspaceProfile {
-  readonly policy: PlacementPolicy;
-  /** The boundaries of its first ranges. Kept only while it is being created. */
-  readonly splitKeys: readonly Bytes[];
-  readonly isDeleting: boolean;
-}
-
-export const DEFAULT_KEYSPACE_PROFILE: KeyspaceProfile = {
-  policy: { placement: "manual", reassignAfterMs: 0, requiredLabels: [] },
-  splitKeys: [],
-  isDeleting: false,
-};
 
 /** What cluster version 2 adds to a storage node's record. */
 export interface NodeProfile {
@@ -219,7 +226,7 @@ export const keyspaceSettingsCodec: Codec<KeyspaceSettings> = struct<KeyspaceSet
   renewIntervalMs: uint,
 });
 
-export const keyspaceRecordCodec: Codec<KeyspaceRecord> = struct<KeyspaceRecord>({
+export const keyspaceHeadCodec: Codec<KeyspaceHead> = struct<KeyspaceHead>({
   keyspaceId: uint,
   settings: keyspaceSettingsCodec,
   state: oneOf(KEYSPACE_STATES),
@@ -234,18 +241,6 @@ export const keyspaceRecordCodec: Codec<KeyspaceRecord> = struct<KeyspaceRecord>
 });
 
 export const labelCodec: Codec<Label> = struct<Label>({ name: text, value: text });
-
-export const placementPolicyCodec: Codec<PlacementPolicy> = struct<PlacementPolicy>({
-  placement: oneOf(PLACEMENTS),
-  reassignAfterMs: uint,
-  requiredLabels: list(labelCodec),
-});
-
-export const keyspaceProfileCodec: Codec<KeyspaceProfile> = struct<KeyspaceProfile>({
-  policy: placementPolicyCodec,
-  splitKeys: list(byteString),
-  isDeleting: bool,
-});
 
 export const nodeProfileCodec: Codec<NodeProfile> = struct<NodeProfile>({
   keyspaces: list(text),
@@ -272,8 +267,10 @@ export const nodeRecordCodec: Codec<NodeRecord> = struct<NodeRecord>({
   capacity: uint,
 });
 
+export const BALANCE_MEASURES = ["count", "load"] as const;
+
 export interface Balancing {
-  readonly balanceBy: "count" | "load";
+  readonly balanceBy: (typeof BALANCE_MEASURES)[number];
   /** Balancing plans, and carries nothing out. */
   readonly adviseOnly: boolean;
   /** Balancing by load splits a larger range. 0: never by size. */
@@ -323,17 +320,3 @@ export interface SettledMembers {
   /** Of the leader that reported it. */
   readonly term: number;
 }
-
-/** How a keyspace's copies are kept (law 38). undefined: the default, or in an update no change. */
-export interface CopySettings {
-  readonly minInSync?: number | undefined;
-  readonly repairAfterMs?: number | undefined;
-  /** The keyspace is being deleted together with its data. */
-  readonly purgesData?: boolean | undefined;
-}
-
-export const copySettingsCodec: Codec<CopySettings> = struct<CopySettings>({
-  minInSync: optional(uint),
-  repairAfterMs: optional(uint),
-  purgesData: optional(bool),
-});

@@ -87,12 +87,13 @@ function openStep(groups: ClusterGroups): string | undefined {
   if (root.cluster === undefined) return "the cluster is still starting";
   if (root.split !== undefined) return `shard ${root.split.parent} is being split`;
   const states = [...shards.values()].map(({ state }) => state);
-  for (const { keyspaceId, settings, spans, state } of root.keyspaces.values()) {
-    if (root.keyspaceProfiles.get(keyspaceId)?.isDeleting === true) continue;
+  for (const keyspace of root.keyspaces.values()) {
+    const { isDeleting, keyspaceId, settings, spans, state, updatedRevision = 0 } = keyspace;
+    if (isDeleting === true) continue;
     // A restore gives every shard the lease terms that the root has.
     if (state === "ready" && spans.some(({ group }) => isElsewhere(groups, group))) continue;
     const local = states.map((shard) => shard.keyspaces.get(keyspaceId)).find(Boolean);
-    const isSettled = local?.updatedRevision === (root.keyspaceUpdates.get(keyspaceId) ?? 0);
+    const isSettled = local?.updatedRevision === updatedRevision;
     if (state !== "ready" || !isSettled) return `keyspace ${settings.name} is being changed`;
   }
   const unsettled = [...shards.values()].find(({ state }) =>

@@ -50,7 +50,7 @@ export const deleteKeyspace: Handler<"deleteKeyspace"> = async (groups, request,
     const command = { kind: "deleteKeyspace", keyspaceId, step: "deleting", purgesData } as const;
     const recorded = await askRoot(groups, { command }, context);
     if (!recorded.ok) return recorded;
-  } else if (purgesData && groups.rootState.keyspaceCopies.get(keyspaceId)?.purgesData !== true) {
+  } else if (purgesData && groups.rootState.keyspaces.get(keyspaceId)?.purgesData !== true) {
     // A shard may have dropped the keyspace already, and could no longer order the purge.
     const message =
       `keyspace ${request.keyspace} is already being deleted without --purge-data; ` +

@@ -5,6 +5,7 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
+import type { Revision } from "../../../../common/base/brands.ts";
 import type { KeyspaceRecord } from "../../../machine/root/types.ts";
 import { leasesRemainingMs } from "../../../machine/shard/keyspaces/deletion.ts";
 import { isElsewhere, type ShardGroup } from "../../groups/cluster-groups.ts";
@@ -28,15 +29,15 @@ export function keyspaceCreator(groups: Serving): Duty<ShardGroup> {
 async function create(
   groups: Serving,
   { access }: ShardGroup,
-  { keyspaceId, settings }: KeyspaceRecord,
+  { keyspaceId, minInSync, settings, splitKeys }: KeyspaceRecord,
 ): Promise<void> {
-  const { logger, root, rootState } = groups;
+  const { logger, root } = groups;
   const { name, leaseDurationMs, renewIntervalMs, leaseMode, dataKind } = settings;
   const made = await submitStep(access, {
     kind: "createKeyspace",
     terms: { keyspaceId, name, leaseDurationMs, renewIntervalMs, leaseMode, dataKind },
-    splitKeys: rootState.keyspaceProfiles.get(keyspaceId)?.splitKeys,
-    minInSync: rootState.keyspaceCopies.get(keyspaceId)?.minInSync,
+    splitKeys,
+    minInSync,
   });
   if (made.kind === "failed")
     return logger.warn("keyspaceCreationWaits", { keyspace: name, reason: made.reason });
@@ -53,9 +54,12 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
   const confirmed = groups.perShard(() => new WeakMap<KeyspaceRecord, number>());
   /** Nothing was pending with this root and these shards. */
   let doneAt: string | undefined;
+  const updated = perRootRevision(groups, ({ keyspaces }) =>
+    keyspaces.toValues().filter(({ updatedRevision }) => updatedRevision !== undefined),
+  );
   const pending = () =>
-    [...groups.rootState.keyspaceUpdates.entries()].flatMap(([keyspaceId, recordedRevision]) => {
-      const keyspace = recordOf(groups, keyspaceId);
+    updated().flatMap((keyspace) => {
+      const { keyspaceId, updatedRevision: recordedRevision = 0 as Revision } = keyspace;
       return shardsOf(groups, keyspace).flatMap((shard) => {
         const known = isElsewhere(groups, shard.access.group)
           ? (confirmed.get(shard.access.group)?.get(keyspace) ?? 0)
@@ -74,16 +78,16 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
     return shards;
   };
   return {
-    where: rootLeader(groups, () => (groups.rootState.keyspaceUpdates.size > 0 ? behind() : [])),
+    where: rootLeader(groups, () => (updated().length > 0 ? behind() : [])),
     followsRoot: true,
     next: async (shard) => {
       const first = pending().find((one) => one.shard === shard);
       const { keyspace, recordedRevision } = defined(first, "the shard was just listed");
       const { name, leaseDurationMs, renewIntervalMs } = keyspace.settings;
       const terms = { leaseDurationMs, renewIntervalMs };
-      const { minInSync } = groups.rootState.keyspaceCopies.get(keyspace.keyspaceId) ?? {};
-      const update = { keyspaceId: keyspace.keyspaceId, ...terms, minInSync, recordedRevision };
-      const tellsNodes = groups.rootState.replicaUpdates.has(keyspace.keyspaceId) || undefined;
+      const { keyspaceId, minInSync, replicasRevision } = keyspace;
+      const update = { keyspaceId, ...terms, minInSync, recordedRevision };
+      const tellsNodes = replicasRevision !== undefined || undefined;
       const told = await submitStep(shard.access, {
         kind: "updateKeyspace",
         ...update,
@@ -100,8 +104,8 @@ export function keyspaceUpdater(groups: Serving): Duty<ShardGroup> {
 
 /** The shard closes the keyspace, then drops it when its leases have ended; the root follows. */
 export function keyspaceDeleter(groups: Serving): Duty<number> {
-  const deletingIds = perRootRevision(groups, ({ keyspaceProfiles }) =>
-    [...keyspaceProfiles.entries()].filter(([, { isDeleting }]) => isDeleting).map(([id]) => id),
+  const deletingIds = perRootRevision(groups, ({ keyspaces }) =>
+    keyspaces.toValues().flatMap(({ isDeleting, keyspaceId }) => (isDeleting ? keyspaceId : [])),
   );
   const isWaiting = (keyspaceId: number): boolean =>
     shardsOf(groups, recordOf(groups, keyspaceId)).some(({ access, state }) => {
@@ -122,14 +126,13 @@ export function keyspaceDeleter(groups: Serving): Duty<number> {
 }
 
 async function drop(groups: Serving, keyspace: KeyspaceRecord): Promise<void> {
-  const { keyspaceId, settings, spans } = keyspace;
+  const { keyspaceId, purgesData, settings, spans } = keyspace;
   const shards = shardsOf(groups, keyspace);
   // A shard that has deleted a keyspace ignores the creation of any with a lower id.
   const earlier = beingCreated(groups).filter((one) => one.keyspaceId <= keyspaceId);
   const creating = earlier.flatMap((one) => shardsOf(groups, one));
   if (shards.length < spans.length || shards.some((one) => creating.includes(one))) return;
   const command = { kind: "deleteKeyspace", keyspaceId } as const;
-  const { purgesData } = groups.rootState.keyspaceCopies.get(keyspaceId) ?? {};
   const told = shards.map(({ access }) => submitStep(access, { ...command, purgesData }));
   const revisions: number[] = (await Promise.all(told)).flatMap((one) =>
     one.kind === "applied" && one.answer.result.kind === "done" ? one.answer.revision : [],
@@ -148,7 +151,7 @@ function beingCreated({ rootState }: Serving): readonly KeyspaceRecord[] {
 }
 
 function recordOf({ rootState }: Serving, keyspaceId: number): KeyspaceRecord {
-  return defined(rootState.keyspaces.get(keyspaceId), "updates and profiles have a keyspace");
+  return defined(rootState.keyspaces.get(keyspaceId), "the keyspace was just listed");
 }
 
 function shardsOf({ shards }: Serving, { spans }: KeyspaceRecord): readonly ShardGroup[] {

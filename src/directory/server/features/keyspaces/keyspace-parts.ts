@@ -117,7 +117,7 @@ function partIn(root: RootState, shard: ShardState, keyspaceId: number): Keyspac
   const keyspace = shard.keyspaces.get(keyspaceId);
   if (keyspace === undefined) return undefined;
   const { ranges, unownedCount, updatedRevision } = keyspace;
-  const replicas = root.keyspaceReplicas.get(keyspaceId);
+  const replicas = root.keyspaces.get(keyspaceId)?.replicas;
   const missingCount = replicas === undefined ? 0 : missingCopies(shard, keyspaceId, replicas);
   return {
     keyspaceId,

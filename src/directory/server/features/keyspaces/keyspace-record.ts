@@ -3,16 +3,17 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
-import { keyspaceProfile } from "../../../machine/root/state.ts";
+import { chosenSettings, mapSettings } from "../../../../common/base/keyspace-settings.ts";
+import { policyOf } from "../../../machine/root/state.ts";
 import type { KeyspaceRecord as RootKeyspace } from "../../../machine/root/types.ts";
 import type { KeyspaceRecord } from "../../../../common/wire/api.ts";
 import { fromLabels } from "../../calls/records.ts";
-import type { ClusterGroups } from "../../groups/cluster-groups.ts";
 import { splitSpans } from "../directory/top-level.ts";
 import type { KeyspacePart } from "./keyspace-parts.ts";
 
+const NO_SETTINGS = mapSettings(() => undefined);
+
 export function toKeyspaceRecord(
-  groups: ClusterGroups,
   keyspace: RootKeyspace,
   allParts: readonly KeyspacePart[] | undefined,
 ): KeyspaceRecord {
@@ -21,20 +22,13 @@ export function toKeyspaceRecord(
   const parts = allParts?.filter((part) => part.keyspaceId === keyspaceId) ?? [];
   const sum = (of: (part: KeyspacePart) => number): number =>
     parts.reduce((total, part) => total + of(part), 0);
-  const replicas = groups.rootState.keyspaceReplicas.get(keyspaceId);
-  const { minInSync, repairAfterMs } = groups.rootState.keyspaceCopies.get(keyspaceId) ?? {};
-  const { isDeleting, policy } = keyspaceProfile(groups.rootState, keyspaceId);
-  const { placement, reassignAfterMs, requiredLabels } = policy;
+  const { placement, requiredLabels } = policyOf(keyspace);
+  const chosen = chosenSettings({ ...keyspace, requiredLabels: fromLabels(requiredLabels) });
   // A listing makes one for every keyspace, and a spread before so many fields takes 30 us.
-  return Object.assign({}, settings, {
+  return Object.assign({}, settings, NO_SETTINGS, chosen, {
     placement,
-    reassignAfterMs: reassignAfterMs || undefined,
-    requiredLabels: requiredLabels.length === 0 ? undefined : fromLabels(requiredLabels),
-    deleting: isDeleting || undefined,
-    replicas,
-    replicasUpdated: groups.rootState.replicaUpdates.has(keyspaceId) || undefined,
-    minInSync: minInSync === 1 ? undefined : minInSync,
-    repairAfterMs,
+    deleting: keyspace.isDeleting,
+    replicasUpdated: keyspace.replicasRevision !== undefined || undefined,
     missingCopies: sum((part) => part.missingCount) || undefined,
     keyspaceId,
     state,

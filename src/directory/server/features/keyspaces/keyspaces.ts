@@ -3,17 +3,23 @@
  * finished by the root's leader (duties.ts).
  */
 
-import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_VERSION,
+  KEYSPACE_FIELDS_VERSION,
+} from "../../../../common/base/cluster-version.ts";
 import { stringMap } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import type {
-  CopySettings,
-  KeyspaceProfile,
-  PlacementPolicy,
-} from "../../../machine/root/types.ts";
+import {
+  chosenSettings,
+  givenSettings,
+  type OptionalSettings,
+} from "../../../../common/base/keyspace-settings.ts";
+import type { CreateKeyspace, UpdateKeyspace } from "../../../machine/root/keyspace-commands.ts";
+import { inReleasedForm } from "../../../machine/root/released-keyspaces.ts";
+import { policyOf } from "../../../machine/root/state.ts";
+import type { StoredSettings } from "../../../machine/root/types.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
-import { usesPlacement } from "../../../../common/wire/rpcs/keyspaces.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
@@ -49,7 +55,8 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     leaseDurationMs,
     renewIntervalMs,
   };
-  const profile = profileOf(request);
+  const splitKeys = request.splitKeys?.length ? request.splitKeys : undefined;
+  const fields = { ...toStored(chosenSettings(request)), splitKeys };
   // A refusal would be remembered for the request id, so what will pass is waited for here.
   await waitUntil(groups, context, () => groups.rootState.cluster);
   const group = groups.rootState.cluster?.shardGroups[0];
@@ -57,8 +64,7 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     const message = "the cluster is being initialised; try again";
     return failed(refusal("TRANSIENT", message, { retryAfterMs: 100 }));
   }
-  const replicas = request.replicas === 1 ? undefined : request.replicas;
-  const minInSync = request.minInSync === 1 ? undefined : request.minInSync;
+  const { minInSync } = fields;
   if (minInSync !== undefined && !groups.rootState.keyspaceIds.has(name)) {
     const unfit = await refuseMinInSync(groups, { keyspace: name, minInSync }, context);
     if (unfit !== undefined) return failed(unfit);
@@ -67,11 +73,9 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
   const options = {
     avoided: dead.length > 0 && groups.rootState.version >= COPIES_VERSION ? dead : undefined,
     shard: request.shard,
-    profile,
-    replicas,
-    copies: copySettingsOf({ ...request, minInSync }),
+    fields,
   };
-  const command = { kind: "createKeyspace", settings, group, ...options } as const;
+  const command = inFormOf(groups, { kind: "createKeyspace", settings, group, ...options });
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed, result } = answered.value;
@@ -89,13 +93,12 @@ export const createKeyspace: Handler<"createKeyspace"> = async (groups, request,
     const more = { metadata: { keyspace: request.name }, retryAfterMs: 100 };
     return failed(refusal("UNCERTAIN", message, more));
   }
-  return ok({ header, keyspace: toKeyspaceRecord(groups, ready, parts.value), replayed });
+  return ok({ header, keyspace: toKeyspaceRecord(ready, parts.value), replayed });
 };
 
 /** As a creation: recorded at the root, and waited for until it is in force in every span. */
 export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request, context) => {
   const { requestId, keyspace: name, leaseDurationMs, renewIntervalMs, replicas } = request;
-  const policy = request.placement === undefined ? undefined : policyOf(request);
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
@@ -106,16 +109,10 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   }
   const unfit = await refuseMinInSync(groups, request, context);
   if (unfit !== undefined) return failed(unfit);
-  const copies = copySettingsOf(request);
+  const given = toStored(givenSettings(request));
+  const fields = given.placement === undefined ? given : { ...given, ...policyOf(given) };
   const terms = { leaseDurationMs, renewIntervalMs };
-  const command = {
-    kind: "updateKeyspace",
-    keyspaceId,
-    ...terms,
-    policy,
-    copies,
-    replicas,
-  } as const;
+  const command = inFormOf(groups, { kind: "updateKeyspace", keyspaceId, ...terms, fields });
   const answered = await askRoot(groups, { requestId, command }, context);
   if (!answered.ok) return answered;
   const { header, replayed } = answered.value;
@@ -138,29 +135,23 @@ async function whenInForce(
     if (groups.rootState.revision < revision) continue;
     const parts = await partsOf(groups, keyspaceId, context);
     const keyspace = groups.rootState.keyspaces.get(keyspaceId);
-    const wanted = groups.rootState.keyspaceUpdates.get(keyspaceId) ?? 0;
+    const wanted = keyspace?.updatedRevision ?? 0;
     const current = parts.ok ? parts.value.filter((part) => part.updatedRevision >= wanted) : [];
-    if (current.length === keyspace?.spans.length)
-      return toKeyspaceRecord(groups, keyspace, current);
+    if (current.length === keyspace?.spans.length) return toKeyspaceRecord(keyspace, current);
   }
   return undefined;
 }
 
-/** undefined: nothing is asked for that servers of version 3 would not understand. */
-function copySettingsOf({ minInSync, repairAfterMs }: api.CopySettings): CopySettings | undefined {
-  return (minInSync ?? repairAfterMs) === undefined ? undefined : { minInSync, repairAfterMs };
+function toStored({ requiredLabels, ...others }: OptionalSettings): StoredSettings {
+  return { ...others, requiredLabels: requiredLabels && toLabels(requiredLabels) };
 }
 
-function policyOf(request: api.PlacementSettings): PlacementPolicy {
-  const { placement = "manual", reassignAfterMs = 0, requiredLabels = {} } = request;
-  return { placement, reassignAfterMs, requiredLabels: toLabels(requiredLabels) };
-}
-
-/** undefined: nothing is asked for that servers of version 1 would not understand. */
-function profileOf(request: api.CreateKeyspaceRequest): KeyspaceProfile | undefined {
-  const { replicas = 1, splitKeys = [] } = request;
-  const isPlain = !usesPlacement(request) && splitKeys.length === 0 && replicas === 1;
-  return isPlain ? undefined : { policy: policyOf(request), splitKeys, isDeleting: false };
+/** The command in a form that every server of the cluster can read. */
+function inFormOf(
+  { rootState }: Serving,
+  command: CreateKeyspace | UpdateKeyspace,
+): CreateKeyspace | UpdateKeyspace {
+  return rootState.version < KEYSPACE_FIELDS_VERSION ? inReleasedForm(command) : command;
 }
 
 export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, context) => {
@@ -198,7 +189,7 @@ export const listKeyspaces: Handler<"listKeyspaces"> = async (groups, request, c
     }
     const lacksPart = record.spans.some(({ group }) => unavailableGroups?.includes(group));
     const own = parts && !lacksPart ? (parts.get(keyspaceId) ?? []) : undefined;
-    keyspaces.push(toKeyspaceRecord(groups, record, own));
+    keyspaces.push(toKeyspaceRecord(record, own));
   }
   const shardGroups = shardsInUse(groups.rootState);
   const header = headerOf(groups, groups.root.group);

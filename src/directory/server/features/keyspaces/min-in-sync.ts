@@ -58,7 +58,7 @@ export async function refuseMinInSync(
 ): Promise<Refusal | undefined> {
   const root = groups.rootState;
   const keyspaceId = root.keyspaceIds.get(keyspace);
-  if (minInSync <= (root.keyspaceCopies.get(keyspaceId ?? 0)?.minInSync ?? 1)) return undefined;
+  if (minInSync <= (root.keyspaces.get(keyspaceId ?? 0)?.minInSync ?? 1)) return undefined;
   const replicas = keyspaceId === undefined ? Infinity : replicaCount(root, keyspaceId);
   if (minInSync > replicas) {
     const message = `min_in_sync is above the replicas of ${keyspace} (${replicas}); lower it`;

@@ -75,10 +75,10 @@ export function copyMetrics({ root, shard }: ViewSource): CopyMetrics {
   const { deletions, endings, retired } = shard.moves;
   const moves = shard.moves.unfinished();
   const steps = MOVE_STEPS.filter((step) => !(step in endings));
-  const missing = [...root.keyspaceReplicas.entries()].flatMap(([keyspaceId, copyCount]) => {
+  const missing = root.keyspaces.toValues().flatMap(({ keyspaceId, replicas }) => {
     const keyspace = shard.keyspaces.get(keyspaceId);
-    if (keyspace === undefined) return [];
-    return [[keyspace.terms.name, missingCopies(shard, keyspaceId, copyCount)] as const];
+    if (keyspace === undefined || replicas === undefined) return [];
+    return [[keyspace.terms.name, missingCopies(shard, keyspaceId, replicas)] as const];
   });
   const lists = [...retired.values(), ...deletions.values()];
   return {

@@ -1,0 +1,45 @@
+// The flags of `keyspace create` and `keyspace update` that the table of settings declares. Checks
+// that involve several flags are in the modules beside this one.
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  givenSettings,
+  KEYSPACE_SETTINGS,
+  mapSettings,
+  type OptionalSettings,
+  type Setting,
+} from "../../../common/base/keyspace-settings.ts";
+import { parseDurationMs, parseWholeNumber } from "../../flags/arguments.ts";
+import { durationToText } from "../../render/duration.ts";
+import { gatherPairs } from "../directory/options.ts";
+
+export function addSettingOptions(command: Command): void {
+  for (const setting of Object.values(KEYSPACE_SETTINGS)) command.addOption(optionOf(setting));
+}
+
+/** The settings whose flags are among a command's parsed options. */
+export function settingsOfFlags(options: object): OptionalSettings {
+  const all = mapSettings((setting): unknown =>
+    Reflect.get(options, optionOf(setting).attributeName()),
+  );
+  return givenSettings(all as OptionalSettings);
+}
+
+function optionOf({ flag, help, values }: Setting): Option {
+  const option = new Option(flag, help);
+  switch (values.kind) {
+    case "count":
+      return option.argParser((text) => parseWholeNumber(text, values));
+    case "duration":
+      return option.argParser((text) => parseDelay(text, values.max));
+    case "word":
+      return option.choices(values.words);
+    case "labels":
+      return option.argParser(gatherPairs);
+  }
+}
+
+function parseDelay(text: string, maxMs: number): number {
+  const ms = /^0(ms|s|m|h)?$/.test(text) ? 0 : parseDurationMs(text);
+  if (ms <= maxMs) return ms;
+  throw new InvalidArgumentError(`Give at most ${durationToText(maxMs)}.`);
+}

@@ -1,0 +1,177 @@
+/**
+ * The table of a keyspace's optional settings (decision 0121). Their stored form, protobuf codecs,
+ * version checks, library options, flags, defaults and JSON are derived from it.
+ */
+
+import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "./cluster-version.ts";
+
+export const REASSIGN_MS_MAX = 3_600_000;
+/** Copies of one range, the owner's included. */
+export const REPLICAS_MAX = 7;
+/** The longest that a keyspace's repair may wait for a node that is down. */
+export const REPAIR_AFTER_MS_MAX = 86_400_000;
+
+export type Placement = "manual" | "auto";
+
+/** How a keyspace's ranges are assigned to nodes. Omitted fields have their defaults. */
+export interface PlacementSettings {
+  /** Default "manual". */
+  readonly placement?: Placement | undefined;
+  /** How long a range whose lease has ended waits for its last owner. Default 0. */
+  readonly reassignAfterMs?: number | undefined;
+  /** Only storage nodes with all these labels get ranges. */
+  readonly requiredLabels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** How a keyspace's copies are kept (law 38). An update leaves an omitted field unchanged. */
+export interface CopySettings {
+  /** No write is acknowledged with fewer in-sync copies, the owner's included. Default 1. */
+  readonly minInSync?: number | undefined;
+  /** How long repair waits for a node. Default: the larger of `reassignAfterMs` and 20 s. */
+  readonly repairAfterMs?: number | undefined;
+}
+
+/** The settings that a keyspace may be created with, and that an update may change. */
+export interface OptionalSettings extends PlacementSettings, CopySettings {
+  /** Copies of each range, the owner's included. Default 1. */
+  readonly replicas?: number | undefined;
+}
+
+export type SettingName = keyof OptionalSettings;
+
+/** Every setting, with its default if it was not given. */
+export type CompleteSettings = {
+  readonly [Name in SettingName]-?: NonNullable<OptionalSettings[Name]>;
+};
+
+/** A word is stored as its position in `words`, so a new one goes at the end. */
+export type SettingValues =
+  | { readonly kind: "count"; readonly min: number; readonly max: number; readonly what: string }
+  | { readonly kind: "duration"; readonly max: number }
+  | { readonly kind: "word"; readonly words: readonly string[] }
+  | { readonly kind: "labels" };
+
+export interface Setting<Default = OptionalSettings[SettingName]> {
+  /** Names it in the log and in snapshots. It is below 100, and is never reused. */
+  readonly tag: number;
+  readonly values: SettingValues;
+  /** undefined: the default depends on other settings. */
+  readonly byDefault: Default;
+  /** Its field in the proto is `optional`, because a zero differs from no value. */
+  readonly hasPresence?: true;
+  /** The cluster version that introduced it, and what an error about that version calls it. */
+  readonly needs: readonly [version: number, feature: string];
+  readonly flag: string;
+  readonly help: string;
+}
+
+type SettingsTable = {
+  readonly [Name in SettingName]: Setting<
+    Name extends "repairAfterMs" ? undefined : CompleteSettings[Name]
+  >;
+};
+
+const COPY_COUNT = {
+  kind: "count",
+  min: 1,
+  max: REPLICAS_MAX,
+  what: "a number of copies",
+} as const;
+const AUTOMATIC_PLACEMENT = [PLACEMENT_VERSION, "automatic placement"] as const;
+
+export const KEYSPACE_SETTINGS: SettingsTable = {
+  placement: {
+    tag: 1,
+    values: { kind: "word", words: ["auto", "manual"] },
+    byDefault: "manual",
+    needs: AUTOMATIC_PLACEMENT,
+    flag: "--placement <who>",
+    help: "auto: the cluster assigns, fails over and balances ranges",
+  },
+  reassignAfterMs: {
+    tag: 2,
+    values: { kind: "duration", max: REASSIGN_MS_MAX },
+    byDefault: 0,
+    needs: AUTOMATIC_PLACEMENT,
+    flag: "--reassign-after <duration>",
+    help: "how long a range waits for its last owner to return (initially 0s)",
+  },
+  requiredLabels: {
+    tag: 3,
+    values: { kind: "labels" },
+    byDefault: {},
+    needs: AUTOMATIC_PLACEMENT,
+    flag: "--require-label <name=value>",
+    help: "assign ranges only to nodes with this label; repeatable",
+  },
+  replicas: {
+    tag: 4,
+    values: COPY_COUNT,
+    byDefault: 1,
+    needs: [MOVES_VERSION, "a keyspace with replicas"],
+    flag: "--replicas <n>",
+    help: "copies of each range, the owner's included (initially 1)",
+  },
+  minInSync: {
+    tag: 5,
+    values: COPY_COUNT,
+    byDefault: 1,
+    needs: [COPIES_VERSION, "a minimum of in-sync copies"],
+    flag: "--min-in-sync <n>",
+    help: "refuse writes with fewer in-sync copies (initially 1)",
+  },
+  repairAfterMs: {
+    tag: 6,
+    values: { kind: "duration", max: REPAIR_AFTER_MS_MAX },
+    byDefault: undefined,
+    hasPresence: true,
+    needs: [COPIES_VERSION, "a repair delay"],
+    flag: "--repair-after <duration>",
+    help: "how long a lost copy waits for its node (initially 20s, or --reassign-after if longer)",
+  },
+};
+
+export const SETTING_NAMES = Object.keys(KEYSPACE_SETTINGS) as readonly SettingName[];
+
+/** Builds an object with one member for each setting. */
+export function mapSettings<T>(
+  valueOf: (setting: Setting, name: SettingName) => T,
+): Record<SettingName, T> {
+  const members = SETTING_NAMES.map((name) => [name, valueOf(KEYSPACE_SETTINGS[name], name)]);
+  return Object.fromEntries(members) as Record<SettingName, T>;
+}
+
+/** The settings that have a value in `source`, without its other members. */
+export function givenSettings(source: OptionalSettings): OptionalSettings {
+  return pickSettings(source, () => true);
+}
+
+/** The settings whose value in `source` differs from the default. */
+export function chosenSettings(source: OptionalSettings): OptionalSettings {
+  return pickSettings(source, (value, { byDefault }) =>
+    typeof value === "object" ? Object.keys(value).length > 0 : value !== byDefault,
+  );
+}
+
+/** The latest cluster version that any of the given settings needs. undefined: none is given. */
+export function versionNeeded(settings: OptionalSettings): Setting["needs"] | undefined {
+  // In protobuf, a zero is no value unless the field has presence.
+  const given = SETTING_NAMES.filter((name) =>
+    KEYSPACE_SETTINGS[name].hasPresence ? settings[name] !== undefined : Boolean(settings[name]),
+  );
+  return given.map((name) => KEYSPACE_SETTINGS[name].needs).toSorted((a, b) => b[0] - a[0])[0];
+}
+
+function pickSettings(
+  source: OptionalSettings,
+  isWanted: (value: CompleteSettings[SettingName], setting: Setting) => boolean,
+): OptionalSettings {
+  const picked: Record<string, unknown> = {};
+  for (const name of SETTING_NAMES) {
+    const value = source[name];
+    const setting = KEYSPACE_SETTINGS[name];
+    // A caller in JavaScript may pass null for a setting that it leaves out.
+    if (value !== undefined && value !== null && isWanted(value, setting)) picked[name] = value;
+  }
+  return picked;
+}

@@ -1,0 +1,59 @@
+/**
+ * The optional fields of a keyspace's record, and their one stored form (decision 0121). From
+ * cluster version 7, creations, updates and snapshots all carry them in that form.
+ */
+
+import type { Revision } from "../../../common/base/brands.ts";
+import {
+  bool,
+  brandedUint,
+  byteString,
+  type Codec,
+  list,
+  oneOf,
+  uint,
+} from "../../../common/base/codec.ts";
+import { mapSettings, type SettingValues } from "../../../common/base/keyspace-settings.ts";
+import { tagged, type TaggedFields } from "../common/tagged-fields.ts";
+import { keyspaceProfile, type RootState } from "./state.ts";
+import {
+  BALANCE_MEASURES,
+  type KeyspaceFields,
+  type KeyspaceRecord,
+  labelCodec,
+  type StoredSettings,
+} from "./types.ts";
+
+const settingFields = mapSettings(({ tag, values }) => [tag, codecOf(values)] as const);
+
+export const keyspaceFieldsCodec: Codec<KeyspaceFields> = tagged<KeyspaceFields>({
+  ...(settingFields as TaggedFields<StoredSettings>),
+  balanceBy: [100, oneOf(BALANCE_MEASURES)],
+  adviseOnly: [101, bool],
+  splitBytes: [102, uint],
+  splitKeys: [103, list(byteString)],
+  isDeleting: [104, bool],
+  purgesData: [105, bool],
+  updatedRevision: [106, brandedUint<Revision>()],
+  replicasRevision: [107, brandedUint<Revision>()],
+});
+
+function codecOf(values: SettingValues): Codec<unknown> {
+  switch (values.kind) {
+    case "count":
+    case "duration":
+      return uint;
+    case "word":
+      return oneOf(values.words);
+    case "labels":
+      return list(labelCodec);
+  }
+}
+
+/**
+ * Before cluster version 7 the mark is stored together with the whole policy. The record gets that
+ * policy too, so that it equals the record of a server that loads the mark from a snapshot.
+ */
+export function markedAsDeleting(state: RootState, keyspace: KeyspaceRecord): KeyspaceRecord {
+  return { ...keyspace, ...keyspaceProfile(state, keyspace.keyspaceId).policy, isDeleting: true };
+}
