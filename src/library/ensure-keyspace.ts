@@ -9,6 +9,7 @@ import { keyToBytes } from "../common/base/key.ts";
 import { givenSettings } from "../common/base/keyspace-settings.ts";
 import { CoordinationError, localError } from "./client/errors.ts";
 import { DELAYS, Retry } from "./client/retry.ts";
+import { hasTenants } from "../common/keys/composite/tenants.ts";
 import { partitionBounds } from "../common/keys/partitions.ts";
 import { type HashFunction, isHashed } from "../common/keys/position.ts";
 import type { KeyspaceRecord } from "../common/wire/api.ts";
@@ -35,8 +36,8 @@ export async function ensureKeyspace(
   signal: AbortSignal,
 ): Promise<KeyspaceRecord> {
   const { client } = host;
-  const { leaseMs = LEASE_MS_DEFAULT, splitAt } = options;
-  const { kind = splitAt === undefined ? "hash" : "range" } = options;
+  const { leaseMs = LEASE_MS_DEFAULT } = options;
+  const { kind = impliesRange(options) ? "range" : "hash" } = options;
   const hashFunction = kind === "hash" ? (options.hashFunction ?? "xxh64") : undefined;
   checkLimits({ leaseMs, minInSync: options.minInSync });
   checkChoices(options);
@@ -70,6 +71,10 @@ export async function ensureKeyspace(
   throw localError("TRANSIENT", `keyspace ${name} is still being created or deleted; try again`);
 }
 
+function impliesRange(options: KeyspaceOptions): boolean {
+  return options.splitAt !== undefined || hasTenants(options);
+}
+
 /** On the wire a misspelt word would mean "unspecified", and the default would be used for good. */
 function checkChoices(options: KeyspaceOptions): void {
   for (const [option, words] of Object.entries<readonly unknown[]>(CHOICES)) {
@@ -95,8 +100,7 @@ function splitKeysOf(hashFunction: HashFunction | undefined, options: KeyspaceOp
 }
 
 function checkFixedTerms(record: KeyspaceRecord, options: KeyspaceOptions): void {
-  const { partitions, splitAt } = options;
-  const impliedKind = splitAt === undefined ? partitions && "hash" : "range";
+  const impliedKind = impliesRange(options) ? "range" : options.partitions && "hash";
   const settings = [
     ["kind", record.kind, options.kind ?? impliedKind],
     ["hashFunction", record.hashFunction, options.hashFunction],

@@ -25,7 +25,7 @@ const KEYS_PER_LOOKUP = 100;
 
 /** An existing keyspace must match the first four, if they are given. */
 export interface KeyspaceOptions extends OptionalSettings {
-  /** Default: "hash", or "range" if `splitAt` is given. */
+  /** Default: "hash", or "range" with `splitAt`, `tenantSeparator` or `tenantFields`. */
   readonly kind?: KeyspaceKind | undefined;
   /** For a hash keyspace. Default: "xxh64". */
   readonly hashFunction?: HashFunction | undefined;

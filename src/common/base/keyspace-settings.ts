@@ -3,13 +3,19 @@
  * version checks, library options, flags, defaults and JSON are derived from it.
  */
 
-import { COPIES_VERSION, MOVES_VERSION, PLACEMENT_VERSION } from "./cluster-version.ts";
+import {
+  COPIES_VERSION,
+  KEYSPACE_FIELDS_VERSION,
+  MOVES_VERSION,
+  PLACEMENT_VERSION,
+} from "./cluster-version.ts";
 
 export const REASSIGN_MS_MAX = 3_600_000;
 /** Copies of one range, the owner's included. */
 export const REPLICAS_MAX = 7;
 /** The longest that a keyspace's repair may wait for a node that is down. */
 export const REPAIR_AFTER_MS_MAX = 86_400_000;
+export const TENANT_FIELDS_MAX = 16;
 
 export type Placement = "manual" | "auto";
 
@@ -31,8 +37,16 @@ export interface CopySettings {
   readonly repairAfterMs?: number | undefined;
 }
 
+/** Where a key's tenant ends, in a range keyspace. No automatic split falls inside a tenant. */
+export interface TenantSettings {
+  /** One ASCII character: a key's tenant is what precedes the first one. Default "": none. */
+  readonly tenantSeparator?: string | undefined;
+  /** For tuple keys instead: the first 1 to 16 elements are the tenant. Default 0: none. */
+  readonly tenantFields?: number | undefined;
+}
+
 /** The settings that a keyspace may be created with, and that an update may change. */
-export interface OptionalSettings extends PlacementSettings, CopySettings {
+export interface OptionalSettings extends PlacementSettings, CopySettings, TenantSettings {
   /** Copies of each range, the owner's included. Default 1. */
   readonly replicas?: number | undefined;
 }
@@ -49,6 +63,7 @@ export type SettingValues =
   | { readonly kind: "count"; readonly min: number; readonly max: number; readonly what: string }
   | { readonly kind: "duration"; readonly max: number }
   | { readonly kind: "word"; readonly words: readonly string[] }
+  | { readonly kind: "character" }
   | { readonly kind: "labels" };
 
 export interface Setting<Default = OptionalSettings[SettingName]> {
@@ -128,6 +143,24 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     needs: [COPIES_VERSION, "a repair delay"],
     flag: "--repair-after <duration>",
     help: "how long a lost copy waits for its node (initially 20s, or --reassign-after if longer)",
+  },
+  tenantSeparator: {
+    tag: 7,
+    values: { kind: "character" },
+    byDefault: "",
+    hasPresence: true,
+    needs: [KEYSPACE_FIELDS_VERSION, "a tenant separator"],
+    flag: "--tenant-separator <char>",
+    help: 'a key\'s tenant ends at this character, and is never split automatically; "": none',
+  },
+  tenantFields: {
+    tag: 8,
+    values: { kind: "count", min: 0, max: TENANT_FIELDS_MAX, what: "a number of fields" },
+    byDefault: 0,
+    hasPresence: true,
+    needs: [KEYSPACE_FIELDS_VERSION, "a number of tenant fields"],
+    flag: "--tenant-fields <n>",
+    help: "the same for tuple keys, whose first n elements are the tenant; 0: none",
   },
 };
 

@@ -14,6 +14,7 @@ import { bytes, count, duration, table } from "./table.ts";
 import { MOVE_LIMITS } from "../../../src/directory/machine/shard/moves/records.ts";
 import { LEDGER_BYTES_MAX } from "../../../src/directory/machine/shard/ledger/ledger.ts";
 import { SPLIT_RANGES_MAX } from "../../../src/directory/machine/shard/split/seal.ts";
+import { TENANT_FIELDS_MAX } from "../../../src/common/base/keyspace-settings.ts";
 
 const characters = (value: number): string => `${count(value)} characters`;
 
@@ -54,6 +55,7 @@ export function apiLimits(): string {
     ["ranges of a shard whose load is tracked singly; the others are summed", count(TRACKED_MAX)],
     ["copies of a range", count(api.REPLICAS_MAX)],
     ["in-sync copies that a write needs", "1 to the keyspace's number of copies"],
+    ["tuple elements that name a tenant", count(TENANT_FIELDS_MAX)],
     ["delay before a lost copy is rebuilt", duration(api.REPAIR_AFTER_MS_MAX)],
     [
       "ranges with missing copies that `status` examines",

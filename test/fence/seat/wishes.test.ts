@@ -15,6 +15,9 @@ async function wish(directory: FakeDirectory, splitKey: Uint8Array | undefined) 
   const { model, network } = directory;
   const first = directory.override;
   directory.override = (method, request) => {
+    if (method === "listKeyspaces") {
+      return ok({ header: header({ revision: model.revision }), keyspaces: [], nextPageToken: "" });
+    }
     if (!ANSWERS.includes(method)) return undefined;
     return first?.(method, request) ?? ok({ header: header({ revision: model.revision }) });
   };

@@ -104,6 +104,8 @@ test("the fields that are set are stored after their tags, and an unknown tag is
     replicas: 3,
     minInSync: 2,
     repairAfterMs: 0,
+    tenantSeparator: "/",
+    tenantFields: 0,
     balanceBy: "load",
     adviseOnly: false,
     splitBytes: 9,
@@ -114,7 +116,8 @@ test("the fields that are set are stored after their tags, and an unknown tag is
     replicasRevision: 6 as Revision,
   } as const;
   const golden =
-    "0e 0100 02ac02 030101610162 0403 0502 0600 6401 6500 6609 6701016d 6801 6901 6a07 6b06";
+    "10 0100 02ac02 030101610162 0403 0502 0600 07012f 0800 " +
+    "6401 6500 6609 6701016d 6801 6901 6a07 6b06";
   const bytes = encode(keyspaceFieldsCodec, fields);
   expect(bytesToHex(bytes)).toBe(golden.replaceAll(" ", ""));
   expect(decode(keyspaceFieldsCodec, bytes)).toEqual({ ok: true, value: fields });

@@ -14,9 +14,11 @@ import { rangeJson } from "../../render/json.ts";
 import { type EitherKind, spanText } from "../../render/keys.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { afterChange } from "../../messages/follow-up.ts";
+import { confirmParting, partingOption } from "../keyspace/tenants.ts";
 
 interface SplitOptions extends BoundsOptions, KeyOptions {
   readonly at: EitherKind<Bytes>;
+  readonly yes?: boolean;
 }
 
 export function splitCommand(world: VerbWorld): CommandModule {
@@ -34,6 +36,7 @@ export function splitCommand(world: VerbWorld): CommandModule {
         )
         .option("--keyspace <name>", "treat the argument as a key in this keyspace", parseName)
         .addOption(tokenOption())
+        .addOption(partingOption())
         .action((range: string, options: SplitOptions) =>
           splitRange(world, context, range, options),
         );
@@ -57,6 +60,7 @@ async function splitRange(
     const { kind } = found.keyspace;
     const at = await resolveTidbForm(options.at, found.keyspace, client, call);
     const splitKey = unambiguousPosition(at, found.keyspace, options, "--at");
+    await confirmParting({ context, world }, found.keyspace, [splitKey], options);
     const { group, keyspace } = found.descriptor;
     const { left, owner } = await changeBounds(
       { client, context, world },

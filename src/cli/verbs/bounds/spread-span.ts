@@ -11,12 +11,7 @@ import type { Descriptor, KeyspaceRecord } from "../../../common/wire/api.ts";
 import type { CliContext } from "../../context.ts";
 import { findKeyspace } from "../directory/keyspaces.ts";
 import { requireSessions } from "../directory/nodes.ts";
-import {
-  confirmNotJoined,
-  noteNotJoined,
-  notJoinedJson,
-  notJoinedOption,
-} from "../directory/not-joined.ts";
+import { confirmNotJoined, noteNotJoined, notJoinedJson } from "../directory/not-joined.ts";
 import { parseKey, parseName, parseNames, parseSpan, valueOfKind } from "../directory/options.ts";
 import { allRanges } from "../directory/ranges.ts";
 import { resolveTidbForm } from "../directory/tidb-keys.ts";
@@ -28,6 +23,7 @@ import { type EitherKind, keyText } from "../../render/keys.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import { addBoundsOptions, type BoundsOptions, changeBounds } from "./change-bounds.ts";
+import { confirmParting } from "../keyspace/tenants.ts";
 
 const KEYS_MAX = 1_000;
 
@@ -58,7 +54,7 @@ export function addSpreadVerb(balancer: Command, world: VerbWorld, context: CliC
       text.split(",").map(parseKey),
     )
     .requiredOption("--to <nodes>", "comma-separated storage node ids", parseNames)
-    .addOption(notJoinedOption())
+    .option("--yes", "do not ask if a node did not join for the keyspace, or a tenant is split")
     .action((options: SpreadOptions) =>
       withConnection(world, context, async ({ client }, call) => {
         const keyspace = await findKeyspace(client, options.keyspace, call);
@@ -74,6 +70,12 @@ export function addSpreadVerb(balancer: Command, world: VerbWorld, context: CliC
 async function spread(spreading: Spreading): Promise<void> {
   const { call, client, context, keyspace, options, world } = spreading;
   const { span, keys } = await readPoints(spreading);
+  await confirmParting(
+    spreading,
+    keyspace,
+    [span.startKey, ...keys, span.endKey ?? span.startKey],
+    options,
+  );
   const named = await requireSessions(client, options.to, call);
   const notJoined = noteNotJoined(context, named, keyspace.name);
   await confirmNotJoined(world, context, notJoined, options);

@@ -13,6 +13,7 @@ import { CliError, failureOf } from "../../messages/failure.ts";
 import { ofOneCall } from "../../messages/follow-up.ts";
 import { countText, groupDigits } from "../../render/table.ts";
 import { importParts } from "./import-parts.ts";
+import { partingText } from "../keyspace/tenants.ts";
 
 const ABORT_DEADLINE_MS = 2_000;
 
@@ -72,6 +73,9 @@ async function ensureKeyspace(
     const misfit = misfitOf(found, map);
     if (misfit === undefined) {
       noteCopyCount(found, replicas, options);
+      const bounds = map.ranges.map(({ span }) => span.startKey);
+      const parting = partingText(found, bounds);
+      if (parting !== undefined) options.note(`warning: the map's boundary ${parting}`);
       return false;
     }
     throw new CliError({

@@ -34,6 +34,7 @@ import { addSettingOptions, settingsOfFlags } from "./setting-options.ts";
 import { shardOption } from "./shard-option.ts";
 import { readSplitKeys } from "./split-keys.ts";
 import { splitTextOf } from "./split-text.ts";
+import { confirmParting, partingOption, tenantsText } from "./tenants.ts";
 import { registerDelete } from "./delete.ts";
 import { placementOf, type PlacementOptions, placementText } from "./placement-options.ts";
 import { durationToText } from "../../render/duration.ts";
@@ -56,6 +57,7 @@ interface CreateOptions extends PlacementOptions, copies.Options {
   readonly splitFile?: string;
   readonly shard?: GroupId;
   readonly ifNotExists?: boolean;
+  readonly yes?: boolean;
 }
 
 type TermOptions = Pick<CreateOptions, "lease" | "renew">;
@@ -141,7 +143,7 @@ function registerCreate(keyspace: Command, context: CliContext, world: VerbWorld
     )
     .option("--split-file <file>", "file of split keys, one per line")
     .option("--if-not-exists", "succeed if the keyspace exists, and keep its settings");
-  addSettingOptions(create.addOption(shardOption()));
+  addSettingOptions(create.addOption(shardOption()).addOption(partingOption()));
   keyspaceAction<CreateOptions>(
     create,
     "keyspace name: 1 to 64 of A-Z a-z 0-9 _ . -",
@@ -226,7 +228,17 @@ async function updateKeyspace(
       `${durationToText(before.renewIntervalMs)}).`;
     const placed = `Keyspace ${name}: placement ${placementText(keyspace)}.`;
     const copied = `Keyspace ${name}: data ${copies.dataText(keyspace)}.`;
-    const lines = [terms && leases, placement && placed, copying && copied, ...balanced];
+    const setsTenants = (given.tenantSeparator ?? given.tenantFields) !== undefined;
+    const tenants = setsTenants
+      ? [`Keyspace ${name}: ${tenantsText(keyspace) ?? "no tenants"}.`]
+      : [];
+    const lines = [
+      terms && leases,
+      placement && placed,
+      copying && copied,
+      ...tenants,
+      ...balanced,
+    ];
     context.print({
       json: () => ({ keyspace: keyspaceJson(keyspace) }),
       text: () => lines.filter((line) => line !== undefined).join("\n"),
@@ -264,6 +276,8 @@ async function createKeyspace(
 ): Promise<void> {
   const settings = settingsOf(name, options);
   const splitKeys = splitKeysOf(settings, options, context);
+  if (settings.kind === "range")
+    await confirmParting({ context, world }, settings, splitKeys, options);
   await withConnection(world, context, async ({ client }, call) => {
     // The ranges of an auto keyspace are granted at once, so it is created with all of them.
     const isAuto = settings.placement === "auto";
@@ -286,7 +300,7 @@ async function createKeyspace(
         `Created keyspace ${name}: ${countText(rangeCount, "range")}, leases of ` +
         `${durationToText(made.leaseDurationMs)} renewed every ` +
         `${durationToText(made.renewIntervalMs)}, ${made.leaseMode}, ` +
-        `data ${copies.dataText(made)}` +
+        [`data ${copies.dataText(made)}`, tenantsText(made) ?? []].flat().join(", ") +
         (isAuto ? `, placement ${placementText(made)}.` : "."),
     });
     for (const line of copies.advice(made, options)) context.note(line);

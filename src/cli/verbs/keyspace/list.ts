@@ -10,6 +10,7 @@ import { type Column, tableLines } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
 import * as copies from "./copy-options.ts";
 import { placementText } from "./placement-options.ts";
+import { tenantsText } from "./tenants.ts";
 
 const KEYSPACE_COLUMNS: readonly Column[] = [
   { title: "KEYSPACE" },
@@ -46,10 +47,10 @@ export async function listKeyspaces(world: VerbWorld, context: CliContext): Prom
 }
 
 function keyspaceRow(keyspace: KeyspaceRecord): string[] {
-  const { kind, hashFunction } = keyspace;
+  const detail = keyspace.hashFunction ?? tenantsText(keyspace);
   return [
     keyspace.name,
-    hashFunction === undefined ? kind : `${kind}, ${hashFunction}`,
+    detail === undefined ? keyspace.kind : `${keyspace.kind}, ${detail}`,
     countCell(keyspace.rangeCount, keyspace.uncounted),
     countCell(keyspace.unownedCount, keyspace.uncounted),
     durationToText(keyspace.leaseDurationMs),

@@ -33,9 +33,16 @@ function optionOf({ flag, help, values }: Setting): Option {
       return option.argParser((text) => parseDelay(text, values.max));
     case "word":
       return option.choices(values.words);
+    case "character":
+      return option.argParser(parseCharacter);
     case "labels":
       return option.argParser(gatherPairs);
   }
+}
+
+function parseCharacter(text: string): string {
+  if (Buffer.byteLength(text) <= 1) return text;
+  throw new InvalidArgumentError("Give one ASCII character, for example /.");
 }
 
 function parseDelay(text: string, maxMs: number): number {

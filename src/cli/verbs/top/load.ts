@@ -4,6 +4,7 @@ import type { Bytes } from "../../../common/base/bytes.ts";
 import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-version.ts";
 import { headroomOf } from "../../../common/base/headroom.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
+import { hasTenants } from "../../../common/keys/composite/tenants.ts";
 import { isHashed } from "../../../common/keys/position.ts";
 import type { GetLoadAnswer, KeyspaceRecord, GetLoadRequest } from "../../../common/wire/api.ts";
 import type { JsonValue } from "../../context.ts";
@@ -34,6 +35,8 @@ export interface LoadFlags {
   readonly keyspace?: string;
   readonly limit: number;
   readonly separator?: string;
+  /** The keyspace's own setting then comes first. */
+  readonly isDefaultSeparator?: boolean;
 }
 
 export async function readLoad(
@@ -42,8 +45,12 @@ export async function readLoad(
   call: CallOptions,
   sleep: Sleep,
 ): Promise<KeyspaceLoad> {
-  const { limit, separator } = flags;
+  const { limit } = flags;
   const keyspace = await findKeyspace(client, flags.keyspace, call);
+  const { tenantFields, tenantSeparator: separator } =
+    flags.isDefaultSeparator === true && hasTenants(keyspace)
+      ? keyspace
+      : { tenantSeparator: flags.separator, tenantFields: undefined };
   if (separator !== undefined && keyspace.hashFunction === "given") {
     throw new CliError({
       message: `${keyspace.name} has tokens as keys, which have no prefixes; use \`top keys\``,
@@ -63,7 +70,7 @@ export async function readLoad(
     }
   }
   const tenantSeparator = separator === undefined ? undefined : Buffer.from(separator);
-  const request = { keyspace: keyspace.name, limit, tenantSeparator };
+  const request = { keyspace: keyspace.name, limit, tenantSeparator, tenantFields };
   const parts = await Promise.all(
     spansOf(keyspace).map(({ group }) => askLeader(client, { ...request, group }, call, sleep)),
   );

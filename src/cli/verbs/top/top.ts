@@ -47,14 +47,22 @@ export function topCommand(world: VerbWorld): CommandModule {
           .description(`Show ${shows}, over the last minute.`)
           .option("--keyspace <name>", "keyspace (required if there are several)", parseName)
           .option("--limit <n>", `maximum number of ${name} to list`, parseLoadLimit, LOADS_SHOWN)
-          .action((flags: LoadFlags) =>
+          .action((flags: LoadFlags, command: Command) =>
             withConnection(world, context, async ({ client }, call) => {
-              const load = await readLoad(client, flags, call, (ms) => world.sleep(ms));
+              const isDefaultSeparator = command.getOptionValueSource("separator") === "default";
+              const load = await readLoad(client, { ...flags, isDefaultSeparator }, call, (ms) =>
+                world.sleep(ms),
+              );
               context.print(view(load, context.options.color));
             }),
           );
         if (view === tenantsView) {
-          verb.option("--separator <char>", "ends the tenant in a key", parseSeparator, "/");
+          verb.option(
+            "--separator <char>",
+            "ends the tenant in a key; replaces the keyspace's setting",
+            parseSeparator,
+            "/",
+          );
         }
         addExamples(verb, [{ run: `npx cadastre top ${name} --keyspace demo`, does: shows }]);
       }

@@ -28,6 +28,16 @@ export function keyToTuple(key: Bytes): Result<Tuple, string> {
   }
 }
 
+/** The bytes of a key's first elements. undefined: it does not begin with so many. */
+export function tuplePrefix(key: Bytes, count: number): Bytes | undefined {
+  try {
+    return new TupleReader(key).prefix(count);
+  } catch (error) {
+    if (error instanceof Malformed) return undefined;
+    throw error;
+  }
+}
+
 class Malformed extends Error {}
 
 class TupleReader {
@@ -42,6 +52,11 @@ class TupleReader {
     const tuple: TupleElement[] = [];
     while (this.#at < this.#key.length) tuple.push(this.#element(this.#byte(), 0));
     return tuple;
+  }
+
+  prefix(count: number): Bytes {
+    for (let read = 0; read < count; read++) this.#element(this.#byte(), 0);
+    return this.#key.subarray(0, this.#at);
   }
 
   #element(code: number, depth: number): TupleElement {

@@ -24,7 +24,7 @@ import {
 } from "../limits.ts";
 import { type Codec, Flaw, optional, present, refined } from "../protobuf/codec.ts";
 import { type Fields, list, message, numbers, partOf } from "../protobuf/messages.ts";
-import { bool, enumOf, flag, outOfBounds, uint32, uint64 } from "../protobuf/scalars.ts";
+import { bool, enumOf, flag, outOfBounds, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { inKeyspace, type Loose, type Rpc, unary } from "../rpc.ts";
 import {
   type Header,
@@ -131,6 +131,8 @@ function codecOf(values: SettingValues): Codec<number> | Codec<string> | Codec<L
       return uint32({ max: values.max });
     case "word":
       return enumOf(Object.fromEntries(values.words.map((word) => [word, word.toUpperCase()])));
+    case "character":
+      return text({ max: 1, pattern: /^\p{ASCII}?$/u, form: "an ASCII character" });
     case "labels":
       return labels;
   }
@@ -224,7 +226,9 @@ export const createKeyspace: Rpc<"keyspaces", CreateKeyspaceRequest, CreateKeysp
           return new Flaw(problem, "min_in_sync");
         }
         const leaseDurationMs = request.leaseDurationMs || LEASE_MS_DEFAULT;
-        return withLeaseTerms({ ...request, leaseDurationMs });
+        return (
+          tenantsFlaw(request, request.kind) ?? withLeaseTerms({ ...request, leaseDurationMs })
+        );
       },
     ),
     answer: keyspaceAnswer,
@@ -273,13 +277,26 @@ export const updateKeyspace: Rpc<
     }
     const hasOther = Object.keys(givenSettings(request)).length > 0;
     const keepsTerms = hasOther && leaseDurationMs === 0 && renewIntervalMs === 0;
-    return keepsTerms ? request : withLeaseTerms(request);
+    return tenantsFlaw(request) ?? (keepsTerms ? request : withLeaseTerms(request));
   }),
   answer: keyspaceAnswer,
   complete: ({ leaseDurationMs = 0, renewIntervalMs = 0, ...input }) => {
     return { ...input, leaseDurationMs, renewIntervalMs };
   },
 });
+
+/** An update's request does not say the keyspace's kind, so its handler checks again. */
+export function tenantsFlaw(
+  { tenantFields, tenantSeparator }: OptionalSettings,
+  kind?: KeyspaceKind,
+): Flaw | undefined {
+  if (tenantFields && tenantSeparator) {
+    return new Flaw("cannot go with tenant_separator; give only one of them", "tenant_fields");
+  }
+  if (kind !== "hash" || !(tenantFields || tenantSeparator)) return undefined;
+  const problem = "needs a range keyspace; in a hash keyspace, route by the tenant instead";
+  return new Flaw(problem, tenantFields ? "tenant_fields" : "tenant_separator");
+}
 
 /** Checks the terms. The default interval is a third of the duration. */
 function withLeaseTerms<Request extends LeaseTerms>(request: Request): Request | Flaw {

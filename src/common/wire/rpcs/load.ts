@@ -19,6 +19,7 @@ import { list, message } from "../protobuf/messages.ts";
 import { bool, bytes, flag, string, uint32, uint64, varint } from "../protobuf/scalars.ts";
 import { inKeyspace, type Need, type Rpc, unary } from "../rpc.ts";
 import { type Header, header, key, name, type Owner, owner, span } from "./common.ts";
+import { TENANT_FIELDS_MAX } from "../../base/keyspace-settings.ts";
 
 export interface RangeUsage {
   readonly rangeId: string;
@@ -60,6 +61,7 @@ export interface GetLoadRequest {
   readonly group?: GroupId | undefined;
   readonly limit: number;
   readonly tenantSeparator?: Bytes | undefined;
+  readonly tenantFields?: number | undefined;
   /** A server that does not lead the shard fetches the answer from the one that does. */
   readonly askLeader?: boolean | undefined;
 }
@@ -171,6 +173,7 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
       keyspace: name,
       limit: uint32({ max: 200 }),
       tenantSeparator: present(bytes(1)),
+      tenantFields: optional(uint32({ max: TENANT_FIELDS_MAX })),
       group: optional(uint32()),
       askLeader: flag,
     }),

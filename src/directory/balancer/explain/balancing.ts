@@ -35,6 +35,12 @@ export const FINDING_TEXTS: Readonly<Record<Finding["kind"], string>> = {
   hotKey:
     "one key takes most of its requests, so no split helps; cache the key, spread it over " +
     "several keys, or give it a larger node",
+  hotTenant:
+    "all its requests go to one tenant, which is not split automatically; give it a larger node, " +
+    "or part it with `cadastre split`",
+  largeTenant:
+    "it is above --split-above, but is one tenant, which is not split automatically; raise that " +
+    "size, or part it with `cadastre split`",
   appendOnly:
     "its requests go to its newest keys, so a split only moves the edge; put a bucket number " +
     "before the keys, or use a hash keyspace",

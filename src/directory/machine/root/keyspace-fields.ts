@@ -11,6 +11,7 @@ import {
   type Codec,
   list,
   oneOf,
+  text,
   uint,
 } from "../../../common/base/codec.ts";
 import { mapSettings, type SettingValues } from "../../../common/base/keyspace-settings.ts";
@@ -45,6 +46,8 @@ function codecOf(values: SettingValues): Codec<unknown> {
       return uint;
     case "word":
       return oneOf(values.words);
+    case "character":
+      return text;
     case "labels":
       return list(labelCodec);
   }

@@ -4,11 +4,13 @@
  * over meanwhile, or whose range is not served here, is not answered.
  */
 
-import type { Bytes } from "../../../common/base/bytes.ts";
+import { type Bytes, bytesEqual } from "../../../common/base/bytes.ts";
 import type { Revision } from "../../../common/base/brands.ts";
 import { asCoordinationError } from "../../client/errors.ts";
 import { expectedOf } from "../../client/expected-range.ts";
 import { DELAYS, Retry, type Round } from "../../client/retry.ts";
+import { keyspacesByName } from "../../client/shards/keyspace-list.ts";
+import { partedTenant } from "../../../common/keys/composite/tenants.ts";
 import { Waker } from "../../client/wait.ts";
 import type { BoundsWish, Descriptor } from "../../../common/wire/api.ts";
 import { REFUSAL_CHARS_MAX } from "../../../common/wire/limits.ts";
@@ -121,7 +123,7 @@ export class Wishes {
     const { revision, splitKey } = wished.record.wish;
     try {
       if (decision.kind === "refused") await this.#refuse(wished, decision.why);
-      else if (splitKey !== undefined) await this.#split(wished, decision.splitKey ?? splitKey);
+      else if (splitKey !== undefined) await this.#split(wished, splitKey, decision.splitKey);
       else await this.#merge(wished);
       this.#progress.set(revision, "answered");
       return "done";
@@ -148,8 +150,19 @@ export class Wishes {
     );
   }
 
-  async #split({ record }: Wished, splitKey: Bytes): Promise<void> {
+  async #split(wished: Wished, asked: Bytes, splitKey = asked): Promise<void> {
     const { client, group, stopped } = this.#with;
+    const { record } = wished;
+    if (!bytesEqual(splitKey, asked)) {
+      const { keyspace } = record.descriptor;
+      const call = { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped };
+      const listed = await keyspacesByName(client, { ...call, names: [keyspace] });
+      const settings = listed.get(keyspace) ?? {};
+      // Only an operator asks for a key inside a tenant, and the owner may then choose another.
+      if (partedTenant(settings, splitKey) && !partedTenant(settings, asked)) {
+        return this.#refuse(wished, "decideBounds chose a key inside a tenant");
+      }
+    }
     await client.ownership.splitRange(
       { group, range: expectedOf(record.descriptor), splitKey, atOnce: true },
       { deadlineMs: ANSWER_DEADLINE_MS, signal: stopped, stayInGroup: true },

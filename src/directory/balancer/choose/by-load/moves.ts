@@ -172,8 +172,9 @@ export class MoveSearch {
 }
 
 /** Why a split would leave the range's load in one piece. */
-export function unsplittable({ load }: LoadedRange): Finding["kind"] | undefined {
+export function unsplittable({ isOneTenant, load }: LoadedRange): Finding["kind"] | undefined {
   if ((load?.hottestKeyShare ?? 0) >= TUNING.hotKeyShare) return "hotKey";
+  if (isOneTenant === true) return "hotTenant";
   return load?.isAppendOnly === true ? "appendOnly" : undefined;
 }
 

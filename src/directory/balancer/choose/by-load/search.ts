@@ -4,6 +4,7 @@
  * range only when moves are not enough.
  */
 
+import { bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Step } from "../../step.ts";
 import { MoveSearch, unsplittable } from "./moves.ts";
 import { capacitiesOf } from "../../view/load/fair-shares.ts";
@@ -131,7 +132,10 @@ class Reshaping {
     if (splitBytes === 0) return;
     const large = this.#picture.stretch().filter(({ bytes }) => bytes > splitBytes);
     const effortMax = effort.spent + TUNING.effortMax;
-    for (const range of large) if (effort.spent < effortMax) this.#split(range, "size", 2);
+    for (const range of large) {
+      if (range.isOneTenant) this.findings.push({ kind: "largeTenant", rangeId: range.rangeId });
+      else if (effort.spent < effortMax) this.#split(range, "size", 2);
+    }
   }
 
   /** Joins cold, small neighbours that have one owner. */
@@ -167,7 +171,8 @@ class Reshaping {
     const places = Array.from({ length: count - 1 }, (_, at) =>
       Math.round(((at + 1) * (known.length + 1)) / count),
     );
-    const keys = known.filter((_, at) => places.includes(at + 1));
+    const chosen = known.filter((_, at) => places.includes(at + 1));
+    const keys = chosen.filter((key, at) => !bytesEqual(key, chosen[at - 1] ?? EMPTY_BYTES));
     if (keys.length === 0) return false;
     this.steps.push({ kind: "split", reason, rangeId: range.rangeId, keys });
     this.#plannedIds.add(range.rangeId);

@@ -11,7 +11,7 @@ import type { Step } from "../../step.ts";
 export interface Measured {
   /** Over the whole window. */
   readonly mean: Vector;
-  /** Ascending. They divide the range's requests into about equal parts. */
+  /** Ascending. They divide the range's requests about equally, and a tenant's edge may repeat. */
   readonly splitKeys: readonly Bytes[];
   /** Of the range's requests, from 0 to 1. */
   readonly hottestKeyShare: number;
@@ -29,6 +29,8 @@ export interface LoadedRange {
   readonly bytes: number;
   /** Where its owner would halve its data: one key, or none yet. undefined: it cannot tell. */
   readonly middleKeys?: readonly Bytes[] | undefined;
+  /** All its keys belong to one tenant, so it is not split. */
+  readonly isOneTenant?: boolean;
   /** A change of owner has to copy its data. */
   readonly needsCopy?: boolean;
   /** What a move would copy. 0 for a hand-over. */
@@ -108,7 +110,7 @@ export interface Progress {
 
 /** A problem that balancing cannot solve. */
 export interface Finding {
-  readonly kind: "hotKey" | "appendOnly" | "parked";
+  readonly kind: "hotKey" | "hotTenant" | "largeTenant" | "appendOnly" | "parked";
   readonly rangeId: string;
 }
 

@@ -5,6 +5,8 @@
 
 import type { Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import type { TenantSettings } from "../../../../common/base/keyspace-settings.ts";
+import { betweenTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
 import { untrustedNodeId } from "../../../machine/shard/grants/untrusted-marks.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
@@ -43,6 +45,7 @@ export class PictureReader {
   readonly #keyspace: Keyspace;
   readonly #view: KeyspaceView;
   readonly #copies: LiveCopiesView | undefined;
+  readonly #tenants: TenantSettings;
 
   constructor(source: ViewSource, loads: NodeLoads, keyspace: Keyspace, view: KeyspaceView) {
     this.#source = source;
@@ -50,6 +53,7 @@ export class PictureReader {
     this.#loads = loads.windows;
     this.#keyspace = keyspace;
     this.#view = view;
+    this.#tenants = source.root.keyspaces.get(keyspace.terms.keyspaceId) ?? {};
     this.#copies = view.hasLocalData ? copiesView(source, [keyspace]) : undefined;
   }
 
@@ -131,12 +135,15 @@ export class PictureReader {
     const untrustedId = untrustedNodeId(shard, record);
     const suspects = observations.blame.cases.of(rangeId);
     const lasting = { failure: known.failure, failedOn: known.failedOn, suspects };
+    const usable: UsableKeys = (keys) =>
+      wishMs >= REFUSAL_MS ? betweenTenants(this.#tenants, record, keys) : [];
     const range: LoadedRange = {
       rangeId,
       nodeId: nextId ?? nodeId,
-      load: isKnown ? new LazyMeasured(mean, window, wishMs >= REFUSAL_MS, this.effort) : undefined,
+      load: isKnown ? new LazyMeasured(mean, window, usable, this.effort) : undefined,
       bytes: mean[STORED_BYTES] ?? 0,
-      middleKeys: middleKeysOf(window, wishMs >= REFUSAL_MS),
+      middleKeys: middleKeysOf(window, usable),
+      isOneTenant: isWithinTenant(this.#tenants, record),
       copyBytes: 0,
       // The epoch is the revision of the grant, and a split keeps it (law 3).
       residentMs: observations.ageMs(epoch as number as Revision, nowMs),
@@ -156,27 +163,30 @@ export class PictureReader {
   }
 }
 
-function middleKeysOf(window: RangeWindow | undefined, maySplit: boolean): Bytes[] | undefined {
+/** Turns the keys at which a range would best be split into those at which it may be split now. */
+type UsableKeys = (keys: readonly Bytes[]) => Bytes[];
+
+function middleKeysOf(window: RangeWindow | undefined, usable: UsableKeys): Bytes[] | undefined {
   if (window?.findsMiddle !== true) return undefined;
-  return maySplit && window.middleKey !== undefined ? [window.middleKey] : [];
+  return window.middleKey === undefined ? [] : usable([window.middleKey]);
 }
 
 /** Analyzing a range's keys takes long, and a plan needs it for few of the ranges that it reads. */
 class LazyMeasured implements Measured {
   readonly mean: Vector;
   readonly #window: RangeWindow | undefined;
-  readonly #maySplit: boolean;
+  readonly #usable: UsableKeys;
   readonly #effort: Effort;
 
-  constructor(mean: Vector, window: RangeWindow | undefined, maySplit: boolean, effort: Effort) {
+  constructor(mean: Vector, window: RangeWindow | undefined, usable: UsableKeys, effort: Effort) {
     this.mean = mean;
     this.#window = window;
-    this.#maySplit = maySplit;
+    this.#usable = usable;
     this.#effort = effort;
   }
 
   get splitKeys(): readonly Bytes[] {
-    const keys = (this.#maySplit ? this.#facts()?.splitKeys : undefined) ?? [];
+    const keys = this.#usable(this.#facts()?.splitKeys ?? []);
     return keys.filter((key) => !bytesEqual(key, this.#window?.span.startKey ?? key));
   }
 

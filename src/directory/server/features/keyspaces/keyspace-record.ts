@@ -3,7 +3,11 @@
  */
 
 import { defined } from "../../../../common/base/assert.ts";
-import { chosenSettings, mapSettings } from "../../../../common/base/keyspace-settings.ts";
+import {
+  chosenSettings,
+  mapSettings,
+  type OptionalSettings,
+} from "../../../../common/base/keyspace-settings.ts";
 import { policyOf } from "../../../machine/root/state.ts";
 import type { KeyspaceRecord as RootKeyspace } from "../../../machine/root/types.ts";
 import type { KeyspaceRecord } from "../../../../common/wire/api.ts";
@@ -11,7 +15,7 @@ import { fromLabels } from "../../calls/records.ts";
 import { splitSpans } from "../directory/top-level.ts";
 import type { KeyspacePart } from "./keyspace-parts.ts";
 
-const NO_SETTINGS = mapSettings(() => undefined);
+const NO_SETTINGS: OptionalSettings = mapSettings(() => undefined);
 
 export function toKeyspaceRecord(
   keyspace: RootKeyspace,
@@ -25,7 +29,7 @@ export function toKeyspaceRecord(
   const { placement, requiredLabels } = policyOf(keyspace);
   const chosen = chosenSettings({ ...keyspace, requiredLabels: fromLabels(requiredLabels) });
   // A listing makes one for every keyspace, and a spread before so many fields takes 30 us.
-  return Object.assign({}, settings, NO_SETTINGS, chosen, {
+  return Object.assign({ ...NO_SETTINGS }, chosen, settings, {
     placement,
     deleting: keyspace.isDeleting,
     replicasUpdated: keyspace.replicasRevision !== undefined || undefined,

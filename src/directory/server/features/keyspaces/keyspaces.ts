@@ -20,7 +20,9 @@ import { policyOf } from "../../../machine/root/state.ts";
 import type { StoredSettings } from "../../../machine/root/types.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
-import { refusal } from "../../../../common/wire/refusal.ts";
+import { hasTenants } from "../../../../common/keys/composite/tenants.ts";
+import { tenantsFlaw } from "../../../../common/wire/rpcs/keyspaces.ts";
+import { invalidField, refusal } from "../../../../common/wire/refusal.ts";
 import { surveyShards } from "../../calls/every-shard.ts";
 import { findKeyspace } from "../../calls/find-keyspace.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
@@ -102,15 +104,20 @@ export const updateKeyspace: Handler<"updateKeyspace"> = async (groups, request,
   const place = await findKeyspace(groups, name, context.timeoutMs);
   if (!place.ok) return place;
   const { keyspaceId } = place.value;
-  const { dataKind, leaseMode } = groups.rootState.keyspaces.get(keyspaceId)?.settings ?? {};
+  const { dataKind, kind, leaseMode } = groups.rootState.keyspaces.get(keyspaceId)?.settings ?? {};
   if ((replicas ?? 1) > 1 && (dataKind !== "local" || leaseMode !== "exclusive")) {
     const message = `replicas need local data and exclusive leases; keep ${name} at one copy`;
     return failed(refusal("INVALID", message, { field: "replicas" }));
   }
+  const flaw = tenantsFlaw(request, kind);
+  if (flaw !== undefined) return failed(invalidField(flaw));
   const unfit = await refuseMinInSync(groups, request, context);
   if (unfit !== undefined) return failed(unfit);
   const given = toStored(givenSettings(request));
-  const fields = given.placement === undefined ? given : { ...given, ...policyOf(given) };
+  const policy = given.placement && policyOf(given);
+  // Either way to find a key's tenant replaces the other.
+  const tenants = hasTenants(given) ? { tenantSeparator: "", tenantFields: 0 } : undefined;
+  const fields = { ...tenants, ...given, ...policy };
   const terms = { leaseDurationMs, renewIntervalMs };
   const command = inFormOf(groups, { kind: "updateKeyspace", keyspaceId, ...terms, fields });
   const answered = await askRoot(groups, { requestId, command }, context);

@@ -18,6 +18,7 @@ import {
   RESOURCES,
   type Usage,
 } from "../../../../common/base/usage.ts";
+import { hasTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
 import { isHashed } from "../../../../common/keys/position.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
 import type { RootState } from "../../../machine/root/state.ts";
@@ -74,11 +75,11 @@ function oversized(
 ): string[] | undefined {
   const lacking = ranges.filter(({ findsMiddle, middleKey, rangeId, usage }) => {
     if (findsMiddle !== true || middleKey !== undefined) return false;
-    const { balanceBy, splitBytes } = balancingOf(
-      root,
-      shard.rangesById.get(rangeId)?.keyspaceId ?? 0,
-    );
-    return balanceBy === "load" && splitBytes > 0 && usage.storedBytes > splitBytes;
+    const record = shard.rangesById.get(rangeId)?.record;
+    if (record === undefined) return false;
+    const { balanceBy, splitBytes } = balancingOf(root, record.keyspaceId);
+    if (balanceBy !== "load" || splitBytes === 0 || usage.storedBytes <= splitBytes) return false;
+    return !isWithinTenant(root.keyspaces.get(record.keyspaceId) ?? {}, record);
   });
   const wanted = largest(lacking, LOAD_TUNING.splitsMax, ({ usage }) => usage.storedBytes);
   return wanted.length === 0 ? undefined : wanted.map(({ rangeId }) => rangeId);
@@ -112,7 +113,7 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
 }
 
 export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
-  const { group, keyspace, limit, tenantSeparator } = request;
+  const { group, keyspace, limit, tenantFields, tenantSeparator = [] } = request;
   await groups.readSlices.turn(SLICE_COST);
   const place = await findPart(groups, { keyspace, group }, context);
   if (!place.ok) return place;
@@ -146,14 +147,12 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     }
   }
   const shown = limit === 0 ? SHOWN_BY_DEFAULT : limit;
-  const separator = tenantSeparator?.[0];
-  const tenants =
-    separator === undefined
-      ? []
-      : tenantLoads(
-          busiest.map((one) => ({ ...one, samples: named(one.window.samples(), hasNames) })),
-          separator,
-        );
+  const asked = { tenantFields, tenantSeparator: String.fromCharCode(...tenantSeparator) };
+  const sampled = hasTenants(asked) ? busiest : [];
+  const tenants = tenantLoads(
+    sampled.map((one) => ({ ...one, samples: named(one.window.samples(), hasNames) })),
+    asked,
+  );
   const growth = shardLoads(groups, shard).trend.growth();
   return ok({
     header: headerOf(groups, shard.access.group),
