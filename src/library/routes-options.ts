@@ -24,8 +24,8 @@ export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax">
   /** For your own retry of `operationId`: the time since its first attempt. Default: 0. */
   readonly operationAgeMs?: number | undefined;
   /**
-   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers if
-   * none does. Default: 0, only the owner.
+   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner takes its
+   * turn, and answers if no replica does. Default: 0, only the owner.
    */
   readonly maxStalenessMs?: number | undefined;
   readonly signal?: AbortSignal | null | undefined;

@@ -5,11 +5,12 @@ import { Prng } from "../../src/common/base/prng.ts";
 import { WHOLE_SPAN } from "../../src/common/base/span.ts";
 import type { Hold } from "../../src/library/fence/leases/hold.ts";
 import { LoadMeter } from "../../src/library/fence/load/load-meter.ts";
+import { OwnMeasures } from "../../src/library/fence/load/own-measures.ts";
 
 const group = 1 as GroupId;
 
-function metered() {
-  const [meter, holds] = [new LoadMeter(Prng.fromSeed(1)), new Map<string, Hold>()];
+function metered(measures?: OwnMeasures) {
+  const [meter, holds] = [new LoadMeter(Prng.fromSeed(1), measures), new Map<string, Hold>()];
   const use = (keyspace: string, rangeId: string, requests: number): void => {
     const descriptor = { keyspace, rangeId, span: WHOLE_SPAN };
     const hold = { record: { descriptor }, work: { unreported: 0 } } as Hold;
@@ -49,4 +50,23 @@ test("a stated size stays in the sum for a minute, unless its range leaves", () 
   expect(bytes()).toBe(10);
   holds.delete("leaves");
   expect(Array.from({ length: 12 }, bytes)).toEqual([...Array<number>(11).fill(5), undefined]);
+});
+
+test("replica reads and their share of the costs are in the sum, and in no owned range", () => {
+  const measures = new OwnMeasures();
+  const { meter, report, use } = metered(measures);
+  const key = Uint8Array.of(2);
+  use("kv", "owned", 1);
+  for (const rangeId of ["owned", "copied"]) {
+    for (let count = 0; count < 3; count++)
+      measures.replicaReads.count({ group, keyspace: "kv", rangeId } as never, key, key);
+    measures.add(rangeId, "networkBytes", 400);
+    meter.add(rangeId, { readCpuMicros: 40 });
+  }
+  const { ranges, replicaRanges, rests } = report(9);
+  const own = { requests: 1, networkBytes: 100, readCpuMicros: 10 };
+  expect(ranges).toMatchObject([{ rangeId: "owned", usage: own, keys: [Uint8Array.of(1)] }]);
+  const reads = { requests: 6, networkBytes: 700, readCpuMicros: 70 };
+  expect(rests).toMatchObject([{ usage: reads, replicaReads: reads }]);
+  expect(replicaRanges?.map(({ keys }) => keys)).toEqual([0, 1].map(() => [key, key, key]));
 });

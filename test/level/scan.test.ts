@@ -9,6 +9,7 @@ import {
 import { positionOf } from "../../src/common/keys/index.ts";
 import type { ScanPage } from "../../src/library/level/index.ts";
 import { there } from "../there.ts";
+import { Rejection } from "../../src/library/node/request.ts";
 import { LevelWorld } from "./world.ts";
 
 const byText = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
@@ -147,7 +148,9 @@ test.each([false, true])(
 test("replicas answer the pages of a listing that may be stale", async () => {
   const world = await filled("abc", { partitions: 3, replicas: 3 });
   await world.pass(2_500);
-  world.node("a").http(() => ({ status: 500 }));
+  world.node("a").http(() => {
+    throw new Rejection("OVERLOADED", "the owner answers no page");
+  });
   expect((await list(world, { maxStalenessMs: 10_000 })).toSorted(byText)).toEqual(KEYS);
 });
 

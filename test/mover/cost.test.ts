@@ -19,7 +19,7 @@ test("idle ranges share one heartbeat a second, which keeps their copies readabl
   world.sent.length = 0;
   await world.pass(10_000);
   expect(world.sent.map(({ request }) => request.kind)).toEqual(Array(20).fill("heartbeat"));
-  expect((await world.read("k15", { maxStalenessMs: 2_100 })).nodeId).not.toBe("a");
+  expect(await world.readers("k15", { maxStalenessMs: 2_100 })).toBe("abc");
 });
 
 test("a probe of the store does not list the node's ranges for each keyspace", async () => {
@@ -40,8 +40,8 @@ test("heartbeats stop vouching for a copy that was removed", async () => {
   world.fault = ({ request }) => (request.kind === "heartbeat" ? undefined : SILENCE);
   await world.append("apple", "1");
   await world.pass(3_000);
-  const readers = ["apple", "zebra"].map((key) => world.read(key, { maxStalenessMs: 2_100 }));
-  expect((await Promise.all(readers)).map(({ nodeId }) => nodeId)).toEqual(["a", "b"]);
+  const readers = ["apple", "zebra"].map((key) => world.readers(key, { maxStalenessMs: 2_100 }));
+  expect(await Promise.all(readers)).toEqual(["a", "ab"]);
 });
 
 test("concurrent writes to many ranges share a sync at each replica", async () => {

@@ -179,11 +179,13 @@ test("a replica answers reads while it is recent enough, and the owner otherwise
   const world = await MoverWorld.start("ab", { replicas: 2 });
   await world.append("apple", "1");
   const read = (): Promise<unknown> => world.read("apple", { maxStalenessMs: 300 });
-  await read();
+  await world.readers("apple", { maxStalenessMs: 300 });
   await world.pass(1_500);
-  expect(await read()).toEqual({ nodeId: "b", value: "1" });
+  expect(await read()).toMatchObject({ value: "1" });
+  expect(await world.readers("apple", { maxStalenessMs: 300 })).toBe("ab");
   world.fault = () => SILENCE;
   await world.pass(310);
+  expect(await world.readers("apple", { maxStalenessMs: 300 })).toBe("a");
   expect(await read()).toEqual({ nodeId: "a", value: "1" });
   await world.append("apple", "2");
   expect(await read()).toEqual({ nodeId: "a", value: "12" });

@@ -160,6 +160,13 @@ export class MoverWorld extends World {
     return { nodeId, value };
   }
 
+  /** The nodes that answer 20 reads of the key, which is enough for each copy to get its turn. */
+  async readers(key: string, options: SendOptions): Promise<string> {
+    const reads = await Promise.all(Array.from({ length: 20 }, () => this.read(key, options)));
+    const nodeIds = new Set(reads.map(({ nodeId }) => nodeId));
+    return [...nodeIds].sort((a, b) => a.localeCompare(b)).join("");
+  }
+
   /** Appends to each key until stopped. `stop` checks that each write is there exactly once. */
   load(keys: readonly string[], pauseMs = 50): { stop(): Promise<{ slowestMs: number }> } {
     let isRunning = true;

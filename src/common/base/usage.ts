@@ -39,6 +39,7 @@ export const NO_USAGE: Usage = {
 
 export const REPORT_EVERY_MS = 5_000;
 export const REPORT_RANGES_MAX = 500;
+export const REPORT_REPLICA_RANGES_MAX = 32;
 export const REPORT_KEYSPACES_MAX = 1_000;
 export const REPORT_KEYS_MAX = 256;
 export const SAMPLED_KEY_BYTES_MAX = 512;

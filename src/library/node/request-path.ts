@@ -15,6 +15,7 @@ import { failed, ok, type Result } from "../../common/base/result.ts";
 import { localRefusal } from "../client/errors.ts";
 import type { Clock } from "../client/ports.ts";
 import type { Patience } from "../fence/guard/request-queue.ts";
+import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import { isHashed } from "../../common/keys/position.ts";
 import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
@@ -67,6 +68,7 @@ export interface StreamOptions extends AdmitOptions, Patience {
 }
 
 export interface RequestPathParts extends AdmitterParts {
+  readonly measures?: OwnMeasures | undefined;
   readonly observer: NodeObserver;
   readonly queue: NodeQueue;
   readonly warn: (error: unknown) => void;
@@ -81,10 +83,11 @@ export class RequestPath {
   readonly #replicaReads: ReplicaReads | undefined;
 
   constructor(parts: RequestPathParts) {
-    const { host, moving, operations } = parts;
+    const { host, measures, moving, operations } = parts;
     this.#parts = parts;
     this.#admitter = new Admitter(parts);
-    this.#replicaReads = moving && new ReplicaReads(moving.mover, operations, host);
+    this.#replicaReads =
+      moving && new ReplicaReads(moving.mover, operations, host, measures?.replicaReads);
   }
 
   /** undefined: the node does not know the keyspace. */
@@ -125,15 +128,17 @@ export class RequestPath {
     handler: (context: RequestContext, delivery: Delivery) => T | Promise<T>,
     options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
-    const { host, seat } = this.#parts;
+    const { host, moving, seat } = this.#parts;
     if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
       const key = this.#admitter.keyOf(claim, options);
       const isOwner = seat.isHeld(key.keyspace, key.position);
-      if (!isOwner && foreignClaim(claim, host.client) === undefined) {
+      const own = isOwner ? moving?.mover.readOwned(key) : undefined;
+      if ((!isOwner || own !== undefined) && foreignClaim(claim, host.client) === undefined) {
         const { arrivedAtMs, isAbandoned, scope, timeoutMs = Infinity } = options;
         const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
         const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
-        return this.#replicaReads.run(claim, key, scope, (context) => handler(context, delivery));
+        const reading = { key, own, scope };
+        return this.#replicaReads.run(claim, reading, (context) => handler(context, delivery));
       }
     }
     return this.runAll([claim], (contexts, delivery) => handler(contexts[0], delivery), options);

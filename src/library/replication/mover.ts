@@ -7,6 +7,7 @@
 import { thinOut } from "../../common/base/collections/thin-out.ts";
 import type { GroupId } from "../../common/base/brands.ts";
 import type { Bytes } from "../../common/base/bytes.ts";
+import { spanContains } from "../../common/base/span.ts";
 import { sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
@@ -14,7 +15,7 @@ import type { OwnMeasures } from "../fence/load/own-measures.ts";
 import type { RangeLookup } from "../fence/participant.ts";
 import type { Seat } from "../fence/seat.ts";
 import type { SeatEvent } from "../fence/seat-events.ts";
-import type { KeyspaceRecord, RangeRecord } from "../../common/wire/api.ts";
+import type { Descriptor, KeyspaceRecord, RangeRecord } from "../../common/wire/api.ts";
 import { ArchiveService } from "./archive/archive-service.ts";
 import { type CheckInParts, CheckIns } from "./check-in.ts";
 import { CopyPace } from "./copy-pace.ts";
@@ -70,7 +71,7 @@ export interface UsedKey {
 
 /** A read that may be served from this node's copy of a range. */
 export interface ReplicaRead {
-  readonly rangeId: string;
+  readonly descriptor: Descriptor;
   readonly fenceToken: FenceToken;
   /** Ask again after the read: the copy may have been dropped meanwhile. */
   isValid(): boolean;
@@ -275,7 +276,22 @@ export class Mover implements RangeCopies {
     const { descriptor, epochFloor, span } = session;
     const { clusterId } = this.#context.client;
     const fenceToken = { keyspace, span, epoch: descriptor.epoch, epochFloor, clusterId };
-    return isValid() ? { rangeId: descriptor.rangeId, fenceToken, isValid } : undefined;
+    return isValid() ? { descriptor, fenceToken, isValid } : undefined;
+  }
+
+  /** The owner's turn at such reads. undefined: it is not ready, or has the only in-sync copy. */
+  readOwned({ keyspace, position }: UsedKey): ReplicaRead | undefined {
+    const { client, seat } = this.#parts;
+    const replicated = this.owned.at(keyspace, position);
+    const record = replicated && seat.recordOf(replicated.descriptor.rangeId);
+    if (replicated === undefined || record === undefined) return undefined;
+    const { descriptor, epochFloor } = record;
+    const { epoch, replicas, span } = descriptor;
+    const isShared = replicas.some(({ inSync, nodeId }) => inSync && nodeId !== seat.nodeId);
+    if (!isShared || !spanContains(span, position)) return undefined;
+    const isValid = (): boolean => replicated.isReady && seat.isHeld(keyspace, position);
+    const fenceToken = { keyspace, span, epoch, epochFloor, clusterId: client.clusterId };
+    return isValid() ? { descriptor, fenceToken, isValid } : undefined;
   }
 
   #checkInsOf(group: GroupId): CheckIns {

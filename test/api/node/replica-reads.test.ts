@@ -15,17 +15,17 @@ async function replicated() {
 }
 
 test.each([400, 500, 700, 1_500, 1_600, 19_000])("a read of %i ms runs once", async (ms) => {
-  const { app, ownerId, routes } = await replicated();
+  const { app, routes } = await replicated();
   const runs: string[] = [];
   for (const [id, node] of app.nodes) {
     node.http(async () => (runs.push(id), await app.pass(ms), id));
   }
   const read = async () => (await routes.fetch("k", { ...STALE, deadlineMs: ms + 300 })).text();
-  const answers = await Promise.all(Array.from({ length: 10 }, read));
+  const answers = await Promise.all(Array.from({ length: 30 }, read));
   expect(runs.toSorted((a, b) => a.localeCompare(b))).toEqual(
     answers.toSorted((a, b) => a.localeCompare(b)),
   );
-  expect(answers).not.toContain(ownerId);
+  expect(new Set(answers).size).toBe(3);
 });
 
 test.each([
@@ -66,4 +66,32 @@ test.each([0, 3_000])("a read of %i ms whose response is lost is answered", asyn
     { ...STALE, deadlineMs: 2 * ms + 3_000 },
   );
   expect(value).toBe("read");
+});
+
+test("a frozen owner delays its turns by a second, and then gets none", async () => {
+  const { app, ownerId, routes } = await replicated();
+  const read = async (): Promise<number> => {
+    const startMs = app.clock.nowMs();
+    await routes.withReplica(
+      "k",
+      async ({ claim, nodeId }) => {
+        if (nodeId === ownerId) await app.pass(60_000);
+        return app.nodes.get(nodeId).run(claim, () => 1, { readOnly: true });
+      },
+      STALE,
+    );
+    return app.clock.nowMs() - startMs;
+  };
+  const slowestMs = async (): Promise<number> =>
+    Math.max(...(await Promise.all(Array.from({ length: 30 }, read))));
+  expect(await slowestMs()).toBe(1_000);
+  expect(await slowestMs()).toBe(0);
+});
+
+test("the owner's turn yields no result once its range has left", async () => {
+  const { app, ownerId = "" } = await replicated();
+  const claim = await app.claim(STALE);
+  const slow = app.nodes.get(ownerId).run(claim, () => app.pass(8_000), { readOnly: true });
+  await app.cadastre.client.ownership.drainNode({ nodeId: ownerId });
+  expect(await slow).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
 });

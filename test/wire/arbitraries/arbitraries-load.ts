@@ -71,7 +71,14 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         nodeRequests: count,
         maxRequestsPerSecond: count,
         ranges: few(fc.record({ rangeId: name, usage, keys: few(key) })),
-        rests: fc.array(fc.record({ keyspace: name, usage }), { minLength: 1, maxLength: 3 }),
+        rests: fc.array(fc.record({ keyspace: name, usage, replicaReads: usage }), {
+          minLength: 1,
+          maxLength: 3,
+        }),
+        replicaRanges: fc.array(fc.record({ rangeId: name, usage, keys: few(key) }), {
+          minLength: 1,
+          maxLength: 3,
+        }),
       }),
       answer: fc.record({ header, isLeader: flag, rangesWanted: fc.integer({ min: 1, max: 500 }) }),
     },

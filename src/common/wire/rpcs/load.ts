@@ -11,6 +11,7 @@ import {
   REPORT_KEYS_MAX,
   REPORT_KEYSPACES_MAX,
   REPORT_RANGES_MAX,
+  REPORT_REPLICA_RANGES_MAX,
   SAMPLED_KEY_BYTES_MAX,
   type Usage,
 } from "../../base/usage.ts";
@@ -32,6 +33,13 @@ export interface RangeUsage {
   readonly middleKey?: Bytes | undefined;
 }
 
+interface KeyspaceUsage {
+  readonly keyspace: string;
+  readonly usage: Usage;
+  /** The part of `usage` that is for reads which any copy may answer. */
+  readonly replicaReads?: Usage | undefined;
+}
+
 export interface ReportLoadRequest {
   readonly owner: Owner;
   readonly group: GroupId;
@@ -41,7 +49,9 @@ export interface ReportLoadRequest {
   readonly maxRequestsPerSecond: number;
   readonly ranges: readonly RangeUsage[];
   /** For each keyspace, the sum over the ranges that are not listed. */
-  readonly rests?: readonly { readonly keyspace: string; readonly usage: Usage }[] | undefined;
+  readonly rests?: readonly KeyspaceUsage[] | undefined;
+  /** The ranges with the most replica reads. `rests` includes their usage. */
+  readonly replicaRanges?: readonly RangeUsage[] | undefined;
   /** The node measures its log, network and stored bytes by itself. */
   readonly measuresBytes?: boolean | undefined;
 }
@@ -115,6 +125,15 @@ const usage: Codec<Usage> = message({
   compactionDebtBytes: amount,
 });
 
+const rangeUsage: Codec<RangeUsage> = message({
+  rangeId: name,
+  usage,
+  keys: list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX }),
+  names: optional(list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX })),
+  findsMiddle: flag,
+  middleKey: optional(bytes(SAMPLED_KEY_BYTES_MAX)),
+});
+
 const needs = (): Need => [MOVES_VERSION, "load reporting"];
 
 export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> = unary(
@@ -134,18 +153,13 @@ export const reportLoad: Rpc<"ownership", ReportLoadRequest, ReportLoadAnswer> =
       elapsedMs: amount,
       nodeRequests: amount,
       maxRequestsPerSecond: amount,
-      ranges: list(
-        message({
-          rangeId: name,
-          usage,
-          keys: list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX }),
-          names: optional(list(bytes(SAMPLED_KEY_BYTES_MAX), { max: REPORT_KEYS_MAX })),
-          findsMiddle: flag,
-          middleKey: optional(bytes(SAMPLED_KEY_BYTES_MAX)),
+      ranges: list(rangeUsage, { max: REPORT_RANGES_MAX }),
+      rests: optional(
+        list(message({ keyspace: name, usage, replicaReads: optional(usage) }), {
+          max: REPORT_KEYSPACES_MAX,
         }),
-        { max: REPORT_RANGES_MAX },
       ),
-      rests: optional(list(message({ keyspace: name, usage }), { max: REPORT_KEYSPACES_MAX })),
+      replicaRanges: optional(list(rangeUsage, { max: REPORT_REPLICA_RANGES_MAX })),
       measuresBytes: flag,
     }),
     answer: message({

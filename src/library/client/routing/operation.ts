@@ -23,6 +23,7 @@ import { isSameRoute, type Question, type Rechecks, WATCH_LAG_MS } from "./reche
 import type { Knowledge } from "./knowledge.ts";
 import type { CachedRoute } from "./map/packed-route.ts";
 import type { Target } from "./map/targets.ts";
+import { readOrder } from "./read-order.ts";
 import type { Refresher } from "./refresher.ts";
 import { type Advice, RouteError } from "./route-error.ts";
 import type { OperationId, RouteAttempt, Routed, RouteOptions, Send } from "./types.ts";
@@ -109,7 +110,7 @@ export class Operation<Value> {
       const replica = replicas.pop();
       const { targets } = this.#known.map;
       const target = replica ?? (route.nodeId === undefined ? undefined : targets.of(route.nodeId));
-      const answer = await this.#attempt(route, target);
+      const answer = await this.#attempt(route, target, replica ? this.#task.maxStalenessMs : 0);
       if (answer.ok) return this.#succeed(answer.value, route, target?.nodeId ?? "");
       // Whatever a range replica says, the owner is there to say it better.
       if (replica === undefined) await this.#follow(answer.error, route, target);
@@ -151,24 +152,18 @@ export class Operation<Value> {
     await this.#pause(this.#retry.nextMs());
   }
 
-  /** Those worth trying, in a random order, but those in sync last: they are taken from the end. */
-  #replicasOf({ descriptor, nodeId }: CachedRoute): Target[] {
-    const { map, terms, world } = this.#known;
-    const ranked = descriptor.replicas
-      .filter((replica) => replica.nodeId !== nodeId)
-      .map((replica) => ({ ...replica, rank: Number(replica.inSync) + world.prng.nextFraction() }))
-      .toSorted((a, b) => a.rank - b.rank)
-      .map((replica) => map.targets.of(replica.nodeId));
-    const reachable = ranked.filter(({ address, silence }) => {
-      const silentMs = this.#nowMs - (silence?.lastMs ?? -Infinity);
-      return address !== undefined && silentMs > terms.leaseDurationMs;
-    });
-    const mayHaveMoved = reachable.length < ranked.length && !this.#known.isWatched(this.#position);
-    if (mayHaveMoved) void this.#with.upkeep.listNodes();
-    return reachable;
+  #replicasOf(route: CachedRoute): Target[] {
+    const { isPartial, targets } = readOrder(this.#known, route);
+    if (isPartial && !this.#known.isWatched(this.#position)) void this.#with.upkeep.listNodes();
+    return targets;
   }
 
-  async #attempt(route: CachedRoute, target: Target | undefined): Promise<Result<Value, Signal>> {
+  /** With `maxStalenessMs` above 0, even the owner is asked as a replica, and left like one. */
+  async #attempt(
+    route: CachedRoute,
+    target: Target | undefined,
+    maxStalenessMs: number,
+  ): Promise<Result<Value, Signal>> {
     const { attemptMs, operationId, send, signal } = this.#task;
     const { clusterId, leaseDurationMs } = this.#known.terms;
     const { epoch } = route;
@@ -179,11 +174,10 @@ export class Operation<Value> {
       return failed({ refusal, isAnswered: true });
     }
     const { address, nodeId } = target;
-    const isOwner = nodeId === route.nodeId;
+    const isOwner = maxStalenessMs === 0;
     // Other reads keep away from a silent replica while this one tries it.
     if (target.silence) target.silence.lastMs = sentMs;
     const factor = isOwner && target.silence ? SILENT_FACTOR : 1;
-    const maxStalenessMs = isOwner ? 0 : this.#task.maxStalenessMs;
     const position = this.#position;
     const hint = this.#hint;
     const answer = await new Exchange({

@@ -129,8 +129,8 @@ export class RouteCache {
 
   /**
    * For reads that may be stale. Tries each replica of the range once, in-sync replicas first,
-   * skips unresponsive ones, and then falls back to {@link withOwner}. Only a replica knows its own
-   * lag, so `send` must pass it the staleness bound.
+   * skips unresponsive ones, and then falls back to {@link withOwner}. The owner takes its turn as
+   * the first replica. Only a replica knows its own lag, so `send` must pass it the staleness bound.
    */
   async withReplica<Value>(
     key: Key,

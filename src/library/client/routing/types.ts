@@ -122,7 +122,8 @@ export interface Destination {
   /** The deadline to give the call, in ms from now. */
   readonly timeoutMs: number;
   /**
-   * 0: the attempt goes to the owner. Otherwise to a replica, which must reject it if it lags more.
+   * 0: the attempt goes to the owner. Otherwise to any copy, the owner's included, whose node must
+   * reject it if the copy lags more.
    */
   readonly maxStalenessMs: number;
 }

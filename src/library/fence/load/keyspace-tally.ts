@@ -1,6 +1,6 @@
 /**
  * The tally of one keyspace for one load report: the sum over all used ranges, and the hottest of
- * them. Its size does not depend on the number of ranges.
+ * them. Its size depends only on the number of ranges that had replica reads.
  */
 
 import { largest } from "../../../common/base/collections/largest.ts";
@@ -22,8 +22,23 @@ export interface Used {
 
 export class KeyspaceTally {
   readonly total: Tally = { ...NO_USAGE };
+  readonly replicaRanges: Used[] = [];
   /** By resource: the ranges that use most of it, and the amount that another has to exceed. */
   readonly #leaders = RESOURCES.map((resource) => ({ resource, least: 0, ranges: [] as Used[] }));
+
+  /** Adds reads that any copy may answer. They are part of the total, but of no listed range. */
+  addReplicaReads(range: Used): void {
+    this.replicaRanges.push(range);
+    for (const one of RESOURCES) this.total[one] += range.usage[one];
+  }
+
+  /** Returns undefined if there were no such reads. */
+  replicaReads(): Usage | undefined {
+    if (this.replicaRanges.length === 0) return undefined;
+    const sum = { ...NO_USAGE };
+    for (const { usage } of this.replicaRanges) for (const one of RESOURCES) sum[one] += usage[one];
+    return rounded(sum);
+  }
 
   /** Adds a range that the report may list. */
   add(range: Used): void {

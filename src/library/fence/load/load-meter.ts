@@ -5,8 +5,9 @@
  */
 
 import type { GroupId } from "../../../common/base/brands.ts";
-import { type Bytes, bytesEqual, EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import { type Key, keyToBytes } from "../../../common/base/key.ts";
+import type { Bytes } from "../../../common/base/bytes.ts";
+import { largest } from "../../../common/base/collections/largest.ts";
+import type { Key } from "../../../common/base/key.ts";
 import type { Prng } from "../../../common/base/prng.ts";
 import { spansEqual } from "../../../common/base/span.ts";
 import {
@@ -14,22 +15,23 @@ import {
   isAmount,
   LEVELS,
   NO_USAGE,
-  REPORT_KEYS_MAX,
+  REPORT_REPLICA_RANGES_MAX,
   RESOURCES,
-  SAMPLED_KEY_BYTES_MAX,
   type Usage,
 } from "../../../common/base/usage.ts";
 import type { ReportLoadRequest } from "../../../common/wire/api.ts";
 import type { GuardedGroup } from "../guard/admission.ts";
 import type { Hold } from "../leases/hold.ts";
+import { KeySampler, listedKeys, type Sample } from "./key-sampler.ts";
 import { KeyspaceTally, rounded, type Tally } from "./keyspace-tally.ts";
 import type { Flows, OwnMeasures, RangeSize } from "./own-measures.ts";
+import type { CountedReads } from "./replica-read-counts.ts";
 import { SizeSums } from "./size-sums.ts";
 
 /** What a store knows about a range's load. The library counts the requests. */
 export type StoreUsage = Partial<Omit<Usage, "requests">>;
 
-type Listing = Pick<ReportLoadRequest, "ranges" | "rests">;
+type Listing = Pick<ReportLoadRequest, "ranges" | "rests" | "replicaRanges">;
 
 export interface Measured {
   readonly nodeRequests: number;
@@ -48,13 +50,6 @@ interface Stated {
   countedIn: number;
 }
 
-/** A sampled key. In a hash keyspace `key` is the position, and `name` what was hashed. */
-interface Sample {
-  readonly hold: Hold;
-  readonly key: Bytes;
-  readonly name: Bytes | undefined;
-}
-
 /** What a report says about a range besides its usage. */
 type Details = Omit<ReportLoadRequest["ranges"][number], "rangeId" | "usage">;
 
@@ -63,7 +58,7 @@ const LEVEL_REPORTS = 12;
 const SLICE_RANGES = 4_000;
 
 export class LoadMeter {
-  readonly #prng: Prng;
+  readonly #sampler: KeySampler;
   #used: Hold[] = [];
   readonly #stated = new Map<string, Stated>();
   #reportCount = 0;
@@ -71,19 +66,15 @@ export class LoadMeter {
   /** The resources that the application has stated. The library's own figures for them give way. */
   readonly #statedResources = new Set<keyof Usage>();
   readonly #sizeSums = new SizeSums();
-  #samples: Sample[] = [];
-  /** On average, one request in this many is sampled. */
-  #stride = 1;
-  #untilSample = 1;
 
   constructor(prng: Prng, measures?: OwnMeasures) {
-    this.#prng = prng;
+    this.#sampler = new KeySampler(prng);
     this.#measures = measures;
   }
 
   count(hold: Hold, key: Bytes, name?: Key): void {
     if (hold.work.unreported++ === 0) this.#used.push(hold);
-    if (--this.#untilSample === 0) this.#sample(hold, key, name);
+    if (this.#sampler.isDue()) this.#sampler.add(hold.record.descriptor.rangeId, key, name);
   }
 
   /** Throws a RangeError, and then adds nothing. */
@@ -108,21 +99,25 @@ export class LoadMeter {
 
   /** Returns what was measured since the last call. The caller may pause wherever it yields. */
   *take(groups: readonly GuardedGroup[]): Generator<undefined, Measured> {
-    const [used, samples] = [this.#used, new Map<string, Sample[]>()];
-    for (const sample of this.#samples) {
-      const { rangeId } = sample.hold.record.descriptor;
-      samples.set(rangeId, [...(samples.get(rangeId) ?? []), sample]);
-    }
+    const used = this.#used;
+    const samples = this.#sampler.take();
+    const reads = this.#measures?.replicaReads.take();
     const { dueIds, flows } = this.#measures?.take() ?? {};
     const usageOf = (rangeId: string): Usage => {
       dueIds?.delete(rangeId);
       return this.#withOwn(rangeId, this.#takeStated(rangeId), flows?.get(rangeId));
     };
-    [this.#used, this.#samples] = [[], []];
-    this.#stride = this.#untilSample = 1;
+    this.#used = [];
     this.#reportCount++;
-    const tallies = new Tallies(groups);
+    const tallies = new Tallies(groups, reads?.samples);
     let [nodeRequests, looks] = [0, 0];
+    for (const [rangeId, { group, keyspace, requests }] of reads?.ranges ?? []) {
+      if (++looks % SLICE_RANGES === 0) yield;
+      nodeRequests += requests;
+      const ownRequests = tallies.find(rangeId)?.hold.work.unreported ?? 0;
+      const costs = this.#takeReadCosts(rangeId, requests / (requests + ownRequests), flows);
+      tallies.of(group, keyspace)?.addReplicaReads({ rangeId, usage: { ...costs, requests } });
+    }
     for (const { record, work } of used) {
       if (++looks % SLICE_RANGES === 0) yield;
       const [{ rangeId, span }, requests] = [record.descriptor, work.unreported];
@@ -159,6 +154,22 @@ export class LoadMeter {
     return { nodeRequests, listing: (group, most) => tallies.listing(group, most, detailsOf) };
   }
 
+  /** Bytes and CPU time are known only by range, so replica reads get their `share` of them. */
+  #takeReadCosts(rangeId: string, share: number, flows?: ReadonlyMap<string, Flows>): Usage {
+    const costs = { ...NO_USAGE };
+    const stated = this.#stated.get(rangeId)?.usage;
+    const network = this.#statedResources.has("networkBytes") ? stated : flows?.get(rangeId);
+    if (stated !== undefined) {
+      costs.readCpuMicros = Math.floor(share * stated.readCpuMicros);
+      stated.readCpuMicros -= costs.readCpuMicros;
+    }
+    if (network !== undefined) {
+      costs.networkBytes = Math.floor(share * network.networkBytes);
+      network.networkBytes -= costs.networkBytes;
+    }
+    return costs;
+  }
+
   #sizeOf(rangeId: string): RangeSize | undefined {
     return this.#statedResources.has("storedBytes")
       ? undefined
@@ -174,10 +185,8 @@ export class LoadMeter {
 
   #detailsOf(rangeId: string, samples: readonly Sample[] = []): Details {
     const size = this.#sizeOf(rangeId);
-    const hasNames = samples.some(({ name }) => name !== undefined);
     return {
-      keys: samples.map(({ key }) => key),
-      ...(hasNames && { names: samples.map(({ name }) => name ?? EMPTY_BYTES) }),
+      ...listedKeys(samples),
       ...(size && { findsMiddle: true, middleKey: size.middleKey }),
     };
   }
@@ -192,22 +201,6 @@ export class LoadMeter {
     if (lasting.length === 0) this.#stated.delete(rangeId);
     return usage;
   }
-
-  /** Gaps and thinning are random, so that a periodic workload cannot hide a key. */
-  #sample(hold: Hold, key: Bytes, given: Key | undefined): void {
-    // The caller may reuse its buffer.
-    if (key.length <= SAMPLED_KEY_BYTES_MAX) {
-      const bytes = given === undefined || given === key ? undefined : keyToBytes(given);
-      const isNamed = bytes && bytes.length <= SAMPLED_KEY_BYTES_MAX && !bytesEqual(bytes, key);
-      const name = isNamed ? new Uint8Array(bytes) : undefined;
-      this.#samples.push({ hold, key: new Uint8Array(key), name });
-    }
-    while (this.#samples.length >= REPORT_KEYS_MAX) {
-      this.#samples = this.#samples.filter(() => this.#prng.chance(0.5));
-      this.#stride *= 2;
-    }
-    this.#untilSample = this.#prng.nextInteger(1, 2 * this.#stride - 1);
-  }
 }
 
 /** The tallies of one round of reports, by group and keyspace. */
@@ -216,8 +209,10 @@ class Tallies {
     readonly keeper: GuardedGroup["keeper"];
     readonly byKeyspace: Map<string, KeyspaceTally>;
   }[];
+  readonly #replicaSamples: CountedReads["samples"] | undefined;
 
-  constructor(groups: readonly GuardedGroup[]) {
+  constructor(groups: readonly GuardedGroup[], replicaSamples?: CountedReads["samples"]) {
+    this.#replicaSamples = replicaSamples;
     this.#groups = groups.map(({ keeper }) => ({ keeper, byKeyspace: new Map() }));
   }
 
@@ -234,12 +229,17 @@ class Tallies {
     return undefined;
   }
 
+  /** Returns undefined if the node does not report to the group. */
+  of(group: GroupId, keyspace: string): KeyspaceTally | undefined {
+    const byKeyspace = this.#groups.find(({ keeper }) => keeper.group === group)?.byKeyspace;
+    if (byKeyspace?.has(keyspace) === false) byKeyspace.set(keyspace, new KeyspaceTally());
+    return byKeyspace?.get(keyspace);
+  }
+
   /** The sum covers the ranges that the report does not list too. */
   setStoredBytes(group: GroupId, keyspace: string, bytes: number): void {
-    const byKeyspace = this.#groups.find(({ keeper }) => keeper.group === group)?.byKeyspace;
-    const tally = byKeyspace?.get(keyspace) ?? new KeyspaceTally();
-    byKeyspace?.set(keyspace, tally);
-    tally.total.storedBytes = Math.max(tally.total.storedBytes, bytes);
+    const total = this.of(group, keyspace)?.total;
+    if (total !== undefined) total.storedBytes = Math.max(total.storedBytes, bytes);
   }
 
   /** Keyspaces share the report equally, and the larger ones get what the smaller ones leave. */
@@ -252,13 +252,25 @@ class Tallies {
       .map(({ hottest, keyspace, tally }, at, all) => {
         const listed = hottest.slice(0, Math.floor(room / (all.length - at)));
         room -= listed.length;
-        return { listed, rest: { keyspace, usage: tally.without(listed) } };
+        const replicaReads = tally.replicaReads();
+        const usage = tally.without(listed);
+        return { listed, rest: { keyspace, usage, ...(replicaReads && { replicaReads }) } };
       });
     const ranges = parts
       .flatMap(({ listed }) => listed)
       .map(({ rangeId, usage }) => {
         return { rangeId, usage: rounded(usage), ...detailsOf(rangeId) };
       });
-    return { ranges, rests: parts.map(({ rest }) => rest) };
+    const rests = parts.map(({ rest }) => rest);
+    const read = [...own].flatMap(([, tally]) => tally.replicaRanges);
+    if (read.length === 0) return { ranges, rests };
+    const replicaRanges = largest(
+      read,
+      REPORT_REPLICA_RANGES_MAX,
+      ({ usage }) => usage.requests,
+    ).map(({ rangeId, usage }) => {
+      return { rangeId, usage: rounded(usage), ...listedKeys(this.#replicaSamples?.get(rangeId)) };
+    });
+    return { ranges, rests, replicaRanges };
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import { type Bytes, compareBytes } from "../../../common/base/bytes.ts";
+import { ReplicaReadCounts } from "./replica-read-counts.ts";
 
 export interface RangeSize {
   readonly keyspace: string;
@@ -29,6 +30,7 @@ export class OwnMeasures {
   onMiddleWanted: (rangeId: string) => void = () => {};
   /** Grows whenever a size is set or deleted. */
   changeCount = 0;
+  readonly replicaReads: ReplicaReadCounts = new ReplicaReadCounts();
   readonly #sizes = new Map<string, RangeSize>();
   #flows = new Map<string, Flows>();
   #changedIds = new Set<string>();

@@ -1,6 +1,7 @@
 /**
  * Reads from a node's copies of other nodes' ranges. A copy has no lease to check: it has to be
- * complete and recent, before and after the read.
+ * complete and recent, before and after the read. The owner takes its turn at these reads in the
+ * same way, and its copy is recent for as long as it holds the lease.
  *
  * The map does not change when a replica freezes, so a client needs another way to tell that from
  * a slow handler (law 40). It repeats the read, and this node answers at once that it is running.
@@ -10,7 +11,8 @@ import { randomUUID } from "node:crypto";
 import { failed, ok, type Result } from "../../../common/base/result.ts";
 import type { Clock, Timers } from "../../client/ports.ts";
 import { STILL_RUNNING } from "../../client/routing/attempts/attempt.ts";
-import type { Mover, UsedKey } from "../../replication/mover.ts";
+import type { ReplicaReadCounts } from "../../fence/load/replica-read-counts.ts";
+import type { Mover, ReplicaRead, UsedKey } from "../../replication/mover.ts";
 import type { Refusal } from "../../../common/wire/api.ts";
 import type { CheckedClaim } from "../../claim.ts";
 import { contextOf, notReady } from "../admitter.ts";
@@ -25,22 +27,29 @@ interface Time {
   readonly timers: Timers;
 }
 
+interface Reading {
+  readonly key: UsedKey;
+  readonly own: ReplicaRead | undefined;
+  readonly scope: string | undefined;
+}
+
 export class ReplicaReads {
   readonly #mover: Mover;
   readonly #time: Time;
   readonly #operations: Operations;
+  readonly #counts: ReplicaReadCounts | undefined;
 
-  constructor(mover: Mover, operations: Operations, time: Time) {
+  constructor(mover: Mover, operations: Operations, time: Time, counts?: ReplicaReadCounts) {
     this.#operations = operations;
     this.#mover = mover;
     this.#time = time;
+    this.#counts = counts;
   }
 
-  /** Rethrows what `handler` throws, unless that is a Rejection. */
+  /** `own` is the owner's copy, if this node owns the key. Rethrows all but a Rejection. */
   async run<T>(
     claim: CheckedClaim,
-    key: UsedKey,
-    scope: string | undefined,
+    { key, own, scope }: Reading,
     handler: (context: RequestContext) => T | Promise<T>,
   ): Promise<Result<T, Refusal>> {
     const { clock, timers } = this.#time;
@@ -52,14 +61,17 @@ export class ReplicaReads {
     if (earlier !== undefined && "isValid" in earlier && earlier.isValid()) {
       return notReady("the read is still running here; wait for it", { cause: STILL_RUNNING });
     }
-    const read = earlier ? undefined : this.#mover.readReplica(key, maxStalenessMs);
+    const read = earlier ? undefined : (own ?? this.#mover.readReplica(key, maxStalenessMs));
     if (read === undefined) return stale();
-    const [{ fenceToken, rangeId }, { position }, startMs] = [read, key, clock.nowMs()];
+    const { descriptor, fenceToken } = read;
+    const { position } = key;
+    const startMs = clock.nowMs();
+    this.#counts?.count(descriptor, position, claim.key);
     const operation = { name, isValid: () => read.isValid() };
     this.#operations.add(operation);
     try {
       const { signal } = new AbortController();
-      const facts = { position, rangeId, fenceToken, readOnly: true, signal };
+      const facts = { position, rangeId: descriptor.rangeId, fenceToken, readOnly: true, signal };
       const value = await handler(contextOf(claim, facts, { operationId, route: scope }));
       return read.isValid() ? ok(value) : stale();
     } catch (error) {

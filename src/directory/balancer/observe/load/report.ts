@@ -23,13 +23,20 @@ interface Listed {
   readonly middleKey?: Bytes | undefined;
 }
 
+interface Rest {
+  readonly keyspace: string;
+  readonly usage: Usage;
+  /** The part of `usage` that is for reads which any copy may answer. No range takes it along. */
+  readonly replicaReads?: Usage | undefined;
+}
+
 export interface Report {
   readonly elapsedMs: number;
   readonly nodeRequests: number;
   readonly maxRequestsPerSecond: number;
   readonly ranges: readonly Listed[];
   /** Release 0.2.0 does not send this. */
-  readonly rests?: readonly { readonly keyspace: string; readonly usage: Usage }[] | undefined;
+  readonly rests?: readonly Rest[] | undefined;
   readonly measuresBytes?: boolean | undefined;
 }
 
@@ -58,20 +65,27 @@ export function partsOf(
     ranges.push({ ...range, span: { startKey, endKey } });
     listed.set(keyspaceId, ranges);
   }
-  const rests = new Map(report.rests?.map(({ keyspace, usage }) => [keyspace, vectorOf(usage)]));
+  const rests = new Map(report.rests?.map((rest) => [rest.keyspace, rest]));
   const parts = new Map<number, Part>();
-  for (const [keyspaceId, { size }] of shard.sessions.get(nodeId)?.held.entries() ?? []) {
+  const held = shard.sessions.get(nodeId)?.held;
+  // A node also answers replica reads in keyspaces of which it owns no range.
+  const hasReplicaReads = report.rests?.some((rest) => rest.replicaReads !== undefined) === true;
+  for (const keyspaceId of (hasReplicaReads ? shard.keyspaces : held)?.keys() ?? []) {
+    const size = held?.get(keyspaceId)?.size ?? 0;
     const ranges = listed.get(keyspaceId) ?? [];
     const stated = rests.get(shard.keyspaces.get(keyspaceId)?.terms.name ?? "");
     if (ranges.length === 0 && stated === undefined) continue;
-    const total = plus(sumOf(ranges), stated ?? inferredRest(report, ranges, size));
-    const whole = usageOf(total);
+    if (held?.has(keyspaceId) !== true && stated?.replicaReads === undefined) continue;
+    const others = stated ? vectorOf(stated.usage) : inferredRest(report, ranges, size);
+    const total = plus(sumOf(ranges), others);
+    const owned = stated?.replicaReads ? plus(total, vectorOf(stated.replicaReads), -1) : total;
+    const whole = usageOf(owned);
     const hottest = largest(ranges, hottestMax, ({ usage }) => largestShare(usage, whole));
-    const load = plus(total, sumOf(hottest), -1).map((amount, at) =>
+    const load = plus(owned, sumOf(hottest), -1).map((amount, at) =>
       at < FLOWS.length ? (1_000 * amount) / report.elapsedMs : amount,
     );
     const rest = { count: size - hottest.length, load };
-    parts.set(keyspaceId, { hottest, total, rest, unlisted: unlistedOf(hottest, total, size) });
+    parts.set(keyspaceId, { hottest, total, rest, unlisted: unlistedOf(hottest, owned, size) });
   }
   return parts;
 }

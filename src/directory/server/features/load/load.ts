@@ -19,6 +19,7 @@ import {
   type Usage,
 } from "../../../../common/base/usage.ts";
 import { hasTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
+import { spansEqual } from "../../../../common/base/span.ts";
 import { isHashed } from "../../../../common/keys/position.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
 import type { RootState } from "../../../machine/root/state.ts";
@@ -29,6 +30,7 @@ import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
 import type { Handler } from "../serving.ts";
+import { sumByKey, sumByRange } from "./replica-ranges.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
 
 const ELAPSED_MS_MIN = 1_000;
@@ -58,6 +60,7 @@ export const reportLoad: Handler<"reportLoad"> = async (groups, report) => {
     if (newest === undefined) thinOut(loads.newest, (id) => !shard.state.sessions.has(id));
     loads.newest.set(owner.nodeId, { owner, sequence, atMs });
     loads.windows.add(owner.nodeId, report);
+    loads.replicaRanges.add(shard.state, report, atMs);
     const demand = (): number =>
       busyNodes(groups, shard).reduce((sum, node) => sum + node.requestsPerSecond, 0);
     if (loads.windows.isWarm()) loads.trend.observe(groups.clock.nowMs(), demand);
@@ -94,21 +97,32 @@ function flawOf(report: api.ReportLoadRequest): string | undefined {
   if (!rates.every((rate) => rate >= 0 && rate <= REQUESTS_PER_SECOND_MAX)) {
     return "a node's requests per second must be 0 to 10^9";
   }
-  let [keyCount, requests] = [0, 0];
+  const rangeFlaw = flawOfRanges(ranges) ?? flawOfRanges(report.replicaRanges ?? []);
+  if (rangeFlaw !== undefined) return rangeFlaw;
+  let requests = ranges.reduce((sum, { usage }) => sum + usage.requests, 0);
+  for (const { keyspace, replicaReads, usage } of report.rests ?? []) {
+    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
+    if (bad !== undefined) return `${bad} of keyspace ${keyspace} must be 0 to 10^15`;
+    const isPart = (one: keyof Usage): boolean =>
+      replicaReads === undefined || (replicaReads[one] >= 0 && replicaReads[one] <= usage[one]);
+    if (!RESOURCES.every(isPart))
+      return `the usage of keyspace ${keyspace} must include its replica_reads`;
+    requests += usage.requests;
+  }
+  return requests > nodeRequests
+    ? "node_requests must include the requests of all its ranges"
+    : undefined;
+}
+
+function flawOfRanges(ranges: api.ReportLoadRequest["ranges"]): string | undefined {
+  let keyCount = 0;
   for (const { keys, names = keys, rangeId, usage } of ranges) {
     if (names.length !== keys.length)
       return `range ${rangeId} must have a name for each key, or none`;
     const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
     if (bad !== undefined) return `${bad} of range ${rangeId} must be 0 to 10^15`;
     keyCount += keys.length;
-    requests += usage.requests;
   }
-  for (const { keyspace, usage } of report.rests ?? []) {
-    const bad = RESOURCES.find((resource) => !isAmount(usage[resource]));
-    if (bad !== undefined) return `${bad} of keyspace ${keyspace} must be 0 to 10^15`;
-    requests += usage.requests;
-  }
-  if (requests > nodeRequests) return "node_requests must include the requests of all its ranges";
   return keyCount > REPORT_KEYS_MAX ? `send at most ${REPORT_KEYS_MAX} keys` : undefined;
 }
 
@@ -120,11 +134,14 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
   const { keyspaceId, shard } = place.value;
   const loads = loadsOf(groups, shard);
   const [accounts, nowMs] = [loads.accountsOf(keyspaceId), groups.clock.nowMs()];
-  const tracked = accounts.flatMap(({ windows }) => [...windows]);
+  const tracked = [
+    ...accounts.flatMap(({ windows }) => [...windows]),
+    ...shardLoads(groups, shard).replicaRanges.windowsOf(shard.state, keyspaceId),
+  ];
   const busiest = largest(tracked, ANALYZED_RANGES, ({ mean }) => mean[0] ?? 0).flatMap(
     (window) => {
       const record = shard.state.rangesById.get(window.rangeId)?.record;
-      const rates = record && loads.windowOf(record)?.rates(nowMs);
+      const rates = record && spansEqual(window.span, record) && window.rates(nowMs);
       return record && rates ? [{ window, record, rates, requests: rates.requests }] : [];
     },
   );
@@ -159,8 +176,8 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     isLeader: shard.access.leaderServerId === groups.self,
     isWarm: loads.isWarm(),
     requestsPerSecond: Math.round(accounts.reduce((sum, { sums }) => sum + (sums.mean[0] ?? 0), 0)),
-    ranges: ranges.slice(0, shown),
-    keys: hottest(keys, shown),
+    ranges: sumByRange(ranges).slice(0, shown),
+    keys: hottest(sumByKey(keys), shown),
     tenants: hottest(tenants, shown),
     forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
     nodes: busyNodes(groups, shard, keyspace),

@@ -10,10 +10,12 @@ import { LoadWindows } from "../../../balancer/observe/load/windows.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { BusyNode, ReportLoadRequest } from "../../../../common/wire/api.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
+import { ReplicaRanges } from "./replica-ranges.ts";
 
 interface ShardLoads {
   readonly term: number;
   readonly windows: LoadWindows;
+  readonly replicaRanges: ReplicaRanges;
   readonly trend: Trend;
   /** By node: its newest report, which tells a repeated one. */
   readonly newest: Map<string, Pick<ReportLoadRequest, "owner" | "sequence"> & { atMs: number }>;
@@ -35,6 +37,7 @@ export function shardLoads({ clock }: ClusterGroups, shard: ShardGroup): ShardLo
   const fresh = {
     term,
     windows,
+    replicaRanges: new ReplicaRanges(),
     trend: new Trend(),
     newest: new Map(),
     rejectedCount: known?.rejectedCount ?? 0,
