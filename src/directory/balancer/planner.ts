@@ -98,6 +98,7 @@ export class Planner {
       this.#moversSeenAtMs = source.nowMs;
       this.observations.noteAway(source, (nodeId) => isAway(source, nodeId));
       this.observations.attempts.prune(source.shard);
+      this.observations.backoffs.observe(source.shard);
     }
     this.#readiness.observe(source);
   }

@@ -8,6 +8,7 @@ import { countText } from "../../render/table.ts";
 import type { VerbWorld } from "../../verb-world.ts";
 
 const POLL_MS = 200;
+const DELAYS_EVERY_MS = 15 * POLL_MS;
 /** The wait ends if no old copy is deleted for this long. By default a move settles for 10 s. */
 const STALL_MS = 60_000;
 
@@ -15,6 +16,7 @@ export interface DrainProgress {
   readonly nodeId: string;
   readonly describe: () => Promise<DescribeNodeAnswer>;
   readonly isRunning: () => Promise<boolean>;
+  readonly newDelays: () => Promise<readonly string[]>;
 }
 
 /** The answer still has old copies only if the node is stopped, or if some of its ranges stay. */
@@ -26,7 +28,7 @@ export async function untilDrained(
   const { isRunning, nodeId } = progress;
   let lastCount: number | undefined;
   for (let stalledMs = 0; ; stalledMs += POLL_MS) {
-    const node = await untilHandedOver(world, progress);
+    const node = await untilHandedOver(world, context, progress);
     const { oldCopies = 0 } = node;
     if (oldCopies === 0 || stayingText(node) !== undefined) return node;
     const isFirst = lastCount === undefined;
@@ -42,9 +44,11 @@ export async function untilDrained(
 /** Two looks in a row: a plan that was made before the drain may still grant the node a range. */
 async function untilHandedOver(
   world: VerbWorld,
-  { describe, nodeId }: DrainProgress,
+  context: CliContext,
+  { describe, newDelays, nodeId }: DrainProgress,
 ): Promise<DescribeNodeAnswer> {
-  for (let emptyLooks = 0; ;) {
+  let emptyLooks = 0;
+  for (let waitedMs = POLL_MS; ; waitedMs += POLL_MS) {
     const node = await describe();
     if (!node.draining) {
       throw new CliError({
@@ -55,6 +59,7 @@ async function untilHandedOver(
     }
     emptyLooks = node.rangesMovable === 0 ? emptyLooks + 1 : 0;
     if (emptyLooks === 2) return node;
+    if (waitedMs % DELAYS_EVERY_MS === 0) for (const line of await newDelays()) context.note(line);
     await world.sleep(POLL_MS);
   }
 }

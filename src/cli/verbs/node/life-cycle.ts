@@ -13,6 +13,7 @@ import { afterChange, poll } from "../../messages/follow-up.ts";
 import { addExamples } from "../../messages/help.ts";
 import { countText } from "../../render/table.ts";
 import { type VerbWorld, withConnection } from "../../verb-world.ts";
+import { delayFinder } from "./drain-delays.ts";
 import { type DrainProgress, oldCopiesText, stayingText, untilDrained } from "./drain-wait.ts";
 
 const WITH_OLD_COPIES = { allowPartial: true, countOldCopies: true } as const;
@@ -74,6 +75,7 @@ async function drainNode(
       nodeId,
       describe: () => poll(context, done, describe),
       isRunning: () => poll(context, done, isRunning),
+      newDelays: delayFinder(client, call, nodeId),
     };
     const node = waits
       ? await untilDrained(world, context, progress)

@@ -74,9 +74,9 @@ export function isIdle(draft: Draft, range: CopiedRange, cause?: MoveCause): boo
   return isAccepted && successorId === undefined && !isCopying && !draft.budget.hasStep(rangeId);
 }
 
-export function hasJustFailed({ aborted }: CopiedRange, cause: MoveCause): boolean {
+export function hasJustFailed({ aborted, backoff }: CopiedRange, cause: MoveCause): boolean {
   const waitMs = cause === "balance" ? COPY_TUNING.balanceRetryMs : COPY_TUNING.retryMs;
-  return aborted !== undefined && aborted.agoMs < waitMs;
+  return backoff !== undefined || (aborted !== undefined && aborted.agoMs < waitMs);
 }
 
 /** How long a policy that balances local data rests after this round. */

@@ -64,11 +64,9 @@ function explainNextStep(
     const refuges = refugesOf(copies, view, range, receivers(copies, view));
     return explainReadiness(view, range, [...heirsOf(copies, view, range), ...refuges]);
   }
-  const failure = range.aborted?.move;
-  const last = failure === undefined ? "" : `; its last move was aborted: ${failure.reason}`;
   const judge = (why: string, reason: string, fromNodeId?: string): Explanation =>
     hasTarget(copies, keyspace, range, fromNodeId)
-      ? { reason, message: `${why}, so a copy is about to be made${last}` }
+      ? explainNextCopy(range, why, reason)
       : {
           reason: "noLegalTarget",
           message: `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`,
@@ -107,6 +105,22 @@ function explainNextStep(
     return judge(why, "moving", nodeId);
   }
   return undefined;
+}
+
+function explainNextCopy(
+  { aborted, backoff }: CopiedRange,
+  why: string,
+  reason: string,
+): Explanation {
+  const last = aborted === undefined ? "" : `; its last move was aborted: ${aborted.move.reason}`;
+  if (backoff === undefined)
+    return { reason, message: `${why}, so a copy is about to be made${last}` };
+  const moves = backoff.failureCount === 1 ? "a move" : `${backoff.failureCount} moves`;
+  const wait = `the next waits ${secondsText(backoff.waitMs)} more`;
+  return {
+    reason: "retryDelayed",
+    message: `${why}; after ${moves} that could not converge, ${wait}${last}`,
+  };
 }
 
 export function secondsText(ms: number): string {

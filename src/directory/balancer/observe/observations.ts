@@ -10,6 +10,7 @@ import type { ShardEvent } from "../../machine/shard/events.ts";
 import { Blame } from "./blame/blame.ts";
 import { Returns } from "./blame/returns.ts";
 import { Attempts } from "./attempts.ts";
+import { Backoffs } from "./backoffs.ts";
 import { Rooms } from "./rooms.ts";
 import { TUNING } from "../tuning.ts";
 import { Homes } from "./homes.ts";
@@ -27,6 +28,7 @@ interface Sample {
 
 export class Observations {
   readonly attempts: Attempts = new Attempts();
+  readonly backoffs: Backoffs = new Backoffs();
   readonly processes: Processes = new Processes();
   readonly blame: Blame = new Blame(this.processes.runs, (at, nowMs) => this.ageMs(at, nowMs));
   readonly homes: Homes = new Homes();

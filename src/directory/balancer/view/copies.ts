@@ -18,6 +18,8 @@ export interface CopiedRange extends RangeView {
   readonly retiredIds: readonly string[];
   /** Its latest move, if that was aborted. */
   readonly aborted: { readonly move: MoveRecord; readonly agoMs: number } | undefined;
+  /** Set while its next move waits, because so many could not converge. */
+  readonly backoff?: { readonly failureCount: number; readonly waitMs: number } | undefined;
   /** How long ago one of `retiredIds` lost its copy; Infinity: it never had a complete one. */
   lostMsAt(nodeId: string): number;
   /** Whether the node is deleting some of the range's keys, and so cannot receive them. */

@@ -10,7 +10,7 @@ import { isDeleting } from "../../machine/shard/moves/copies.ts";
 import { isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, type MoveRecord, movesOwner } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
-import type { RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
+import type { RangeRecord, RangeSlot, RangeStatus } from "../../machine/shard/types.ts";
 import type { ClusterView, KeyspaceView, RangeView } from "./cluster.ts";
 import { TUNING } from "../tuning.ts";
 import { clusterView, rangeView, type ViewSource } from "./read-cluster.ts";
@@ -127,10 +127,20 @@ class Ranges {
       retiredIds: shard.moves.retired.get(rangeId)?.map(({ nodeId }) => nodeId) ?? [],
       aborted:
         last?.step === "aborted" ? { move: last, agoMs: logTimeMs - last.untilMs } : undefined,
+      backoff: this.#backoffOf(range, record),
       lostMsAt: (nodeId) => logTimeMs - observations.attempts.lostAtMs(shard, rangeId, nodeId),
       isDeletedAt: (nodeId) => isDeleting(shard, record, nodeId),
       isBelowMinInSync: () => isBelowMinInSync(this.#source, record),
     };
+  }
+
+  /** A range that takes no writes cannot outrun its copy, and needs it at once. */
+  #backoffOf({ failure }: RangeView, record: RangeRecord): CopiedRange["backoff"] {
+    const { logTimeMs, observations } = this.#source;
+    const backoff = observations.backoffs.of(record);
+    if (backoff === undefined || backoff.retryAtMs <= logTimeMs) return undefined;
+    if (failure !== undefined || isBelowMinInSync(this.#source, record)) return undefined;
+    return { failureCount: backoff.failureCount, waitMs: backoff.retryAtMs - logTimeMs };
   }
 
   *#damaged(

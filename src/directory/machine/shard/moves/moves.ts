@@ -3,6 +3,7 @@
  * reports advance it (reports.ts), and cleanup.ts finishes it.
  */
 
+import { CANNOT_CONVERGE } from "../../../../common/base/convergence.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
 import {
@@ -339,7 +340,7 @@ function reasonToAbort(
     return `step ${step} made no progress for ${seconds}s`;
   }
   return (
-    `it cannot converge: changes arrive faster than ${toNodeId} applies them, and the backlog ` +
+    `${CANNOT_CONVERGE}: changes arrive faster than ${toNodeId} applies them, and the backlog ` +
     `grew to ${backlog} bytes in ${seconds}s; reduce the writes or split the range`
   );
 }

@@ -6,12 +6,13 @@
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { NO_ROOM } from "../../../../common/base/room.ts";
 import { secondsText } from "../../../balancer/explain/local-data.ts";
+import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
 import { workingIds } from "../../../balancer/view/rules/missing-copies.ts";
 import type { CopiedKeyspace, CopiesView } from "../../../balancer/view/copies.ts";
 import { copiesView } from "../../../balancer/view/read-copies.ts";
 import type { ClusterView } from "../../../balancer/view/cluster.ts";
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
-import { nodeProfile } from "../../../machine/root/state.ts";
+import { keyspaceProfile, nodeProfile } from "../../../machine/root/state.ts";
 import { wasLeftCleanly } from "../../../machine/shard/sessions/closing.ts";
 import { minInSyncOf } from "../../../machine/shard/moves/in-sync.ts";
 import type { Keyspace } from "../../../machine/shard/state.ts";
@@ -69,7 +70,7 @@ export function* rangeFindings(source: ViewSource, cluster: ClusterView): Genera
     yield { kind: "copiesMissing", ...about(view.name), count, ...cause };
   }
   yield* drainsWithoutRoom(copies);
-  yield* stuckMoves(source);
+  yield* stuckMoves(source, cluster);
 }
 
 const UNREPORTED = {
@@ -140,24 +141,25 @@ export function refusalTest(source: ViewSource, keyspace: Keyspace): (slot: Rang
 }
 
 /** A move is stuck if it makes no progress, or if the planner's attempts at it keep failing. */
-function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
+function* stuckMoves(source: ViewSource, cluster: ClusterView): Generator<Finding> {
+  const { logTimeMs, shard } = source;
   const stuck = new Map<string, readonly [MoveRecord, cause: string]>();
   const failedIds = new Set<string>();
   // A move that was refused for lack of room is not repeated, and other findings name that cause.
   const finished = shard.moves.finished.toValues().filter((one) => !one.reason.includes(NO_ROOM));
   for (const move of finished) {
-    const { cause, rangeId, reason, step, toNodeId, untilMs } = move;
+    const { cause, rangeId, step, untilMs } = move;
     // Nothing repeats an operator's move, and a busy owner may withdraw a move for balance.
     const isNeeded = cause === "drain" || cause === "rules" || cause === "repair";
     if (step !== "aborted" || !isNeeded || shard.moves.settling.has(rangeId)) {
       failedIds.delete(rangeId);
       stuck.delete(rangeId);
     } else if (failedIds.has(rangeId) && logTimeMs - untilMs < FAILURES_COUNT_MS) {
-      stuck.set(rangeId, [
-        move,
-        `moves of range ${rangeId} keep failing, the last to ${toNodeId}: ${reason}`,
-      ]);
+      stuck.set(rangeId, [move, keepFailingText(move)]);
     } else failedIds.add(rangeId);
+  }
+  for (const move of delayedDrains(source, cluster)) {
+    if (!stuck.has(move.rangeId)) stuck.set(move.rangeId, [move, keepFailingText(move)]);
   }
   for (const move of repeatedCopyFailures(finished)) {
     if (logTimeMs - move.untilMs >= FAILURES_COUNT_MS) continue;
@@ -172,6 +174,26 @@ function* stuckMoves({ logTimeMs, shard }: ViewSource): Generator<Finding> {
   for (const [{ keyspaceId }, cause] of stuck.values()) {
     const name = shard.keyspaces.get(keyspaceId)?.terms.name;
     if (name !== undefined) yield { kind: "moveStuck", ...about(name), count: 1, cause };
+  }
+}
+
+function keepFailingText({ rangeId, reason, toNodeId }: MoveRecord): string {
+  return `moves of range ${rangeId} keep failing, the last to ${toNodeId}: ${reason}`;
+}
+
+/** The last moves of ranges that must still leave a node, and whose retry delays have grown. */
+function* delayedDrains(source: ViewSource, { nodes }: ClusterView): Generator<MoveRecord> {
+  const { logTimeMs, observations, root, shard } = source;
+  for (const rangeId of observations.backoffs.rangeIds()) {
+    const record = shard.rangesById.get(rangeId)?.record;
+    const backoff = record && observations.backoffs.of(record);
+    if (backoff === undefined || backoff.failureCount < 2) continue;
+    const { move, retryAtMs } = backoff;
+    if (logTimeMs >= retryAtMs + FAILURES_COUNT_MS || shard.moves.settling.has(rangeId)) continue;
+    const node = nodes.get(move.fromNodeId ?? "");
+    const { policy } = keyspaceProfile(root, move.keyspaceId);
+    const name = shard.keyspaces.get(move.keyspaceId)?.terms.name ?? "";
+    if (node !== undefined && ruleAgainst(node, { name, policy }) !== undefined) yield move;
   }
 }
 

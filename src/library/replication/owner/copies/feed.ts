@@ -9,6 +9,7 @@
  * they are sent as they come, and a member stages them (store/staged-patch.ts).
  */
 
+import { CANNOT_CONVERGE } from "../../../../common/base/convergence.ts";
 import { type Bytes, bytesEqual } from "../../../../common/base/bytes.ts";
 import { spansEqual } from "../../../../common/base/span.ts";
 import type { CopyProgress } from "../../../../common/wire/api.ts";
@@ -143,7 +144,7 @@ export class Feed {
     const page = await tail.store.changes(range, after, Math.min(logBytes, limits.pageBytes));
     if (page.isTruncated) {
       if (this.#hasStartedOver) {
-        throw new Diverged("it cannot converge, because writes overrun the store's change log");
+        throw new Diverged(`${CANNOT_CONVERGE}, because writes overrun the store's change log`);
       }
       if (!(await this.#skipLog(after))) await this.#startOver();
       return { isLevel: false, bytes: 0 };

@@ -1,0 +1,82 @@
+// Moves that cannot converge are tried less and less often, and the operator is told so.
+import { expect, test } from "vitest";
+import { there } from "../../there.ts";
+import { Movers } from "./movers.ts";
+
+const OUTRUN: Movers["slow"] = (turn) => {
+  const bytes = { totalBytes: 1, copiedBytes: 1, changedBytes: 9 * turn, appliedBytes: turn };
+  return { event: "catchingUp", progress: bytes };
+};
+
+/** Node a owns the only range of kv, and node b could take it. */
+async function cluster(slow: Movers["slow"]): Promise<Movers> {
+  const movers = new Movers();
+  await movers.start("a");
+  await movers.operator.must("keyspace create kv --placement auto --data local");
+  await movers.operator.wait(5_000);
+  await movers.start("b");
+  movers.slow = slow;
+  return movers;
+}
+
+async function abortedCount({ operator }: Movers): Promise<number> {
+  const { moves } = await operator.json<{ moves: { step: string }[] }>("move list");
+  return moves.filter(({ step }) => step === "aborted").length;
+}
+
+test("a drain that cannot converge waits twice as long each time, and ends once it can", async () => {
+  const movers = await cluster(OUTRUN);
+  const { operator } = movers;
+  await operator.must("node drain a");
+  await operator.wait(390_000);
+  // Six attempts of 31 s, and the 124 s between them, are followed by 128 s of waiting.
+  expect(await abortedCount(movers)).toBe(6);
+  const { rangeId } = there((await operator.ranges("kv"))[0]);
+  expect(await operator.must(`explain range ${rangeId}`)).toMatch(
+    /a is draining; after 6 moves that could not converge, the next waits \d+s more/,
+  );
+  expect((await operator.run("status")).stdout).toContain("keyspace kv: 1 move stuck");
+  movers.slow = undefined;
+  const { exitCode, stderr } = await operator.run("node drain a --wait");
+  expect([exitCode, movers.admitting("k")]).toEqual([0, ["b"]]);
+  expect(stderr.match(new RegExp(`Range ${rangeId}: .* waits \\d+s more`, "g"))).toHaveLength(1);
+});
+
+test("the problem ends with the drain, and a split ends the wait", async () => {
+  const movers = await cluster(OUTRUN);
+  const { operator } = movers;
+  await operator.must("node drain a");
+  await operator.wait(380_000);
+  await operator.must("node undrain a");
+  expect((await operator.run("status")).stdout).not.toContain("stuck");
+  await operator.must("range split m --keyspace kv");
+  movers.slow = undefined;
+  await operator.must("node drain a");
+  await operator.wait(10_000);
+  expect([movers.admitting("k"), movers.admitting("z")]).toEqual([["b"], ["b"]]);
+});
+
+test("moves that fail for another reason are tried again after 2 s", async () => {
+  const movers = await cluster(() => ({ event: "failed", why: "b does not answer" }));
+  await movers.operator.must("node drain a");
+  await movers.operator.wait(40_000);
+  expect(await abortedCount(movers)).toBeGreaterThanOrEqual(10);
+});
+
+test("a repair waits too, but not once its range refuses writes", async () => {
+  const movers = new Movers();
+  const { operator } = movers;
+  await movers.start("a", "b");
+  await operator.must("keyspace create kv --placement auto --replicas 3 --min-in-sync 2");
+  await operator.wait(10_000);
+  movers.slow = OUTRUN;
+  await movers.start("c");
+  await operator.wait(230_000);
+  expect(await abortedCount(movers)).toBe(5);
+  movers.slow = undefined;
+  await operator.wait(5_000);
+  expect(await operator.must("move list --unfinished")).toBe("No moves.\n");
+  await movers.kill(movers.admitting("k").includes("a") ? "b" : "a");
+  await operator.wait(15_000);
+  expect((await movers.layout())[0]).toContain("c");
+});
