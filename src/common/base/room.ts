@@ -21,6 +21,8 @@ export interface NodeRoom extends DiskSpace {
   /** The same for a range below `minInSync`, which may use half of the reserve. */
   readonly urgentRoomBytes: number;
   readonly refused: readonly RefusedCopy[];
+  /** The size of all its copies. undefined: its store does not state sizes. */
+  readonly dataBytes?: number | undefined;
 }
 
 /** A node lists at most this many refused copies, and keeps the largest. */
@@ -30,6 +32,17 @@ export const REFUSED_COPIES_MAX = 128;
 export const NO_ROOM = "no room for the copy";
 
 export const MIB: number = 1024 * 1024;
+
+/** A storage node's reserve is this share of its data. */
+export const RESERVE_SHARE = 0.15;
+/** However little data it has, a store needs room to flush and compact its write buffers. */
+export const RESERVE_BYTES_MIN: number = 64 * MIB;
+
+/** The most data that a storage node can hold while its reserve stays free. */
+export function dataCapacityBytes(freeBytes: number, dataBytes: number): number {
+  const bytes = freeBytes + dataBytes;
+  return Math.max(0, Math.floor(Math.min(bytes / (1 + RESERVE_SHARE), bytes - RESERVE_BYTES_MIN)));
+}
 
 export function isDiskLow({ freeBytes, reserveBytes }: DiskSpace): boolean {
   return freeBytes < reserveBytes;

@@ -195,6 +195,11 @@ const OWNERSHIP_SERIES: readonly Series[] = [
     (shard) => byLabel("lost", shard.load?.capacityUsed ?? {}, groupLabel(shard)),
   ),
   ofShards(
+    "storage_used_ratio",
+    "Share of the storage nodes' usable disk space in use, if the largest node or zone were lost.",
+    (shard) => byLabel("lost", shard.load?.storageUsed ?? {}, groupLabel(shard)),
+  ),
+  ofShards(
     "load_forecast_ratio",
     "Requests expected in 15 minutes, as a multiple of the present rate.",
     (shard) =>

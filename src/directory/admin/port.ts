@@ -131,6 +131,8 @@ export interface LoadMetrics {
   readonly growth?: number | undefined;
   /** By what is lost: none, node, zone. Empty if it is not known. */
   readonly capacityUsed: Readonly<Record<string, number>>;
+  /** The same for disk space. */
+  readonly storageUsed?: Readonly<Record<string, number>>;
 }
 
 export interface CopyMetrics {

@@ -59,6 +59,7 @@ export type ProblemKind =
   | "descriptorsLow"
   | "memoryLow"
   | "cpuLow"
+  | "headroomLow"
   | "renewalsLate"
   | "nodesLate"
   | "nodeIdle"
@@ -265,6 +266,11 @@ const WORDS: Readonly<Record<ProblemKind, Words>> = {
     "notice",
     `server ${subject} has too little CPU to spare for a failover`,
     "give every server more CPU, or lengthen the leases",
+  ],
+  headroomLow: ({ keyspace, subject }) => [
+    "notice",
+    `keyspace ${keyspace}: too little headroom for its ${subject}`,
+    `add storage nodes${subject === "data" ? " or disk space" : ""} before one is lost`,
   ],
   nodeIdle: ({ subject }) => [
     "notice",

@@ -49,7 +49,7 @@ test("the problem ends with the drain, and a split ends the wait", async () => {
   await operator.wait(380_000);
   await operator.must("node undrain a");
   expect((await operator.run("status")).stdout).not.toContain("stuck");
-  await operator.must("range split m --keyspace kv");
+  await operator.must("split m --keyspace kv --at m");
   movers.slow = undefined;
   await operator.must("node drain a");
   await operator.wait(10_000);

@@ -2,6 +2,7 @@
 // with `node run`, so a test does everything by command lines.
 import { expect } from "vitest";
 import { balancerCommand } from "../../../src/cli/verbs/balancer.ts";
+import { splitCommand } from "../../../src/cli/verbs/bounds/split.ts";
 import { explainCommand } from "../../../src/cli/verbs/explain/explain.ts";
 import { grantCommand } from "../../../src/cli/verbs/grant/grant.ts";
 import { importCommand } from "../../../src/cli/verbs/import/import.ts";
@@ -122,6 +123,7 @@ export class Operator {
       keyspaceCommand,
       rangeCommand,
       routeCommand,
+      splitCommand,
       statusCommand,
     ];
     const node = nodeCommand(world, this.#nodeWorld(world));

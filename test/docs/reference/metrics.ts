@@ -13,7 +13,12 @@ export function serverMetrics(): string {
     group: 1,
     keyspaces: [{ name: "kv", placement: "auto" as const, rangeCount: 0, unownedCount: 0 }],
     nodes: { up: 0 },
-    load: { rejectedReports: 0, growth: 1, capacityUsed: { none: 0.5 } },
+    load: {
+      rejectedReports: 0,
+      growth: 1,
+      capacityUsed: { none: 0.5 },
+      storageUsed: { none: 0.5 },
+    },
     leaseExpiries: 0,
     ownerChanges: { first: 0 },
     moves: { assign: 0 },

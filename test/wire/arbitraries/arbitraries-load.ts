@@ -97,6 +97,7 @@ export function loadSamples({ group, header, name, owner, span }: Words) {
         ...rate,
         ranges: few(fc.record({ ...where, ...facts, span, rates: usage })),
         keys: few(fc.record({ ...where, ...rate, key })),
+        diskUsed: fc.record({ nowPercent: count, nodeLostPercent: count, zoneLostPercent: count }),
         tenants: few(fc.record({ ...rate, prefix: key })),
         forecastPercent: fc.option(count, { nil: undefined }),
         nodes: few(fc.record({ ...rate, nodeId: name, zone: name, maxRequestsPerSecond: count })),

@@ -106,7 +106,11 @@ export function checkSamples({ group, header, name, span }: Words) {
     },
     canStop: {
       request: fc.record({ nodeIds: some(name) }),
-      answer: fc.record({ header, obstacles: some(obstacle) }),
+      answer: fc.record({
+        header,
+        obstacles: some(obstacle),
+        warnings: some(fc.record({ keyspace: name, reason: name, message: name })),
+      }),
     },
   };
 }
@@ -155,6 +159,7 @@ export function copySamples({ group, header, name, owner, range, span }: Words) 
     reserveBytes: count,
     roomBytes: count,
     urgentRoomBytes: count,
+    dataBytes: count,
     refused: some(fc.record({ rangeId: name, neededBytes: count })),
   });
   return {

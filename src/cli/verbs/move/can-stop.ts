@@ -25,7 +25,7 @@ async function canStop(
   nodeIds: readonly string[],
 ): Promise<void> {
   await withConnection(world, context, async ({ client }, call) => {
-    const { obstacles } = await client.moves.canStop({ nodeIds }, call);
+    const { obstacles, warnings = [] } = await client.moves.canStop({ nodeIds }, call);
     const isSafe = obstacles.length === 0;
     const verdict = `${nodeIds.join(", ")} ${isSafe ? "can" : "cannot"} be stopped now`;
     context.print({
@@ -33,11 +33,14 @@ async function canStop(
         nodeIds,
         canStop: isSafe,
         obstacles: obstacles.map((one) => ({ ...one, rangeCount: String(one.rangeCount) })),
+        warnings: warnings.map((one) => ({ ...one })),
       }),
       text: () =>
-        [`${verdict}${isSafe ? "." : ":"}`, ...obstacles.map((one) => `  ${one.message}`)].join(
-          "\n",
-        ),
+        [
+          `${verdict}${isSafe ? "." : ":"}`,
+          ...obstacles.map((one) => `  ${one.message}`),
+          ...warnings.map((one) => `Warning: ${one.message}.`),
+        ].join("\n"),
     });
     if (!isSafe) context.setExitCode(EXIT.conflict);
   });

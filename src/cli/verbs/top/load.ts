@@ -2,7 +2,7 @@
 // holds. All come from one GetLoad call per shard of the keyspace.
 import type { Bytes } from "../../../common/base/bytes.ts";
 import { GROWTH_VERSION, upgradeNeededText } from "../../../common/base/cluster-version.ts";
-import { headroomOf } from "../../../common/base/headroom.ts";
+import { type Headroom, headroomOf } from "../../../common/base/headroom.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";
 import { hasTenants } from "../../../common/keys/composite/tenants.ts";
 import { isHashed } from "../../../common/keys/position.ts";
@@ -168,15 +168,14 @@ export const nodesView: LoadView = (load, color) => {
   const nodes = load.nodes
     .toSorted((a, b) => b.requestsPerSecond - a.requestsPerSecond)
     .slice(0, load.limit);
-  const finite = (share: number): number | null => (share === Infinity ? null : share);
+  const disk = diskHeadroom(load);
   return {
     json: () => ({
       ...summaryJson(load),
       nodes: nodes.map((node) => ({ ...node })),
       forecastPercent: load.forecastPercent ?? null,
-      capacityUsed: used
-        ? { now: used.now, nodeLost: finite(used.nodeLost), zoneLost: finite(used.zoneLost) }
-        : null,
+      capacityUsed: headroomJson(used),
+      diskUsed: headroomJson(disk),
     }),
     text: () => {
       const rows = nodes.map(({ maxRequestsPerSecond, nodeId, requestsPerSecond, zone }) => [
@@ -186,18 +185,45 @@ export const nodesView: LoadView = (load, color) => {
         maxRequestsPerSecond === 0 ? "-" : groupDigits(maxRequestsPerSecond),
       ]);
       const headroom = used
-        ? `Capacity in use: ${percent(used.now)} now, ${percent(used.nodeLost)} with one node ` +
-          `lost, ${percent(used.zoneLost)} with one zone lost.`
+        ? headroomText("Capacity", used)
         : "Headroom is unknown: every storage node must set maxRequestsPerSecond.";
       const forecast =
         load.forecastPercent === undefined
           ? "A forecast needs six minutes of reports."
           : `In 15 minutes, by the recent trend: ${load.forecastPercent}% of the present load.`;
       const table = tableText(load, ["NODE", "ZONE", "REQ/S", "MAX REQ/S"], rows, color);
-      return [table, headroom, forecast].join("\n");
+      const space = disk ? [headroomText("Disk space", disk)] : [];
+      return [table, headroom, ...space, forecast].join("\n");
     },
   };
 };
+
+function diskHeadroom({ diskUsed }: KeyspaceLoad): Headroom | undefined {
+  if (diskUsed === undefined) return undefined;
+  const share = (given = Infinity): number => given / 100;
+  return {
+    now: share(diskUsed.nowPercent),
+    nodeLost: share(diskUsed.nodeLostPercent),
+    zoneLost: share(diskUsed.zoneLostPercent),
+  };
+}
+
+function headroomJson(used: Headroom | undefined): JsonValue {
+  if (used === undefined) return null;
+  const finite = (share: number): number | null => (share === Infinity ? null : share);
+  return {
+    now: finite(used.now),
+    nodeLost: finite(used.nodeLost),
+    zoneLost: finite(used.zoneLost),
+  };
+}
+
+function headroomText(resource: string, { nodeLost, now, zoneLost }: Headroom): string {
+  return (
+    `${resource} in use: ${percent(now)} now, ${percent(nodeLost)} with one node lost, ` +
+    `${percent(zoneLost)} with one zone lost.`
+  );
+}
 
 function summaryJson({ isWarm, keyspace, requestsPerSecond }: KeyspaceLoad): {
   readonly [field: string]: JsonValue;

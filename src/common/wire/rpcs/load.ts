@@ -110,6 +110,15 @@ export interface GetLoadAnswer extends Omit<ReportLoadAnswer, "rangesWanted" | "
   readonly nodes: readonly BusyNode[];
   readonly tenants: readonly { readonly prefix: Bytes; readonly requestsPerSecond: number }[];
   readonly forecastPercent: number | undefined;
+  /** undefined: the keyspace has no local data, or a node does not state its disk space. */
+  readonly diskUsed?: DiskUsed | undefined;
+}
+
+/** The share of the nodes' disk space that their data needs. undefined: none would be left. */
+interface DiskUsed {
+  readonly nowPercent: number | undefined;
+  readonly nodeLostPercent: number | undefined;
+  readonly zoneLostPercent: number | undefined;
 }
 
 /** Decodes any value, so that the handler can count the reports that it rejects. */
@@ -218,6 +227,13 @@ export const getLoad: Rpc<"ownership", GetLoadRequest, GetLoadAnswer> = unary(
       ),
       tenants: list(message({ prefix: key, requestsPerSecond: uint64() })),
       forecastPercent: present(uint64()),
+      diskUsed: optional(
+        message({
+          nowPercent: present(uint64()),
+          nodeLostPercent: present(uint64()),
+          zoneLostPercent: present(uint64()),
+        }),
+      ),
       nodes: list(
         message({
           nodeId: name,

@@ -204,6 +204,8 @@ export interface StopObstacle {
 export interface CanStopAnswer {
   readonly header: Header;
   readonly obstacles: readonly StopObstacle[];
+  /** The other nodes could not carry the "load" or the "data". That is no obstacle. */
+  readonly warnings?: readonly Pick<StopObstacle, "keyspace" | "reason" | "message">[] | undefined;
 }
 
 /** Says what would become unavailable if these storage nodes stopped now. */
@@ -226,6 +228,7 @@ export const canStop: Rpc<"moves", CanStopRequest, CanStopAnswer> = unary("moves
         message: line,
       }),
     ),
+    warnings: optional(list(message({ keyspace: name, reason: name, message: line }))),
   }),
 });
 

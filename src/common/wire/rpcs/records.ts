@@ -10,7 +10,7 @@ import { type NodeRoom, REFUSED_COPIES_MAX } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
 import type { Reason } from "../errors.ts";
 import { REFUSAL_CHARS_MAX } from "../limits.ts";
-import { type Codec, optional } from "../protobuf/codec.ts";
+import { type Codec, optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { addresses, key, name, type Owner, owner, span } from "./common.ts";
@@ -151,4 +151,5 @@ export const nodeRoom: Codec<NodeRoom> = message({
   roomBytes: uint64(),
   urgentRoomBytes: uint64(),
   refused: list(message({ rangeId: name, neededBytes: uint64() }), { max: REFUSED_COPIES_MAX }),
+  dataBytes: present(uint64()),
 });

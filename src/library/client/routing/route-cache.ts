@@ -130,7 +130,7 @@ export class RouteCache {
   /**
    * For reads that may be stale. Tries each replica of the range once, in-sync replicas first,
    * skips unresponsive ones, and then falls back to {@link withOwner}. The owner takes its turn as
-   * the first replica. Only a replica knows its own lag, so `send` must pass it the staleness bound.
+   * one of them. Only a replica knows its own lag, so `send` must pass it the staleness bound.
    */
   async withReplica<Value>(
     key: Key,

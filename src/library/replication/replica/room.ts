@@ -87,6 +87,7 @@ export class Room {
     if (disk === undefined) return undefined;
     return {
       ...disk,
+      dataBytes: this.#space.dataBytes,
       roomBytes: this.#roomBytes(false),
       urgentRoomBytes: this.#roomBytes(true),
       refused: [...this.#refusals].map(([rangeId, { neededBytes }]) => ({ rangeId, neededBytes })),

@@ -4,15 +4,12 @@
  * A store that throws, hangs or returns nonsense counts as one that states nothing.
  */
 
-import { type DiskSpace, MIB } from "../../../common/base/room.ts";
+import { type DiskSpace, RESERVE_BYTES_MIN, RESERVE_SHARE } from "../../../common/base/room.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import { limited } from "../../client/wait.ts";
 import type { MoverContext } from "../ports.ts";
 import type { DataRange, RangeMover } from "../range-mover.ts";
 
-const RESERVE_SHARE = 0.15;
-/** However little data it has, a store needs room to flush and compact its write buffers. */
-const RESERVE_BYTES_MIN = 64 * MIB;
 const ANSWER_MS = 1_000;
 /** Adding up the data takes at most this share of the time, unless it takes seconds. */
 const TIME_SHARE = 0.02;
@@ -25,6 +22,8 @@ export class StoreSpace {
   readonly #with: SpaceParts;
   #freeBytes: number | undefined;
   #dataBytes = 0;
+  /** The store has stated the size of all its data. */
+  #isSized = false;
   /** The call of `freeBytes` that is under way. One that hangs is not followed by another. */
   #asking: Promise<void> | undefined;
   #freeWhenSized: number | undefined;
@@ -41,6 +40,11 @@ export class StoreSpace {
     if (this.#freeBytes === undefined) return undefined;
     const reserveBytes = Math.max(RESERVE_BYTES_MIN, Math.round(RESERVE_SHARE * this.#dataBytes));
     return { freeBytes: this.#freeBytes, reserveBytes };
+  }
+
+  /** As last measured. undefined: the size is unknown. */
+  get dataBytes(): number | undefined {
+    return this.#isSized ? this.#dataBytes : undefined;
   }
 
   /** How much the store can take. What it takes is data too, and so raises the reserve. */
@@ -77,11 +81,15 @@ export class StoreSpace {
     this.#freeWhenSized = this.#freeBytes;
     this.#sizesDueAtMs = Infinity;
     let sum = 0;
+    let isSized = true;
     for (const namespace of holdings.namespaces()) {
       if (stopped.aborted) return;
-      sum += (await this.#sizeOf({ namespace, span: WHOLE_SPAN })) ?? 0;
+      const bytes = await this.#sizeOf({ namespace, span: WHOLE_SPAN });
+      isSized &&= bytes !== undefined;
+      sum += bytes ?? 0;
     }
     this.#dataBytes = sum;
+    this.#isSized = isSized;
     this.#sizesDueAtMs = startMs + Math.min(REST_MS_MAX, (clock.nowMs() - startMs) / TIME_SHARE);
   }
 

@@ -203,6 +203,13 @@ export class LoadWindows {
     return { requestsPerSecond: (1_000 * count) / durationOf(reports), maxRequestsPerSecond };
   }
 
+  /** The time that the node's reports cover, and how long ago the last of them came. */
+  coverageOf(nodeId: string): { readonly coveredMs: number; readonly agoMs: number } {
+    const reports = this.#nodes.get(nodeId)?.reports ?? [];
+    const agoMs = this.#world.nowMs() - (reports.at(-1)?.atMs ?? -Infinity);
+    return { coveredMs: durationOf(reports), agoMs };
+  }
+
   #quota(): number {
     const sharerCount = Math.max(this.#accountCount, this.#world.shard().sessions.size);
     return Math.min(WINDOWS_PER_ACCOUNT_MAX, Math.floor(this.#trackedMax / sharerCount));

@@ -8,10 +8,13 @@ import { LOAD_TUNING } from "../../../balancer/view/load/picture.ts";
 import { type KeySample, namedHotKeys } from "../../../balancer/observe/load/key-samples.ts";
 import { LOAD_WINDOW_MS } from "../../../balancer/observe/load/loads.ts";
 import { tenantLoads } from "../../../balancer/observe/load/tenants.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import { largest } from "../../../../common/base/collections/largest.ts";
+import { headroomFor } from "../../../../common/base/headroom.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import {
+  AMOUNT_MAX,
   isAmount,
   REPORT_KEYS_MAX,
   REQUESTS_PER_SECOND_MAX,
@@ -29,6 +32,7 @@ import { refusal } from "../../../../common/wire/refusal.ts";
 import { findPart } from "../../calls/find-keyspace.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { costOfRecords, SLICE_COST } from "../../groups/read-slices.ts";
+import { dataBurdens } from "../headroom/burdens.ts";
 import type { Handler } from "../serving.ts";
 import { sumByKey, sumByRange } from "./replica-ranges.ts";
 import { busyNodes, loadsOf, shardLoads } from "./shard-loads.ts";
@@ -181,8 +185,23 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     tenants: hottest(tenants, shown),
     forecastPercent: growth === undefined ? undefined : Math.round(100 * growth),
     nodes: busyNodes(groups, shard, keyspace),
+    diskUsed: diskUsed(groups.views.get(shard.access.group)?.(), keyspace),
   });
 };
+
+function diskUsed(source: ViewSource | undefined, keyspace: string): api.GetLoadAnswer["diskUsed"] {
+  const burden =
+    source && dataBurdens(source).find(({ pool }) => pool.keyspaces.includes(keyspace));
+  if (burden === undefined) return undefined;
+  const { nodeLost, now, zoneLost } = headroomFor(burden, burden.carriers);
+  const percent = (share: number): number | undefined =>
+    share === Infinity ? undefined : Math.min(AMOUNT_MAX, Math.round(100 * share));
+  return {
+    nowPercent: percent(now),
+    nodeLostPercent: percent(nodeLost),
+    zoneLostPercent: percent(zoneLost),
+  };
+}
 
 /** A position says nothing about its key's prefix, so a key without a name has no tenant. */
 function named(samples: readonly KeySample[], hasNames: boolean): readonly KeySample[] {

@@ -4,12 +4,14 @@
  */
 
 import type { LoadMetrics } from "../../../admin/port.ts";
-import { headroomOf } from "../../../../common/base/headroom.ts";
+import { type Headroom, headroomFor, headroomOf } from "../../../../common/base/headroom.ts";
 import { Trend } from "../../../balancer/observe/load/trend.ts";
 import { LoadWindows } from "../../../balancer/observe/load/windows.ts";
+import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { nodeProfile } from "../../../machine/root/state.ts";
 import type { BusyNode, ReportLoadRequest } from "../../../../common/wire/api.ts";
 import type { ClusterGroups, ShardGroup } from "../../groups/cluster-groups.ts";
+import { dataBurdens } from "../headroom/burdens.ts";
 import { ReplicaRanges } from "./replica-ranges.ts";
 
 interface ShardLoads {
@@ -62,12 +64,25 @@ export function busyNodes(groups: ClusterGroups, shard: ShardGroup, keyspace?: s
   });
 }
 
-export function loadMetrics(groups: ClusterGroups, shard: ShardGroup): LoadMetrics {
+export function loadMetrics(
+  groups: ClusterGroups,
+  shard: ShardGroup,
+  source: ViewSource,
+): LoadMetrics {
   const used = headroomOf(busyNodes(groups, shard));
   const { rejectedCount, trend } = shardLoads(groups, shard);
   return {
     rejectedReports: rejectedCount,
     growth: trend.growth(),
     capacityUsed: used ? { none: used.now, node: used.nodeLost, zone: used.zoneLost } : {},
+    storageUsed: storageUsed(source),
   };
+}
+
+/** Each figure is that of the pool in which it is highest. */
+function storageUsed(source: ViewSource): Record<string, number> {
+  const pools = dataBurdens(source).map((burden) => headroomFor(burden, burden.carriers));
+  if (pools.length === 0) return {};
+  const highest = (figure: keyof Headroom): number => Math.max(...pools.map((one) => one[figure]));
+  return { none: highest("now"), node: highest("nodeLost"), zone: highest("zoneLost") };
 }

@@ -21,6 +21,7 @@ import { readBarrier } from "../../calls/read-barrier.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { ask } from "../../calls/group-calls.ts";
 import type { Answered } from "../../peers/methods.ts";
+import { type Shortage, STOP_WARNINGS } from "../headroom/shortages.ts";
 import { noSuchNode } from "../nodes/lifecycle.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { dataFindings, FINDINGS_PER_NODE } from "./data-findings.ts";
@@ -54,7 +55,10 @@ export const canStop: Handler<"canStop"> = async (groups, request, context) => {
   const nodeIds = [...new Set(request.nodeIds)];
   const subject = nodeIds.find((nodeId) => !groups.rootState.nodes.has(nodeId));
   if (subject !== undefined) return failed(noSuchNode(groups, subject));
-  const parts = await queryShards(groups, preferLeader(STOP_OBSTACLES), nodeIds, context);
+  const [parts, warnings] = await Promise.all([
+    queryShards(groups, preferLeader(STOP_OBSTACLES), nodeIds, context),
+    stopWarnings(groups, nodeIds, context),
+  ]);
   if (!parts.ok) return parts;
   const known = parts.value.flat();
   const all = known.length > 0 ? ok(known) : await obstaclesBySickness(groups, nodeIds, context);
@@ -62,8 +66,22 @@ export const canStop: Handler<"canStop"> = async (groups, request, context) => {
   return ok({
     header: headerOf(groups, groups.root.group),
     obstacles: all.value.slice(0, ITEMS_MAX),
+    warnings: warnings.length === 0 ? undefined : warnings,
   });
 };
+
+/** Every shard judges all pools, so their warnings repeat. They must not make the call fail. */
+async function stopWarnings(
+  groups: Serving,
+  nodeIds: readonly string[],
+  { caller, timeoutMs }: CallContext,
+): Promise<Shortage[]> {
+  const half = { caller, timeoutMs: timeoutMs / 2 };
+  const parts = await queryShards(groups, preferLeader(STOP_WARNINGS), nodeIds, half);
+  const all = parts.ok ? parts.value.flat() : [];
+  const byPool = new Map(all.map((one) => [`${one.reason} ${one.keyspace}`, one]));
+  return [...byPool.values()].slice(0, ITEMS_MAX);
+}
 
 /** The keyspaces that would be left to unready or unreachable nodes, as the verdict lists them. */
 async function obstaclesBySickness(

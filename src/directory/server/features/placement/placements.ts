@@ -86,7 +86,7 @@ export function placements(groups: ClusterGroups, logger: Logger): Placements {
             ownerChanges: { ...shard.counts.ownerChanges },
             moves: { ...executor.moveCounts },
             copies: copyMetrics(source),
-            load: loadMetrics(groups, shard),
+            load: loadMetrics(groups, shard, source),
           };
         }),
   };

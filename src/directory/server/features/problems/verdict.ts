@@ -27,6 +27,7 @@ import type { Answered } from "../../peers/methods.ts";
 import { measuredStatus, PEER_STATUS } from "../cluster/status.ts";
 import { headerOf, isElsewhere } from "../../groups/cluster-groups.ts";
 import { SLICE_COST } from "../../groups/read-slices.ts";
+import { LOW_HEADROOM } from "../headroom/shortages.ts";
 import type { Handler, Serving } from "../serving.ts";
 import { LOW_DISKS } from "./disk-findings.ts";
 import { hasDrainedNode, IDLE_NODES, idleFindings, type IdleNodes } from "./idle-nodes.ts";
@@ -142,13 +143,16 @@ async function askShard(
     server === groups.self
       ? queryShard(groups, { group, query, question: {} }, countdown(groups, step))
       : callPeer(groups, { group, server, method: query, request: {} }, step);
-  const [part, disks, idle] = await Promise.all([
+  const [part, disks, headroom, idle] = await Promise.all([
     ask(FINDINGS),
     ask(LOW_DISKS),
+    ask(LOW_HEADROOM),
     hasDrainedNode(groups.rootState) ? ask(IDLE_NODES) : ok([]),
   ]);
   if (part.ok) {
     const low = disks.ok ? disks.value.map((one): Finding => ({ kind: "diskLow", ...one })) : [];
+    for (const { keyspace, message: cause, reason } of headroom.ok ? headroom.value : [])
+      low.push({ kind: "headroomLow", subject: reason, keyspace, cause });
     const idleIds = idle.ok ? idle.value : [];
     return ok({ ...part.value, findings: [...part.value.findings, ...low], idleIds });
   }
