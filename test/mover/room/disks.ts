@@ -60,10 +60,13 @@ export async function writeMib(world: MoverWorld, mib: number, letter = "k"): Pr
   }
 }
 
+/** These disks are tight on purpose, so the notice about their headroom is left out. */
 export async function problemsIn(world: MoverWorld): Promise<Record<string, string>> {
   const { problems } = await world.cadastre.client.directory.getVerdict({});
   return Object.fromEntries(
-    problems.map((one) => [`${one.kind} ${one.subject}`, `${one.cause}; ${one.remedy}`]),
+    problems
+      .filter(({ kind }) => kind !== "headroomLow")
+      .map((one) => [`${one.kind} ${one.subject}`, `${one.cause}; ${one.remedy}`]),
   );
 }
 

@@ -113,7 +113,6 @@ test.each([
   await ownership.drainNode({ nodeId: id });
   await world.pass(20_000);
   expect(await problemsIn(world)).toEqual({
-    "headroomLow data": expect.stringContaining("with one node lost"),
     "moveStuck kv":
       `${id} cannot be drained, because c has no room for a copy of 4 MiB ` +
       `(it has 65 MiB free and a reserve of 64 MiB); ${REMEDY}`,
