@@ -1,7 +1,7 @@
 // Tells the operator of `node drain --wait` why the drain stands still while a range waits for its
 // next move, because its earlier moves could not converge.
 import type { Revision } from "../../../common/base/brands.ts";
-import { CANNOT_CONVERGE } from "../../../common/base/convergence.ts";
+import { CANNOT_CONVERGE } from "../../../common/base/text/convergence.ts";
 import type { Move } from "../../../common/wire/api.ts";
 import { asCoordinationError } from "../../../library/client/errors.ts";
 import type { CallOptions, Client } from "../../../library/client/index.ts";

@@ -4,7 +4,7 @@
  * The shard lists only its latest moves, which a large drain replaces within minutes.
  */
 
-import { CANNOT_CONVERGE } from "../../../common/base/convergence.ts";
+import { CANNOT_CONVERGE } from "../../../common/base/text/convergence.ts";
 import { spansEqual } from "../../../common/base/span.ts";
 import type { MoveRecord } from "../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../machine/shard/state.ts";

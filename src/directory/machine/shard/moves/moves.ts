@@ -3,7 +3,7 @@
  * reports advance it (reports.ts), and cleanup.ts finishes it.
  */
 
-import { CANNOT_CONVERGE } from "../../../../common/base/convergence.ts";
+import { CANNOT_CONVERGE } from "../../../../common/base/text/convergence.ts";
 import { type Refused, refused, type ShardResult } from "../answers.ts";
 import { judgeExpected } from "../grants/grants.ts";
 import {

@@ -9,7 +9,7 @@
  * they are sent as they come, and a member stages them (store/staged-patch.ts).
  */
 
-import { CANNOT_CONVERGE } from "../../../../common/base/convergence.ts";
+import { CANNOT_CONVERGE } from "../../../../common/base/text/convergence.ts";
 import { type Bytes, bytesEqual } from "../../../../common/base/bytes.ts";
 import { spansEqual } from "../../../../common/base/span.ts";
 import type { CopyProgress } from "../../../../common/wire/api.ts";
