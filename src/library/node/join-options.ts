@@ -96,7 +96,7 @@ export interface JoinOptions extends Pick<SeatOptions, PassedToSeat>, WaitOption
   readonly leaveTimeoutMs?: number | undefined;
   /** Reports request counts and sampled keys to the cluster every 5 s. Default: true. */
   readonly reportLoad?: boolean | undefined;
-  /** What the node can serve, as a whole number. Headroom is measured against it. */
+  /** What the node can serve, as a whole number. Headroom and balancing by load use it. */
   readonly maxRequestsPerSecond?: number | undefined;
   /** Requests beyond this many are rejected with OVERLOADED. Default: 1,024. */
   readonly maxInFlight?: number | undefined;
