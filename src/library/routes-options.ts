@@ -24,10 +24,15 @@ export interface SendOptions extends Pick<RouteOptions, "attemptMs" | "hopsMax">
   /** For your own retry of `operationId`: the time since its first attempt. Default: 0. */
   readonly operationAgeMs?: number | undefined;
   /**
-   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner takes its
-   * turn, and answers if no replica does. Default: 0, only the owner.
+   * For reads: a replica may answer if its copy is at most this stale, in ms. The owner answers
+   * if none does. Default: 0, only the owner.
    */
   readonly maxStalenessMs?: number | undefined;
+  /**
+   * The owner shares the reads that have `maxStalenessMs` with the replicas. Default: true, but
+   * false with your own `send`, which would then get a bound above 0 for the owner too.
+   */
+  readonly ownerTakesTurn?: boolean | undefined;
   readonly signal?: AbortSignal | null | undefined;
 }
 
@@ -56,6 +61,7 @@ const SEND = {
   operationId: true,
   operationAgeMs: true,
   maxStalenessMs: true,
+  ownerTakesTurn: true,
   signal: true,
 } as const;
 
@@ -79,5 +85,6 @@ export const warnOfScanOptions: OptionCheck = optionCheck<RoutedScanOptions>("ro
   attemptMs: true,
   hopsMax: true,
   maxStalenessMs: true,
+  ownerTakesTurn: true,
   signal: true,
 });

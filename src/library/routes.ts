@@ -179,7 +179,8 @@ export class Routes {
   async *scan(options: RoutedScanOptions = {}): AsyncIterableIterator<RoutedPage, void> {
     warnOfScanOptions(options, this.#host.log);
     const { attemptMs, deadlineMs, headers = {}, hopsMax, maxStalenessMs, path, signal } = options;
-    const limits = { attemptMs, deadlineMs, hopsMax, maxStalenessMs, signal };
+    const { ownerTakesTurn } = options;
+    const limits = { attemptMs, deadlineMs, hopsMax, maxStalenessMs, ownerTakesTurn, signal };
     const { isHashed } = this.#cache;
     let rest: Span | undefined = spanOfScan(options, isHashed);
     const given = await prepareRequest({ headers, path });
@@ -207,7 +208,8 @@ export class Routes {
   ): Promise<Answer> {
     const send = (to: Target, control?: AttemptControl): Promise<Result<Answer, Signal>> =>
       callTarget(to, start, control);
-    return (await this.withOwner(key, send, options)).value;
+    warnOfSendOptions(options, this.#host.log);
+    return (await this.#route(key, send, options)).value;
   }
 
   /**
@@ -226,7 +228,7 @@ export class Routes {
       const { error } = result;
       return failed("isAnswered" in error ? error : { refusal: error, isAnswered: true });
     };
-    return await this.#route(key, attempt, options);
+    return await this.#route(key, attempt, options, { isCallersSend: true });
   }
 
   /** As `withOwner`, for a read that a replica may answer. The node must run it as `readOnly`. */
@@ -274,10 +276,10 @@ export class Routes {
     given: Key,
     send: SendTo<Value>,
     options: SendOptions,
-    { headerAgeMs = 0, isPosition = false } = {},
+    { headerAgeMs = 0, isCallersSend = false, isPosition = false } = {},
   ): Promise<Routed<Value>> {
     const { attemptMs, deadlineMs = DEADLINE_MS, hopsMax, operationId: id } = options;
-    const { maxStalenessMs = 0 } = options;
+    const { maxStalenessMs = 0, ownerTakesTurn = !isCallersSend } = options;
     const { operationAgeMs: ageMs = headerAgeMs } = options;
     checkLimits({ attemptMs, deadlineMs, maxStalenessMs: maxStalenessMs || undefined });
     if (!(Number.isFinite(ageMs) && ageMs >= 0)) {
@@ -304,6 +306,7 @@ export class Routes {
       operationId,
       signal,
       maxStalenessMs,
+      ownerTakesTurn,
       isPosition,
     };
     const start = (): Promise<Routed<Value>> =>

@@ -204,3 +204,19 @@ test("a replica that has lost its store does not serve the range when it is gran
   expect(there(warnings[0])).toMatch(/store is empty/);
   expect(there(warnings[1])).toMatch(/cannot serve a range.*an in-sync replica takes it over/);
 });
+
+test("the owner's turn shows no write that a member lacks, and leaves the read to it", async () => {
+  const world = await MoverWorld.start("ab", { replicas: 2, minInSync: 2 });
+  await world.append("apple", "1");
+  await world.readers("apple", { maxStalenessMs: 60_000 });
+  await world.pass(1_500);
+  world.fault = () => SILENCE;
+  const write = world.appendAt(await world.claim({ nodeId: "a" }), "2");
+  await world.pass(10);
+  const startMs = world.clock.nowMs();
+  const read = () => world.read("apple", { maxStalenessMs: 60_000 });
+  const reads = await Promise.all(Array.from({ length: 20 }, read));
+  expect(new Set(reads.map(({ nodeId, value }) => nodeId + value))).toEqual(new Set(["b1"]));
+  expect(world.clock.nowMs() - startMs).toBeLessThan(600);
+  expect((await write).ok).toBe(false);
+});

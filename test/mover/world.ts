@@ -156,7 +156,10 @@ export class MoverWorld extends World {
         textOf(this.store(nodeId).get("kv", keyBytes));
       return this.nodes.get(nodeId)?.run(claim, handler, { readOnly: true }) ?? DOWN;
     };
-    const { nodeId, value } = await routes.withOwner(key, send, options);
+    const { nodeId, value } = await routes.withOwner(key, send, {
+      ownerTakesTurn: true,
+      ...options,
+    });
     return { nodeId, value };
   }
 

@@ -39,7 +39,7 @@ export class DemoClient {
       key,
       (to) =>
         this.#nodes.at(to.address).get(this.#claim(to), storedKey(key, to.position), to.timeoutMs),
-      { deadlineMs: this.#deadlineMs, maxStalenessMs },
+      { deadlineMs: this.#deadlineMs, maxStalenessMs, ownerTakesTurn: true },
     );
   }
 

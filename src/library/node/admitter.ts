@@ -59,6 +59,8 @@ export interface AdmitOptions extends RunOptions<unknown>, Origin {
   readonly isStreamed?: boolean;
   /** The caller has asked for a stream, which the handler may return. */
   readonly wantsStream?: boolean | undefined;
+  /** The request is counted elsewhere, and not as load of its range. */
+  readonly isCounted?: boolean;
 }
 
 interface OperationFacts extends Pick<RequestContext, "operationId" | "route" | "caller"> {
@@ -126,7 +128,7 @@ export class Admitter {
       epoch: claim.epoch as Epoch,
       nodeId,
       isGated: true,
-      isCounted: this.#counted.has(claim),
+      isCounted: options.isCounted === true || this.#counted.has(claim),
     });
     if (!admitted.ok) return admitted;
     admissions.push(admitted.value);

@@ -129,16 +129,28 @@ export class RequestPath {
     options: HandlerOptions<T>,
   ): Promise<Result<T, Refusal>> {
     const { host, moving, seat } = this.#parts;
-    if (this.#replicaReads !== undefined && claim.maxStalenessMs && options.readOnly === true) {
+    const reads = claim.maxStalenessMs && options.readOnly === true && this.#replicaReads;
+    if (reads && foreignClaim(claim, host.client) === undefined) {
+      const { arrivedAtMs, isAbandoned, scope, timeoutMs = Infinity } = options;
       const key = this.#admitter.keyOf(claim, options);
-      const isOwner = seat.isHeld(key.keyspace, key.position);
-      const own = isOwner ? moving?.mover.readOwned(key) : undefined;
-      if ((!isOwner || own !== undefined) && foreignClaim(claim, host.client) === undefined) {
-        const { arrivedAtMs, isAbandoned, scope, timeoutMs = Infinity } = options;
+      if (!seat.isHeld(key.keyspace, key.position)) {
         const caller = { untilMs: arrivedAtMs + timeoutMs, isAbandoned };
         const delivery = replicaDelivery(host, (nowMs) => isWaiting(caller, nowMs));
-        const reading = { key, own, scope };
-        return this.#replicaReads.run(claim, reading, (context) => handler(context, delivery));
+        return reads.asReplica(claim, { key, scope }, (context) => handler(context, delivery));
+      }
+      if (moving?.mover.sharesReads(key) === true) {
+        return reads.asOwner(
+          claim,
+          { key, scope },
+          {
+            admit: () => this.#admitter.admit([claim], { ...options, isCounted: true }),
+            run: (request, watched) => {
+              const read: Handler<T> = ([context], delivery) =>
+                watched(() => handler(context, delivery));
+              return this.#runOnce(request, read, options, claim);
+            },
+          },
+        );
       }
     }
     return this.runAll([claim], (contexts, delivery) => handler(contexts[0], delivery), options);

@@ -7,7 +7,6 @@
 import { thinOut } from "../../common/base/collections/thin-out.ts";
 import type { GroupId } from "../../common/base/brands.ts";
 import type { Bytes } from "../../common/base/bytes.ts";
-import { spanContains } from "../../common/base/span.ts";
 import { sleep } from "../client/wait.ts";
 import type { FenceToken } from "../fence/guard/admission.ts";
 import type { RangeCopies } from "../fence/group/hand-over.ts";
@@ -279,19 +278,12 @@ export class Mover implements RangeCopies {
     return isValid() ? { descriptor, fenceToken, isValid } : undefined;
   }
 
-  /** The owner's turn at such reads. undefined: it is not ready, or has the only in-sync copy. */
-  readOwned({ keyspace, position }: UsedKey): ReplicaRead | undefined {
-    const { client, seat } = this.#parts;
-    const replicated = this.owned.at(keyspace, position);
-    const record = replicated && seat.recordOf(replicated.descriptor.rangeId);
-    if (replicated === undefined || record === undefined) return undefined;
-    const { descriptor, epochFloor } = record;
-    const { epoch, replicas, span } = descriptor;
-    const isShared = replicas.some(({ inSync, nodeId }) => inSync && nodeId !== seat.nodeId);
-    if (!isShared || !spanContains(span, position)) return undefined;
-    const isValid = (): boolean => replicated.isReady && seat.isHeld(keyspace, position);
-    const fenceToken = { keyspace, span, epoch, epochFloor, clusterId: client.clusterId };
-    return isValid() ? { descriptor, fenceToken, isValid } : undefined;
+  /** Whether another node has an in-sync copy of the owned key, and so shares such reads. */
+  sharesReads({ keyspace, position }: UsedKey): boolean {
+    const { seat } = this.#parts;
+    const rangeId = this.owned.at(keyspace, position)?.descriptor.rangeId;
+    const replicas = seat.recordOf(rangeId ?? "")?.descriptor.replicas ?? [];
+    return replicas.some(({ inSync, nodeId }) => inSync && nodeId !== seat.nodeId);
   }
 
   #checkInsOf(group: GroupId): CheckIns {

@@ -78,7 +78,7 @@ test("a frozen owner delays its turns by a second, and then gets none", async ()
         if (nodeId === ownerId) await app.pass(60_000);
         return app.nodes.get(nodeId).run(claim, () => 1, { readOnly: true });
       },
-      STALE,
+      { ...STALE, ownerTakesTurn: true },
     );
     return app.clock.nowMs() - startMs;
   };
@@ -93,5 +93,35 @@ test("the owner's turn yields no result once its range has left", async () => {
   const claim = await app.claim(STALE);
   const slow = app.nodes.get(ownerId).run(claim, () => app.pass(8_000), { readOnly: true });
   await app.cadastre.client.ownership.drainNode({ nodeId: ownerId });
-  expect(await slow).toMatchObject({ ok: false, error: { reason: "TRANSIENT" } });
+  expect(await slow).toMatchObject({ ok: false, error: { reason: "UNCERTAIN" } });
+});
+
+test("the owner's turn waits for no `acquired` listener, and does not run before it", async () => {
+  const { app, ownerId = "", routes } = await replicated();
+  const [loading, early] = [new Set<string>(), [] as string[]];
+  for (const [id, node] of app.nodes) {
+    node.http(() => (loading.has(id) && early.push(id), id));
+    if (id === ownerId) continue;
+    const load: () => unknown = async () => {
+      loading.add(id);
+      await app.pass(3_000);
+      loading.delete(id);
+    };
+    node.on("acquired", load);
+  }
+  await app.cadastre.client.ownership.drainNode({ nodeId: ownerId });
+  await app.until(async () => loading.size > 0);
+  await app.pass(1_500);
+  const startMs = app.clock.nowMs();
+  await Promise.all(Array.from({ length: 30 }, () => routes.request("k", STALE)));
+  expect([early, loading.size]).toEqual([[], 1]);
+  expect(app.clock.nowMs() - startMs).toBeLessThan(500);
+});
+
+test("a caller's own `send` gets a staleness bound only for replicas, unless it asks", async () => {
+  const { ownerId, routes } = await replicated();
+  const read = () => routes.withReplica("k", async (to) => ({ ok: true, value: to.nodeId }), STALE);
+  const nodeIds = (await Promise.all(Array.from({ length: 30 }, read))).map(({ value }) => value);
+  expect(new Set(nodeIds).size).toBe(2);
+  expect(nodeIds).not.toContain(ownerId);
 });

@@ -513,18 +513,11 @@ test("a read goes to replicas in sync, then to others, then to the owner, and av
       .join(" ");
   };
   // Where n3 is, which owns nothing, is found out meanwhile.
-  expect([await read(50), await read(0)]).toEqual(["n2/50", "n1/0"]);
-  const turns = new Set<string>();
-  for (let count = 0; count < 20; count++) turns.add(await read(50));
-  expect(turns).toEqual(new Set(["n1/50", "n3/50"]));
-  const afterOwnersTurns = async (): Promise<string> => {
-    const tried = await read(50);
-    return tried === "n1/50" ? afterOwnersTurns() : tried;
-  };
+  expect([await read(50), await read(50), await read(0)]).toEqual(["n2/50", "n3/50", "n1/0"]);
   world.nodes = ({ nodeId }) => ({ n2: said("TRANSIENT"), n3: REFUSED_CONNECTION })[nodeId];
-  expect([await afterOwnersTurns(), await read(50)]).toEqual(["n3/50 n2/50 n1/0", "n2/50 n1/0"]);
+  expect([await read(50), await read(50)]).toEqual(["n3/50 n2/50 n1/0", "n2/50 n1/0"]);
   await world.clock.advance(LEASE_MS);
-  expect(await afterOwnersTurns()).toBe("n3/50 n2/50 n1/0");
+  expect(await read(50)).toBe("n3/50 n2/50 n1/0");
 });
 
 test("replicas that stay silent are tried again by one read each, and for one second", async () => {

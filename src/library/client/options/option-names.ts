@@ -97,4 +97,5 @@ export const warnOfRouteOptions: OptionCheck = optionCheck<ReplicaOptions>("a ro
   isPosition: true,
   signal: true,
   maxStalenessMs: true,
+  ownerTakesTurn: true,
 });

@@ -63,6 +63,7 @@ export interface Task<Value> extends RouteOptions {
   readonly isFirstTry: boolean;
   readonly signal: AbortSignal;
   readonly maxStalenessMs: number;
+  readonly ownerTakesTurn: boolean;
 }
 
 export class Operation<Value> {
@@ -153,7 +154,7 @@ export class Operation<Value> {
   }
 
   #replicasOf(route: CachedRoute): Target[] {
-    const { isPartial, targets } = readOrder(this.#known, route);
+    const { isPartial, targets } = readOrder(this.#known, route, this.#task.ownerTakesTurn);
     if (isPartial && !this.#known.isWatched(this.#position)) void this.#with.upkeep.listNodes();
     return targets;
   }

@@ -14,10 +14,14 @@ export interface ReadOrder {
 }
 
 /**
- * In-sync replicas come first, in a random order. The owner goes before them as often as each of
- * them does, so that all copies share a hot key.
+ * In-sync replicas come first, in a random order. An owner that takes its turn goes first as often
+ * as each of them, so that all copies share a hot key.
  */
-export function readOrder({ map, terms, world }: Knowledge, route: CachedRoute): ReadOrder {
+export function readOrder(
+  { map, terms, world }: Knowledge,
+  route: CachedRoute,
+  ownerTakesTurn: boolean,
+): ReadOrder {
   const nowMs = world.clock.nowMs();
   const isReachable = ({ address, silence }: Target): boolean =>
     address !== undefined && nowMs - (silence?.lastMs ?? -Infinity) > terms.leaseDurationMs;
@@ -32,7 +36,7 @@ export function readOrder({ map, terms, world }: Knowledge, route: CachedRoute):
     .sort((a, b) => a.rank - b.rank);
   const targets = reachable.map(({ target }) => target);
   const first = reachable.at(-1);
-  if (first?.inSync === true && route.nodeId !== undefined) {
+  if (ownerTakesTurn && first?.inSync === true && route.nodeId !== undefined) {
     const owner = map.targets.of(route.nodeId);
     if (isReachable(owner) && 1 + world.prng.nextFraction() > first.rank) targets.push(owner);
   }

@@ -129,8 +129,8 @@ export class RouteCache {
 
   /**
    * For reads that may be stale. Tries each replica of the range once, in-sync replicas first,
-   * skips unresponsive ones, and then falls back to {@link withOwner}. The owner takes its turn as
-   * one of them. Only a replica knows its own lag, so `send` must pass it the staleness bound.
+   * skips unresponsive ones, and then falls back to {@link withOwner}. Only a replica knows its own
+   * lag, so `send` must pass it the staleness bound.
    */
   async withReplica<Value>(
     key: Key,
@@ -147,6 +147,7 @@ export class RouteCache {
       deadlineMs: options.deadlineMs,
       hopsMax: options.hopsMax,
       maxStalenessMs: options.maxStalenessMs,
+      ownerTakesTurn: options.ownerTakesTurn === true,
       key: keyToBytes(key),
       send,
       operationId,

@@ -105,6 +105,8 @@ export interface RouteOptions {
 export interface ReplicaOptions extends RouteOptions {
   /** How stale the data may be, in ms. 0: ask only the owner. */
   readonly maxStalenessMs: number;
+  /** The owner shares these reads, and `send` gets the bound for it too. Default: false. */
+  readonly ownerTakesTurn?: boolean | undefined;
 }
 
 /** Where one attempt goes, and what it must carry. */
@@ -122,8 +124,8 @@ export interface Destination {
   /** The deadline to give the call, in ms from now. */
   readonly timeoutMs: number;
   /**
-   * 0: the attempt goes to the owner. Otherwise to any copy, the owner's included, whose node must
-   * reject it if the copy lags more.
+   * 0: the attempt goes to the owner. Otherwise to a replica, which must reject it if it lags more,
+   * or with `ownerTakesTurn` to the owner in its turn.
    */
   readonly maxStalenessMs: number;
 }
