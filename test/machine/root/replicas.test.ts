@@ -7,7 +7,7 @@ import type { GroupId, ServerId } from "../../../src/common/base/brands.ts";
 import { ROOT } from "../../../src/directory/machine/root/features.ts";
 import type { UpdateKeyspace } from "../../../src/directory/machine/root/keyspace-commands.ts";
 import { RootMachine } from "../../../src/directory/machine/root/machine.ts";
-import { replicaCount, resizedKeyspaceIds } from "../../../src/directory/machine/root/state.ts";
+import { replicaCount } from "../../../src/directory/machine/root/state.ts";
 import { restore, snapshotOf } from "../snapshots.ts";
 import { RootHarness, SETTINGS } from "./harness.ts";
 
@@ -29,7 +29,8 @@ test("the number and its mark outlast a snapshot, and need cluster version 5", (
   const { machine } = rootWithThree();
   const copy = new RootMachine(0);
   expect(restore(copy, snapshotOf(machine)).ok).toBe(true);
-  expect([replicaCount(copy.state, 1), resizedKeyspaceIds(copy.state)]).toEqual([3, [1]]);
+  expect(replicaCount(copy.state, 1)).toBe(3);
+  expect(copy.state.keyspaces.get(1)?.replicasRevision).toBeGreaterThan(0);
   expect(copy.state.keyspaces.get(1)?.settings).toEqual(SETTINGS);
   expect(ROOT.versionOf(update({ replicas: 3 }))).toBe(5);
 });

@@ -5,7 +5,7 @@
 
 import type { Revision } from "../../../common/base/brands.ts";
 import { type Bytes, EMPTY_BYTES } from "../../../common/base/bytes.ts";
-import { keyspaceProfile, replicaCount, resizedKeyspaceIds } from "../../machine/root/state.ts";
+import { keyspaceProfile, replicaCount, type RootState } from "../../machine/root/state.ts";
 import { isLost, isStalled } from "../../machine/shard/moves/in-sync.ts";
 import { type DropCopies, isAtRest } from "../../machine/shard/moves/surplus.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
@@ -31,10 +31,20 @@ interface Search {
 
 export class SurplusCopies {
   readonly #searches = new WeakMap<Keyspace, Search>();
+  #resized: { root: RootState; revision: Revision; ids: readonly number[] } | undefined;
+
+  /** The keyspaces whose number of replicas an update has changed. An idle round reads none. */
+  resizedIds(root: RootState): readonly number[] {
+    if (this.#resized?.root !== root || this.#resized.revision !== root.revision) {
+      const resized = root.keyspaces.toValues().filter((one) => one.replicasRevision !== undefined);
+      this.#resized = { root, revision: root.revision, ids: resized.map((one) => one.keyspaceId) };
+    }
+    return this.#resized.ids;
+  }
 
   /** Each command removes at most one copy of a range. */
   next(source: ViewSource, cluster: ClusterView): DropCopies[] {
-    return resizedKeyspaceIds(source.root).flatMap((keyspaceId) => {
+    return this.resizedIds(source.root).flatMap((keyspaceId) => {
       const keyspace = source.shard.keyspaces.get(keyspaceId);
       const copies = keyspace?.isClosed === false ? this.#search(source, cluster, keyspace) : [];
       return copies.length === 0 ? [] : [{ kind: "dropCopies", copies } as const];

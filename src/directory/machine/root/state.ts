@@ -145,12 +145,6 @@ export function replicaCount(state: RootState, keyspaceId: number): number {
   return state.keyspaces.get(keyspaceId)?.replicas ?? KEYSPACE_SETTINGS.replicas.byDefault;
 }
 
-/** The ids of the keyspaces whose number of replicas an update has changed. */
-export function resizedKeyspaceIds({ keyspaces }: RootState): number[] {
-  const resized = keyspaces.toValues().filter((one) => one.replicasRevision !== undefined);
-  return resized.map(({ keyspaceId }) => keyspaceId);
-}
-
 /** How long the copies of a node that is down wait for it before they are replaced. */
 export function repairAfterMs(state: RootState, keyspaceId: number): number {
   const { reassignAfterMs } = keyspaceProfile(state, keyspaceId).policy;

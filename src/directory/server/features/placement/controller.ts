@@ -23,7 +23,6 @@ import { nextBar } from "./inheritance-bar.ts";
 import { logAborts, moveUpkeep } from "./move-upkeep.ts";
 import { nextRegistrySync } from "./registry-sync.ts";
 import { RootContact } from "./root-contact.ts";
-import { resizedKeyspaceIds } from "../../../machine/root/state.ts";
 
 /** The least time between two looks at the moves. */
 const UPKEEP_EVERY_MS = 200;
@@ -187,7 +186,7 @@ export class PlacementController {
     this.#lastUpkeep = { atMs: source.nowMs, logTimeMs: source.shard.timeMs };
     logAborts(source, logTimeMs, this.#logger);
     const isQuiet = [active, retired, settling].every(({ size }) => size === 0);
-    if (isQuiet && resizedKeyspaceIds(source.root).length === 0) return [];
+    if (isQuiet && this.#surplus.resizedIds(source.root).length === 0) return [];
     const copies = planned ?? copiesView(source, []);
     const commands = [...moveUpkeep(source, copies), ...this.#surplus.next(source, copies.cluster)];
     return commands.map((command) => this.executor.submit(command));
