@@ -44,7 +44,7 @@ export interface SeatOptions extends WaitOptions {
   readonly capacity?: number | undefined;
   /** Reports request counts and sampled keys to the cluster every 5 s. Default: false. */
   readonly reportLoad?: boolean | undefined;
-  /** What the node can serve, as a whole number. Headroom is measured against it. */
+  /** What the node can serve, as a whole number. Headroom and balancing by load use it. */
   readonly maxRequestsPerSecond?: number | undefined;
   /** The keyspaces whose ranges automatic placement may assign to this node. Default: all. */
   readonly keyspaces?: readonly string[] | undefined;

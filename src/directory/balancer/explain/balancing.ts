@@ -18,7 +18,7 @@ const STATE_TEXTS: Readonly<Record<LoadState, string>> = {
   stuck: "a node is above its share, and no move or split would help",
 };
 
-export const SPREAD_TEXT = "there is too little load to balance, so the ranges are spread by count";
+export const SPREAD_TEXT = "there is too little load to balance, so new nodes are filled by count";
 
 export function planText({ crowdedIds, nodes, state }: LoadPlan): string {
   const crowded = `other keyspaces alone overload ${named(crowdedIds)}`;

@@ -91,7 +91,7 @@ export interface KeyspaceView {
   readonly partInShard?: number | undefined;
   /** Its owners are chosen and balanced by load. */
   readonly isByLoad?: boolean;
-  /** It has too little load for that now, so its ranges are spread by count. */
+  /** It has too little load for that now, so new nodes are filled by count. */
   readonly quiet?: Quiet | undefined;
   /** An operator has stopped its balancing. Failover, repair and drains go on. */
   readonly heldBy?: "pause" | "adviseOnly" | undefined;
@@ -124,8 +124,8 @@ export interface KeyspaceView {
 }
 
 export interface Quiet {
-  /** These nodes have few ranges because those were busy, and get no others. */
-  readonly busyIds: ReadonlySet<string>;
+  /** Only these nodes are given ranges by count. */
+  readonly newcomerIds: ReadonlySet<string>;
   /** By node. They may come from the limits in the nodes' load reports. */
   readonly capacities: ReadonlyMap<string, number>;
   /** The capacity of a node that has joined since. */

@@ -13,7 +13,7 @@
 
 import type { CopiesView } from "./copies.ts";
 import { type Cost, isLess, Ranking } from "./ranking.ts";
-import type { ClusterView, KeyspaceView, NodeView } from "./cluster.ts";
+import type { ClusterView, KeyspaceView, NodeView, Quiet } from "./cluster.ts";
 
 interface Ranked {
   readonly keyspace: KeyspaceView;
@@ -31,9 +31,11 @@ export function meanCapacityOf(nodes: readonly { readonly capacity: number }[]):
   return stated.length === 0 ? 1 : sum / stated.length;
 }
 
-/** The shares of copies, where the usual ones are of owners. */
+/** The shares of copies, where the usual ones are of owners. Replicas never follow the load. */
 export function copySharesOf(cluster: ClusterView, copies: CopiesView): Shares {
-  const keyspaces = copies.keyspaces.map((one) => ({ ...one.view, counts: one.copyCounts }));
+  const keyspaces = copies.keyspaces.map(({ copyCount, copyCounts, view }) => {
+    return { ...view, counts: copyCounts, quiet: copyCount > 1 ? undefined : view.quiet };
+  });
   return new Shares({ ...cluster, keyspaces, restingCounts: copies.restingCounts });
 }
 
@@ -41,6 +43,7 @@ export class Shares {
   /** By keyspace: the picture's own counts, until the plan changes them and they are copied. */
   readonly #counts = new Map<string, ReadonlyMap<string, number>>();
   readonly #changed = new Map<string, Map<string, number>>();
+  readonly #quiet = new Map<string, Quiet>();
   /** By node id. The nodes of a member share one. */
   readonly #totals = new Map<string, Total>();
   /** By node id: the live nodes of its member that serve the same keyspaces, itself included. */
@@ -53,8 +56,9 @@ export class Shares {
 
   constructor({ keyspaces, meanCapacity, nodes, restingCounts }: ClusterView) {
     this.#joinMembers(nodes);
-    for (const { counts, name } of keyspaces) {
+    for (const { counts, name, quiet } of keyspaces) {
       this.#counts.set(name, counts);
+      if (quiet !== undefined) this.#quiet.set(name, quiet);
       for (const [nodeId, count] of counts) this.#totalOf(nodeId).count += count;
     }
     for (const [nodeId, count] of restingCounts ?? []) this.#totalOf(nodeId).count += count;
@@ -186,7 +190,8 @@ export class Shares {
     return [own / this.#weightOf(keyspace, node), total / this.#capacityOf(node)];
   }
 
-  #weightOf({ quiet }: KeyspaceView, node: NodeView): number {
+  #weightOf({ name }: KeyspaceView, node: NodeView): number {
+    const quiet = this.#quiet.size === 0 ? undefined : this.#quiet.get(name);
     if (quiet !== undefined) return quiet.capacities.get(node.nodeId) ?? quiet.meanCapacity;
     if (node.member === undefined) return this.#capacityOf(node);
     return this.#capacityOf(node) / (this.#twins.get(node.nodeId)?.count ?? 1);

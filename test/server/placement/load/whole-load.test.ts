@@ -1,22 +1,10 @@
 // One scale of load for every choice of owner, on whole servers and real storage nodes.
 import { describe, expect, test } from "vitest";
-import type { JoinOptions } from "../../../../src/library/node/join-options.ts";
-import { MemoryStore } from "../../../../src/testing/index.ts";
-import { VirtualNodes } from "../../../kit/virtual/nodes.ts";
-import { evenRates, skewedRates, Traffic } from "../../../kit/virtual/traffic.ts";
+import type { VirtualNodes } from "../../../kit/virtual/nodes.ts";
+import { evenRates, skewedRates } from "../../../kit/virtual/traffic.ts";
 import { there } from "../../../there.ts";
+import { fleetOf, TIMEOUT_MS, withMover } from "./fleet.ts";
 
-const TIMEOUT_MS = 120_000;
-
-async function fleetOf(ids: string, more: (id: string) => Partial<JoinOptions> = () => ({})) {
-  const placed = new VirtualNodes();
-  for (const id of ids) await placed.join(id, more(id));
-  const traffic = new Traffic(placed);
-  const status = (keyspace = "kv") => placed.run(placed.client.keyspaces.getBalancer({ keyspace }));
-  return { placed, traffic, status };
-}
-
-const withMover = () => ({ mover: new MemoryStore() });
 const idsBy = (values: Record<string, number>) =>
   Object.keys(values).toSorted((a, b) => there(values[a]) - there(values[b]));
 const spread = (values: Record<string, number>) =>
@@ -262,7 +250,7 @@ describe("a quiet keyspace", { timeout: TIMEOUT_MS }, () => {
     await traffic.run(40);
     const { message, state, steps } = await status();
     expect([state, steps.length, traffic.counts("kv")["c"]]).toEqual(["balancing", 12, 0]);
-    expect(message).toContain("spread by count");
+    expect(message).toContain("filled by count");
     await placed.run(keyspaces.updateBalancing({ keyspace: "kv", adviseOnly: false }));
     await traffic.run(40);
     expect(traffic.counts("kv")).toEqual({ a: 6, b: 6, c: 12 });

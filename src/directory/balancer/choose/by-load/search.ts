@@ -7,7 +7,7 @@
 import { bytesEqual, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
 import type { Step } from "../../step.ts";
 import { MoveSearch, unsplittable } from "./moves.ts";
-import { capacitiesOf } from "../../view/load/fair-shares.ts";
+import { noteNewcomers } from "./newcomers.ts";
 import { Scales, type Weighed } from "../../view/load/scales.ts";
 import {
   type Finding,
@@ -16,7 +16,6 @@ import {
   type LoadPicture,
   type LoadPlan,
   type LoadState,
-  type Progress,
 } from "../../view/load/picture.ts";
 
 export function planByLoad(picture: LoadPicture): LoadPlan {
@@ -65,33 +64,10 @@ export function planByLoad(picture: LoadPicture): LoadPlan {
   const isMoving = movesUnderWay + moves.steps.length > 0;
   const shedding = overloaded.filter(({ level }) => isMoving && level > TUNING.stopBelow);
   const sheddingIds = new Set(idsOf(shedding));
-  const progress = { searchedIds, sheddingIds, ...quietness(picture, scales, moves.steps) };
+  const progress = { searchedIds, sheddingIds, ...noteNewcomers(picture, scales, overloaded) };
   const crowdedIds = idsOf(overloaded.filter((node) => scales.isCrowded(node)));
   const nodes = before.map((one, at) => ({ ...one, after: scales.nodes[at]?.level ?? 0 }));
   return { state: state(), steps, progress, findings: search.findings, crowdedIds, nodes };
-}
-
-/**
- * A quiet keyspace is spread by count, but not onto the nodes that have few ranges because those
- * were busy. The arrangement that the day's load has made thus lasts through the night.
- */
-function quietness(
-  { nodes, noise, progress: earlier }: LoadPicture,
-  scales: Scales,
-  moves: readonly Step[],
-): Pick<Progress, "busyIds" | "quiet"> {
-  if (!scales.isQuiet)
-    return { busyIds: new Set(idsOf(scales.nodes.filter((node) => scales.carries(node)))) };
-  const busyIds = new Set(idsOf(nodes).filter((nodeId) => earlier?.busyIds?.has(nodeId)));
-  for (const step of moves) if ("fromNodeId" in step) busyIds.add(step.fromNodeId ?? "");
-  // A node that has just got its first range is not measured until its next report.
-  const isKnown = scales.nodes.length === nodes.length || earlier?.quiet !== undefined;
-  // A figure that only some nodes measure may hide much load, or much data to copy.
-  if (!isKnown || nodes.length === 0 || noise.includes(Infinity)) return { busyIds };
-  const capacities = capacitiesOf(nodes);
-  const entries = nodes.map(({ nodeId }, at) => [nodeId, capacities[at] ?? 1] as const);
-  const meanCapacity = capacities.reduce((a, b) => a + b, 0) / nodes.length;
-  return { busyIds, quiet: { busyIds, capacities: new Map(entries), meanCapacity } };
 }
 
 function idsOf(nodes: readonly { readonly nodeId: string }[]): string[] {
@@ -119,7 +95,9 @@ class Reshaping {
     if (large.length === 0) return;
     let least = this.#moves.mustWait(node) ? TUNING.splitAtOnceAbove : TUNING.splitAbove;
     for (const range of large) {
-      const size = this.#scales.size(node, range);
+      // A range that is large only for a small node can move to another as it is.
+      const usual = this.#scales.part(range.load?.mean ?? []) * this.#scales.nodes.length;
+      const size = Math.min(this.#scales.size(node, range), usual);
       if (size <= least) return;
       const kind = unsplittable(range);
       if (kind !== undefined) this.findings.push({ kind, rangeId: range.rangeId });

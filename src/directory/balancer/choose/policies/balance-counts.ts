@@ -4,6 +4,7 @@
 
 import type { Draft } from "../draft.ts";
 import { turnOf } from "../../view/agenda/sweep.ts";
+import { Shares } from "../../view/shares.ts";
 import { TUNING } from "../../tuning.ts";
 import { isAtRest, suitsBalance } from "../../view/rules/ready-nodes.ts";
 import { allowsBalance, eligibleNodes, some, takesByCount } from "../../view/rules/eligibility.ts";
@@ -14,7 +15,7 @@ export function balanceCounts(draft: Draft): void {
   if (!draft.isCalm("other") || !draft.budget.mayBalance(nodes.size)) return;
   const { number = 0, sweep } = draft.round;
   const free = keyspaces.filter((one) => !one.hasLocalData && allowsBalance(one));
-  const [all, quiet] = [free.filter((one) => !one.isByLoad), free.filter((one) => one.quiet)];
+  const [all, quiet] = [free.filter((one) => !one.isByLoad), free.filter(hasNewcomers)];
   const turn = turnOf(all, nodes.size, number, sweep && TUNING.pairsMax);
   const areEven = turn.map((keyspace) => balance(draft, keyspace, "keyspace")).every(Boolean);
   if (sweep) sweep.evenCount = areEven ? sweep.evenCount + turn.length : 0;
@@ -22,14 +23,29 @@ export function balanceCounts(draft: Draft): void {
     balance(draft, keyspace, "keyspace");
   // Evening out the totals any sooner would move ranges that have to move back.
   if (draft.busy.size > 0 || !areEven || (sweep && sweep.evenCount < all.length)) return;
-  for (const keyspace of turn) balance(draft, keyspace, "total");
+  const counted = keyspaces.filter((one) => !one.isByLoad);
+  const isMixed = turn.length > 0 && counted.length < keyspaces.length;
+  const own = isMixed ? new Shares({ ...draft.cluster, keyspaces: counted }) : undefined;
+  for (const keyspace of turn) balance(draft, keyspace, "total", own);
+}
+
+function hasNewcomers({ quiet }: KeyspaceView): boolean {
+  return quiet !== undefined && quiet.newcomerIds.size > 0;
 }
 
 /**
  * Moves ranges from the heaviest node to the lightest, and answers whether that has reached its
  * end. If either must be left alone for now, it waits: any other move might have to be undone.
+ *
+ * Balancing by load leaves a busy node with few ranges, which must not attract more. So a move for
+ * the totals also has to even out `own`, the counts without the keyspaces that are balanced by load.
  */
-function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total"): boolean {
+function balance(
+  draft: Draft,
+  keyspace: KeyspaceView,
+  goal: "keyspace" | "total",
+  own?: Shares,
+): boolean {
   if (!draft.budget.mayBalance(draft.cluster.nodes.size)) return false;
   const eligible = eligibleNodes(draft.cluster, keyspace);
   // Asking for every node's fitness costs far more than this.
@@ -42,7 +58,8 @@ function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total
     const from = draft.owners.heaviest(keyspace, eligible);
     const to = draft.owners.lightest(keyspace, steady);
     if (from === undefined || to === undefined) return true;
-    const gain = draft.owners.gain(keyspace, from, to);
+    const isUseless = own !== undefined && own.gain(keyspace, from, to) === undefined;
+    const gain = isUseless ? undefined : draft.owners.gain(keyspace, from, to);
     if (gain !== "keyspace" && gain !== goal) return draft.deferredCount === deferredBefore;
     if (to.upMs < TUNING.settleMs) return pause(draft, keyspace);
     if (!draft.budget.mayBalance(steady.length)) return false;
@@ -54,6 +71,7 @@ function balance(draft: Draft, keyspace: KeyspaceView, goal: "keyspace" | "total
       if (!draft.grant(keyspace, "balance", range, to) && draft.isOverlong) return false;
     } else if (hasRoom && offers.passed.length === 0) return pause(draft, keyspace);
     else if (!draft.defer(keyspace, from, to)) return false;
+    own?.move(keyspace, from.nodeId, to.nodeId);
   }
 }
 

@@ -21,7 +21,7 @@ function vacate(draft: Draft, keyspace: KeyspaceView): void {
   for (const nodeId of keyspace.counts.keys()) {
     const node = draft.cluster.nodes.get(nodeId);
     const rule = node && ruleAgainst(node, keyspace);
-    if (node === undefined || rule === undefined) continue;
+    if (node === undefined || rule === undefined || !draft.budget.mayTakeFrom(nodeId)) continue;
     targetsOf ??= bestTargets(keyspace, eligibleNodes(draft.cluster, keyspace));
     for (const range of some(unservedFirst(draft, keyspace, node), isAtRest)) {
       const targets = targetsOf(range);

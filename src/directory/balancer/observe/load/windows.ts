@@ -203,6 +203,13 @@ export class LoadWindows {
     return { requestsPerSecond: (1_000 * count) / durationOf(reports), maxRequestsPerSecond };
   }
 
+  /** The node's lowest requests per second in the window, in all shards together. */
+  leastRequestsOf(nodeId: string): number {
+    const reports = this.#nodes.get(nodeId)?.reports ?? [];
+    const rates = reports.map(({ elapsedMs, requests }) => (1_000 * requests) / elapsedMs);
+    return rates.length === 0 ? 0 : Math.min(...rates);
+  }
+
   /** The time that the node's reports cover, and how long ago the last of them came. */
   coverageOf(nodeId: string): { readonly coveredMs: number; readonly agoMs: number } {
     const reports = this.#nodes.get(nodeId)?.reports ?? [];

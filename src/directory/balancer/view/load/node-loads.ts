@@ -148,12 +148,12 @@ export class NodeLoads {
     });
   }
 
-  /** Each shard may use as much of the nodes' limits as it has of their requests. */
+  /** Each shard may use as much of the nodes' limits as it has of their lasting requests. */
   #partOfLimits(nodes: readonly NodeView[]): number {
     let [here, all] = [0, 0];
     for (const { nodeId } of nodes) {
       here += this.#totalOf(nodeId).mean[0] ?? 0;
-      all += this.windows.ofNode(nodeId)?.requestsPerSecond ?? 0;
+      all += this.windows.leastRequestsOf(nodeId);
     }
     return here > 0 && here < all ? here / all : 1;
   }

@@ -55,6 +55,10 @@ export interface LoadedNode {
   readonly capacity: number;
   /** It has not just joined. */
   readonly isSteady: boolean;
+  /** It has just joined, and for the first time. */
+  readonly hasJustRegistered?: boolean;
+  /** Ranges are displaced from it, and may return. */
+  readonly isHome?: boolean;
   /** How many ranges it may be given now. Default: any number. */
   readonly room?: number;
   /** This counts the moves under way as done. undefined: the node's load is not known. */
@@ -103,8 +107,9 @@ export interface Progress {
   readonly sheddingIds: ReadonlySet<string>;
   /** These were searched in vain by plans that ran out of effort, so others have their turn. */
   readonly searchedIds: ReadonlySet<string>;
-  /** These carried the keyspace's load when it last had some, or have shed load since. */
-  readonly busyIds?: ReadonlySet<string>;
+  /** The nodes of the last plan, and those of them that have arrived empty and still lack ranges. */
+  readonly seenIds?: ReadonlySet<string>;
+  readonly newcomerIds?: ReadonlySet<string>;
   readonly quiet?: Quiet | undefined;
 }
 

@@ -64,13 +64,17 @@ export class PictureReader {
     const able = eligibleNodes(cluster, view).filter(
       (node) => (node.hasMover === true || !view.hasLocalData) && takesShare(view, node),
     );
+    const homeIds = new Set(view.homeIds);
     const nodes = loads.weights(keyspaceId, able).map((weights, at) => {
       const { nodeId } = weights;
       const isEmpty = !sessions.get(nodeId)?.held.get(keyspaceId)?.size;
       const isKnown = isEmpty || this.#loads.sumsOf(keyspaceId, nodeId) !== undefined;
+      const isSteady = (able[at]?.upMs ?? 0) >= TUNING.settleMs;
       return Object.assign(weights, {
         room: fitnessOf(view, weights).room,
-        isSteady: (able[at]?.upMs ?? 0) >= TUNING.settleMs,
+        isSteady,
+        hasJustRegistered: !isSteady && this.#source.root.nodes.get(nodeId)?.predecessor === 0,
+        isHome: homeIds.has(nodeId),
         rangeCount: view.counts.get(nodeId) ?? 0,
         load: isKnown ? loads.ofNode(keyspaceId, nodeId) : undefined,
       });

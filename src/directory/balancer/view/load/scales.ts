@@ -95,26 +95,23 @@ export class Scales {
 
   /** The level that the node has kept up for the whole window. */
   lastingLevel(node: Weighed): number {
+    return this.#lasting(node, node);
+  }
+
+  /** Whether the node would be overloaded even without this keyspace, and has been for a window. */
+  isCrowded(node: Weighed): boolean {
+    const { others } = node.given;
+    return others !== undefined && this.#lasting(node, others) > LOAD_TUNING.startAbove;
+  }
+
+  #lasting(node: Weighed, load: Sums): number {
     const levels = this.#resources.map((at) => {
-      const [floor = 0, mean = 0] = [node.floor[at], node.mean[at]];
+      const [floor = 0, mean = 0] = [load.floor[at], load.mean[at]];
       // Before a peak there may have been only noise, which says nothing about the peak.
       if (floor < Math.min(this.#noise[at] ?? 0, mean / 2)) return 0;
       return Math.min(floor / (node.fair.floor[at] || Infinity), fair(node, mean, at));
     });
     return Math.max(0, ...levels);
-  }
-
-  /** Whether the node would be overloaded even without this keyspace. */
-  isCrowded(node: Weighed): boolean {
-    return this.weigh(node, node.given.others?.mean ?? []) > LOAD_TUNING.startAbove;
-  }
-
-  /** Whether the node has at least half of its share of the keyspace's own load. */
-  carries(node: Weighed): boolean {
-    return this.#resources.some((at) => {
-      const part = (ownOf(node)[at] ?? 0) / (this.own[at] ?? 1);
-      return 2 * part >= (node.fair.mean[at] ?? 0) / (this.#total[at] ?? 1);
-    });
   }
 
   /** What the range alone adds to the node's level. */

@@ -119,7 +119,7 @@ export function isByCount({ isByLoad, quiet }: KeyspaceView): boolean {
 
 /** Whether the search by count may make the node an owner. */
 export function takesByCount(keyspace: KeyspaceView, node: NodeView): boolean {
-  return takesShare(keyspace, node) && keyspace.quiet?.busyIds.has(node.nodeId) !== true;
+  return takesShare(keyspace, node) && keyspace.quiet?.newcomerIds.has(node.nodeId) !== false;
 }
 
 export function allowsBalance(keyspace: KeyspaceView): boolean {
