@@ -92,7 +92,10 @@ function splitKeysOf(hashFunction: HashFunction | undefined, options: KeyspaceOp
     return partitionBounds(hashFunction, count);
   }
   if ((partitions ?? options.hashFunction) !== undefined) {
-    throw new TypeError('partitions and hashFunction need kind "hash"; use splitAt');
+    const remedy = hasTenants(options)
+      ? "tenantSeparator and tenantFields need a range keyspace, so use splitAt"
+      : "use splitAt";
+    throw new TypeError(`partitions and hashFunction need kind "hash"; ${remedy}`);
   }
   const keys = (splitAt ?? []).map(keyToBytes).toSorted(compareBytes);
   if (keys.every((key, at) => compareBytes(keys[at - 1] ?? EMPTY_BYTES, key) < 0)) return keys;

@@ -101,7 +101,7 @@ export async function warnOfUnappliedTerms(
 }
 
 function termText(value: string | number | Readonly<Record<string, string>>): string {
-  if (typeof value !== "object") return String(value);
+  if (typeof value !== "object") return String(value) || "none";
   const labels = value instanceof Map ? [...value] : Object.entries(value);
   return JSON.stringify(labels.map((pair) => pair.join("=")).toSorted((a, b) => (a < b ? -1 : 1)));
 }

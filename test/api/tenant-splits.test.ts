@@ -112,6 +112,8 @@ test("a tenant that is too hot is split off once, and then reported", async () =
     state: "stuck",
     findings: [{ kind: "hotTenant", rangeId }],
   });
+  const { ranges } = await placed.run(placed.client.ownership.getLoad({ keyspace, limit: 1 }));
+  expect(ranges.map((one) => [one.rangeId, one.splitKey])).toEqual([[rangeId, undefined]]);
 }, 60_000);
 
 test("an owner's offer of a key inside a tenant is refused, unless an operator asked for one", async () => {

@@ -151,7 +151,7 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     hasPresence: true,
     needs: [KEYSPACE_FIELDS_VERSION, "a tenant separator"],
     flag: "--tenant-separator <char>",
-    help: 'a key\'s tenant ends at this character, and is never split automatically; "": none',
+    help: 'keep together all keys that are equal up to this character; "" turns that off',
   },
   tenantFields: {
     tag: 8,
@@ -160,7 +160,7 @@ export const KEYSPACE_SETTINGS: SettingsTable = {
     hasPresence: true,
     needs: [KEYSPACE_FIELDS_VERSION, "a number of tenant fields"],
     flag: "--tenant-fields <n>",
-    help: "the same for tuple keys, whose first n elements are the tenant; 0: none",
+    help: "keep together all tuple keys with the same first n elements; 0 turns that off",
   },
 };
 

@@ -21,7 +21,11 @@ import {
   RESOURCES,
   type Usage,
 } from "../../../../common/base/usage.ts";
-import { hasTenants, isWithinTenant } from "../../../../common/keys/composite/tenants.ts";
+import {
+  betweenTenants,
+  hasTenants,
+  isWithinTenant,
+} from "../../../../common/keys/composite/tenants.ts";
 import { spansEqual } from "../../../../common/base/span.ts";
 import { isHashed } from "../../../../common/keys/position.ts";
 import { balancingOf } from "../../../machine/root/balancing.ts";
@@ -150,12 +154,14 @@ export const getLoad: Handler<"getLoad"> = async (groups, request, context) => {
     },
   );
   busiest.sort((a, b) => b.requests - a.requests);
-  const hasNames = isHashed(groups.rootState.keyspaces.get(keyspaceId)?.settings.hashFunction);
+  const stored = groups.rootState.keyspaces.get(keyspaceId);
+  const hasNames = isHashed(stored?.settings.hashFunction);
   const ranges: api.BusyRange[] = [];
   const keys: api.BusyKey[] = [];
   for (const { rates, record, requests, window } of busiest) {
     await groups.readSlices.turn(costOfRecords(window.unanalyzedCount));
-    const { hotKeys, isAppendOnly, splitKey } = window.keyFacts();
+    const { hotKeys, isAppendOnly, splitKey: middle } = window.keyFacts();
+    const [splitKey] = betweenTenants(stored ?? {}, record, middle ? [middle] : []);
     const facts = { isAppendOnly, splitKey, isFull: window.isFull(nowMs) };
     const { rangeId } = record;
     const nodeId = record.owner?.nodeId ?? "";
