@@ -21,11 +21,12 @@ import { StrayWrite } from "../replication/handlers.ts";
 import { StoreError } from "../replication/store/watched-store.ts";
 import type { Refusal } from "../../common/wire/api.ts";
 import { runInChain } from "../call-chain.ts";
-import { type CheckedClaim, foreignClaim, keyToHeader, operationIdToText } from "../claim.ts";
+import { type CheckedClaim, foreignClaim } from "../claim.ts";
 import { toError } from "../errors.ts";
 import type { Arrival, NodeObserver } from "../observe/node-observer.ts";
 import { isSameCaller, otherCaller } from "../operation.ts";
 import { type AdmitOptions, Admitter, type AdmitterParts, type Origin } from "./admitter.ts";
+import { keyOf, operationOf } from "./arrival-names.ts";
 import { type Delivery, OwnerDelivery, replicaDelivery } from "./delivery/delivery.ts";
 import type { RunningRequest } from "./life/running-requests.ts";
 import { runWithReceipt } from "./moving/receipts.ts";
@@ -366,22 +367,6 @@ function takeStream({ isSpent, stream }: HandlerOperation, caller: Caller, clock
   if (!isWaiting(caller, clock.nowMs())) return false;
   stream.take();
   return true;
-}
-
-/** Names the key with its keyspace. The request has not been checked yet. */
-function keyOf({ claim, headers }: Arrival): string | undefined {
-  const given = claim?.key ?? headers?.["cadastre-key"];
-  const key = given instanceof Uint8Array ? keyToHeader(given) : given;
-  const keyspace = claim?.keyspace ?? headers?.["cadastre-keyspace"];
-  return typeof key === "string" && typeof keyspace === "string" ? `${keyspace}/${key}` : undefined;
-}
-
-/** A caller may use one id for several keys. */
-function operationOf({ claim, headers }: Arrival, key: string | undefined): string | undefined {
-  const id = claim?.operationId
-    ? operationIdToText(claim.operationId)
-    : headers?.["cadastre-operation"];
-  return typeof id === "string" && key !== undefined ? `${id} ${key}` : undefined;
 }
 
 function refuseParted(): never {
