@@ -298,6 +298,31 @@ test("28: a leader that holds its office though nothing reaches its disk", () =>
   tick({ persistedIndex: 4, lastIndex: 5 });
 });
 
+test("28: a leader may wait for the majority's syncs, unless the others could take over", () => {
+  const ticksAllowed = (heard: readonly ReplicaId[], matchIndexOfTwo: number): number => {
+    const stalled = new StalledLeadersChecker(20);
+    const progress = [
+      { peer: TWO, matchIndex: matchIndexOfTwo },
+      { peer: THREE, matchIndex: 5 },
+    ];
+    const usual = step({ after: { ...leads, persistedIndex: 4, lastIndex: 5, progress } });
+    const take = (input: object): void => stalled.onStep({ ...usual, input } as Step);
+    let ticks = 0;
+    const stand = (): void => {
+      for (stalled.onStep(usual); ticks < 100; ticks++) {
+        for (const from of heard) take({ kind: "message", from });
+        take({ kind: "tick", pace: { syncTicks: 15 } });
+      }
+    };
+    expect(broken(stand)).toBe(28);
+    return ticks;
+  };
+  expect(ticksAllowed([TWO, THREE], 5)).toBe(20);
+  // Server 2 is gone, or its disk stands too.
+  expect(ticksAllowed([THREE], 5)).toBe(50);
+  expect(ticksAllowed([TWO, THREE], 4)).toBe(50);
+});
+
 test("29: a log that is too long, entries that nobody needs, and a heap of snapshots", () => {
   const sizes = { logBytes: 250, dueBytes: 100, trailingBytes: 50, deadEntries: 0 };
   const kept = { ...sizes, snapshotFiles: 3, snapshotFilesMax: 3 };
