@@ -26,6 +26,10 @@ describe("a quiet keyspace", { timeout: TIMEOUT_MS }, () => {
     "a spike": (_: VirtualNodes, traffic: Traffic) =>
       spike(traffic, "kv", traffic.ownerOf("kv", "star") === "a" ? "b" : "a"),
     "a change of leader": changeLeader,
+    "a restart of all servers": async (placed: VirtualNodes, traffic: Traffic) => {
+      placed.cluster.restartAll();
+      await traffic.run(120);
+    },
     "a rolling restart": async (placed: VirtualNodes, traffic: Traffic) => {
       for (const id of "abcd") {
         await placed.run(there(placed.nodes.get(id)).leave());

@@ -12,10 +12,10 @@ import type { Scales, Weighed } from "../../view/load/scales.ts";
 const LOADED_LEVEL = 0.5;
 
 export function noteNewcomers(
-  { nodes, noise, progress: earlier, rangeCount }: LoadPicture,
+  { nodes, noise, progress: earlier, rangeCount, revision }: LoadPicture,
   scales: Scales,
   overloaded: readonly Weighed[],
-): Pick<Progress, "seenIds" | "newcomerIds" | "quiet"> {
+): Pick<Progress, "revision" | "seenIds" | "newcomerIds" | "quiet"> {
   const capacities = capacitiesOf(nodes);
   const capacity = capacities.reduce((a, b) => a + b, 0);
   const [seenIds, newcomerIds] = [new Set<string>(), new Set<string>()];
@@ -23,9 +23,11 @@ export function noteNewcomers(
     const [{ nodeId }, isEmpty] = [node, node.rangeCount === 0];
     if (isEmpty && node.isHome === true) continue;
     seenIds.add(nodeId);
+    // Every node seems recent to a server that has just started, so the revisions decide.
+    const hasJustJoined = (node.joinedRevision ?? 0) > (earlier?.revision ?? Infinity);
     const isNew = earlier?.seenIds?.has(nodeId)
       ? earlier.newcomerIds?.has(nodeId)
-      : isEmpty || node.hasJustRegistered;
+      : isEmpty || hasJustJoined;
     if (isNew && node.rangeCount * capacity < rangeCount * (capacities[at] ?? 1))
       newcomerIds.add(nodeId);
   }
@@ -36,8 +38,8 @@ export function noteNewcomers(
   const isKnown = scales.nodes.length === nodes.length || earlier?.quiet !== undefined;
   // A figure that only some nodes measure may hide much load, or much data to copy.
   if (!scales.isQuiet || !isKnown || nodes.length === 0 || noise.includes(Infinity))
-    return { seenIds, newcomerIds };
+    return { revision, seenIds, newcomerIds };
   const byId = new Map(nodes.map(({ nodeId }, at) => [nodeId, capacities[at] ?? 1]));
   const quiet = { newcomerIds, capacities: byId, meanCapacity: capacity / nodes.length };
-  return { seenIds, newcomerIds, quiet };
+  return { revision, seenIds, newcomerIds, quiet };
 }

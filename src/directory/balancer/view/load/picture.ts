@@ -55,8 +55,8 @@ export interface LoadedNode {
   readonly capacity: number;
   /** It has not just joined. */
   readonly isSteady: boolean;
-  /** It has just joined, and for the first time. */
-  readonly hasJustRegistered?: boolean;
+  /** The revision at which it joined, if that was for the first time and seems to be recent. */
+  readonly joinedRevision?: number | undefined;
   /** Ranges are displaced from it, and may return. */
   readonly isHome?: boolean;
   /** How many ranges it may be given now. Default: any number. */
@@ -81,6 +81,7 @@ export interface Weights {
 }
 
 export interface LoadPicture extends Weights {
+  readonly revision?: number;
   readonly rangeCount: number;
   /** Lists the node's tracked ranges, the largest first. */
   hottestOf(nodeId: string, sizeOf: (load: Vector) => number): Iterable<LoadedRange>;
@@ -107,6 +108,8 @@ export interface Progress {
   readonly sheddingIds: ReadonlySet<string>;
   /** These were searched in vain by plans that ran out of effort, so others have their turn. */
   readonly searchedIds: ReadonlySet<string>;
+  /** The shard's revision at the last plan. */
+  readonly revision?: number | undefined;
   /** The nodes of the last plan, and those of them that have arrived empty and still lack ranges. */
   readonly seenIds?: ReadonlySet<string>;
   readonly newcomerIds?: ReadonlySet<string>;

@@ -70,10 +70,11 @@ export class PictureReader {
       const isEmpty = !sessions.get(nodeId)?.held.get(keyspaceId)?.size;
       const isKnown = isEmpty || this.#loads.sumsOf(keyspaceId, nodeId) !== undefined;
       const isSteady = (able[at]?.upMs ?? 0) >= TUNING.settleMs;
+      const seemsNew = !isSteady && this.#source.root.nodes.get(nodeId)?.predecessor === 0;
       return Object.assign(weights, {
         room: fitnessOf(view, weights).room,
         isSteady,
-        hasJustRegistered: !isSteady && this.#source.root.nodes.get(nodeId)?.predecessor === 0,
+        joinedRevision: seemsNew ? sessions.get(nodeId)?.openedRevision : undefined,
         isHome: homeIds.has(nodeId),
         rangeCount: view.counts.get(nodeId) ?? 0,
         load: isKnown ? loads.ofNode(keyspaceId, nodeId) : undefined,
@@ -81,6 +82,7 @@ export class PictureReader {
     });
     let stretch: readonly LoadedRange[] | undefined;
     return {
+      revision: this.#source.shard.revision,
       movesUnderWay,
       bytesUnderWay,
       nodes,
