@@ -1,4 +1,6 @@
-/** The names under which a request waits in the node's queue: its key, and its operation. */
+/**
+ * The names under which a request waits in the node's queue: its key, and its operation.
+ */
 
 import { keyToHeader, operationIdToText } from "../claim.ts";
 import type { Arrival } from "../observe/node-observer.ts";

@@ -96,11 +96,27 @@ test("a replica cancels a body when its caller has left", async () => {
   await app.inSync(2);
   await app.pass(5_000);
   const kv = await app.cadastre.routes("kv");
-  const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000 };
+  const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000, ownerTakesTurn: false };
   await expect(kv.fetch("k", options)).rejects.toThrow("within");
   await app.pass(500);
   expect(ranOn).not.toContain((await app.rangeOf()).owner?.nodeId);
   expect(all.map(({ isCancelled }) => isCancelled)).toEqual([true]);
+});
+
+test("an owner that takes its turn at stale reads cancels such a body too", async () => {
+  const app = await Application.start({ data: "local", replicas: 2 });
+  const { all, handler } = sources();
+  const ranOn: string[] = [];
+  for (const id of "ab") (await app.add(id)).http(() => (ranOn.push(id), handler()));
+  await app.inSync(2);
+  await app.pass(5_000);
+  const kv = await app.cadastre.routes("kv");
+  const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000 };
+  for (let read = 0; read < 30; read++)
+    await expect(kv.fetch("k", options)).rejects.toThrow("within");
+  await app.pass(2_000);
+  expect(new Set(ranOn)).toEqual(new Set("ab"));
+  expect(all.map(({ isCancelled }) => isCancelled)).toEqual(Array(30).fill(true));
 });
 
 // Vitest fails the run for an uncaught exception, which would end a real node.

@@ -38,7 +38,7 @@ function hasNewcomers({ quiet }: KeyspaceView): boolean {
  * end. If either must be left alone for now, it waits: any other move might have to be undone.
  *
  * Balancing by load leaves a busy node with few ranges, which must not attract more. So a move for
- * the totals also has to even out `own`, the counts without the keyspaces that are balanced by load.
+ * the totals must also even out `own`, the counts without the keyspaces that are balanced by load.
  */
 function balance(
   draft: Draft,

@@ -110,7 +110,7 @@ export interface Progress {
   readonly searchedIds: ReadonlySet<string>;
   /** The shard's revision at the last plan. */
   readonly revision?: number | undefined;
-  /** The nodes of the last plan, and those of them that have arrived empty and still lack ranges. */
+  /** The nodes of the last plan, and those of them that arrived empty and still lack ranges. */
   readonly seenIds?: ReadonlySet<string>;
   readonly newcomerIds?: ReadonlySet<string>;
   readonly quiet?: Quiet | undefined;
