@@ -125,7 +125,8 @@ export class ReplicaReads {
   /** The read counts as running until the returned function is called. */
   #begin(name: string, isValid: () => boolean): () => void {
     const { clock, timers } = this.#time;
-    const [operation, startMs] = [{ name, isValid }, clock.nowMs()];
+    const operation = { name, isValid };
+    const startMs = clock.nowMs();
     this.#operations.add(operation);
     return () => {
       if (clock.nowMs() - startMs < CROSSING_MS) this.#operations.remove(operation);

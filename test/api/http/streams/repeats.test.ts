@@ -88,7 +88,7 @@ test.each([true, false])("a retry in time gets the write's body (stream: %s)", a
   expect([await text, all.length]).toEqual(["late", 1]);
 });
 
-test("a replica cancels a body when its caller has left", async () => {
+async function twoCopies() {
   const app = await Application.start({ data: "local", replicas: 2 });
   const { all, handler } = sources();
   const ranOn: string[] = [];
@@ -96,6 +96,11 @@ test("a replica cancels a body when its caller has left", async () => {
   await app.inSync(2);
   await app.pass(5_000);
   const kv = await app.cadastre.routes("kv");
+  return { all, app, kv, ranOn };
+}
+
+test("a replica cancels a body when its caller has left", async () => {
+  const { all, app, kv, ranOn } = await twoCopies();
   const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000, ownerTakesTurn: false };
   await expect(kv.fetch("k", options)).rejects.toThrow("within");
   await app.pass(500);
@@ -104,13 +109,7 @@ test("a replica cancels a body when its caller has left", async () => {
 });
 
 test("an owner that takes its turn at stale reads cancels such a body too", async () => {
-  const app = await Application.start({ data: "local", replicas: 2 });
-  const { all, handler } = sources();
-  const ranOn: string[] = [];
-  for (const id of "ab") (await app.add(id)).http(() => (ranOn.push(id), handler()));
-  await app.inSync(2);
-  await app.pass(5_000);
-  const kv = await app.cadastre.routes("kv");
+  const { all, app, kv, ranOn } = await twoCopies();
   const options = { ...STREAM, maxStalenessMs: 10_000, deadlineMs: 2_000 };
   for (let read = 0; read < 30; read++)
     await expect(kv.fetch("k", options)).rejects.toThrow("within");

@@ -18,9 +18,11 @@ export function noteNewcomers(
 ): Pick<Progress, "revision" | "seenIds" | "newcomerIds" | "quiet"> {
   const capacities = capacitiesOf(nodes);
   const capacity = capacities.reduce((a, b) => a + b, 0);
-  const [seenIds, newcomerIds] = [new Set<string>(), new Set<string>()];
+  const seenIds = new Set<string>();
+  const newcomerIds = new Set<string>();
   for (const [at, node] of nodes.entries()) {
-    const [{ nodeId }, isEmpty] = [node, node.rangeCount === 0];
+    const { nodeId } = node;
+    const isEmpty = node.rangeCount === 0;
     if (isEmpty && node.isHome === true) continue;
     seenIds.add(nodeId);
     // Every node seems recent to a server that has just started, so the revisions decide.
@@ -32,8 +34,10 @@ export function noteNewcomers(
       newcomerIds.add(nodeId);
   }
   for (const { nodeId } of overloaded) newcomerIds.delete(nodeId);
-  for (const node of scales.isQuiet || newcomerIds.size === 0 ? [] : scales.nodes)
-    if (scales.lastingLevel(node) >= LOADED_LEVEL) newcomerIds.delete(node.nodeId);
+  if (!scales.isQuiet && newcomerIds.size > 0) {
+    for (const node of scales.nodes)
+      if (scales.lastingLevel(node) >= LOADED_LEVEL) newcomerIds.delete(node.nodeId);
+  }
   // A node that has just got its first range is not measured until its next report.
   const isKnown = scales.nodes.length === nodes.length || earlier?.quiet !== undefined;
   // A figure that only some nodes measure may hide much load, or much data to copy.

@@ -15,7 +15,8 @@ export function balanceCounts(draft: Draft): void {
   if (!draft.isCalm("other") || !draft.budget.mayBalance(nodes.size)) return;
   const { number = 0, sweep } = draft.round;
   const free = keyspaces.filter((one) => !one.hasLocalData && allowsBalance(one));
-  const [all, quiet] = [free.filter((one) => !one.isByLoad), free.filter(hasNewcomers)];
+  const all = free.filter((one) => !one.isByLoad);
+  const quiet = free.filter(hasNewcomers);
   const turn = turnOf(all, nodes.size, number, sweep && TUNING.pairsMax);
   const areEven = turn.map((keyspace) => balance(draft, keyspace, "keyspace")).every(Boolean);
   if (sweep) sweep.evenCount = areEven ? sweep.evenCount + turn.length : 0;

@@ -106,7 +106,8 @@ export class Scales {
 
   #lasting(node: Weighed, load: Sums): number {
     const levels = this.#resources.map((at) => {
-      const [floor = 0, mean = 0] = [load.floor[at], load.mean[at]];
+      const floor = load.floor[at] ?? 0;
+      const mean = load.mean[at] ?? 0;
       // Before a peak there may have been only noise, which says nothing about the peak.
       if (floor < Math.min(this.#noise[at] ?? 0, mean / 2)) return 0;
       return Math.min(floor / (node.fair.floor[at] || Infinity), fair(node, mean, at));
