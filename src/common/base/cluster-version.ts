@@ -8,7 +8,8 @@
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
- *   7  the lineage, witnesses of lost state, gaps in a restore's knowledge, tagged keyspaces
+ *   7  the lineage, witnesses of lost state, gaps in a restore's knowledge, tagged keyspaces,
+ *      moves over Heartbeat
  */
 
 export const FIRST_VERSION = 1;
@@ -25,6 +26,7 @@ export const SPARSE_PROGRESS_VERSION = 6;
 export const LINEAGE_VERSION = 7;
 export const LATE_NODES_VERSION = 7;
 export const KEYSPACE_FIELDS_VERSION = 7;
+export const OWN_TOOL_VERSION = 7;
 /** The highest that this program supports. */
 export const SUPPORTED_VERSION: number = LINEAGE_VERSION;
 
@@ -60,6 +62,8 @@ export function upgradeNeededText(
 
 /** The replication protocol of storage nodes that keep law 38. Earlier nodes state none. */
 export const COPIES_PROTOCOL = 2;
+/** Stands for the protocol of a node that copies with its store's own tool (law 53). */
+export const OWN_TOOL_PROTOCOL = 0;
 /** A node's store error begins so if the store works, but has lost data for good. */
 export const LOST_DATA = "it has lost data from the only copy of";
 /** It begins so if the node works, but much more slowly than its peers. */

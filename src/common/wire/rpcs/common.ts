@@ -142,16 +142,15 @@ export const spanOrWhole: Codec<Span> = mapped(
 
 export const owner: Codec<Owner> = message({ nodeId: name, incarnation: uint64({ min: 1 }) });
 
+export const address: Codec<string> = text({
+  min: 1,
+  max: ADDRESS_CHARS_MAX,
+  pattern: /^[\x21-\x7e]+$/,
+  form: "printable ASCII without spaces",
+});
+
 /** Each is a host:port that a client may dial. */
-export const addresses: Codec<readonly string[]> = list(
-  text({
-    min: 1,
-    max: ADDRESS_CHARS_MAX,
-    pattern: /^[\x21-\x7e]+$/,
-    form: "printable ASCII without spaces",
-  }),
-  { max: ADDRESSES_MAX },
-);
+export const addresses: Codec<readonly string[]> = list(address, { max: ADDRESSES_MAX });
 
 /**
  * Earlier releases sent every value but a string as empty, and keyspaces have stored it so. Its

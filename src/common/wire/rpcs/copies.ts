@@ -4,7 +4,7 @@
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../base/brands.ts";
-import { COPIES_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
+import { COPIES_VERSION, OWN_TOOL_VERSION, MOVES_VERSION } from "../../base/cluster-version.ts";
 import type { NodeRoom } from "../../base/room.ts";
 import type { Span } from "../../base/span.ts";
 import {
@@ -19,6 +19,7 @@ import { list, message } from "../protobuf/messages.ts";
 import { enumOf, flag, text, uint32, uint64, word } from "../protobuf/scalars.ts";
 import { type Loose, type Need, onRange, type Rpc, unary } from "../rpc.ts";
 import {
+  address,
   type Header,
   header,
   type HeaderAnswer,
@@ -98,6 +99,8 @@ export interface CheckInRequest {
   readonly unacceptedStoreId?: string | undefined;
   /** Absent if its store does not state its free space. */
   readonly room?: NodeRoom | undefined;
+  /** It copies with its store's own tool, so only to nodes that do the same. */
+  readonly usesOwnTool?: boolean | undefined;
 }
 
 export interface CheckInAnswer {
@@ -124,6 +127,8 @@ export interface CheckInAnswer {
 /** Offers a node for moves, and fetches its orders to delete. Call it about once a second. */
 export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves", "CheckIn", {
   ...IN_GROUP,
+  needs: ({ usesOwnTool }) =>
+    usesOwnTool ? [OWN_TOOL_VERSION, "copying with a store's own tool"] : IN_GROUP.needs(),
   role: "node",
   isRoutine: true,
   retry: "idempotent",
@@ -133,12 +138,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
   request: message({
     owner,
     group: uint32(),
-    address: text({
-      min: 1,
-      max: ADDRESS_CHARS_MAX,
-      pattern: /^[\x21-\x7e]+$/,
-      form: "printable ASCII without spaces",
-    }),
+    address,
     deleted: list(message({ rangeId: name, deletionId: uint64({ min: 1 }) }), { max: ITEMS_MAX }),
     protocol: optional(uint32()),
     storeError: optional(text({ max: WHY_CHARS_MAX })),
@@ -147,6 +147,7 @@ export const checkIn: Rpc<"moves", CheckInRequest, CheckInAnswer> = unary("moves
     emptyRangeIds: optional(list(name, { max: ITEMS_MAX })),
     unacceptedStoreId: optional(name),
     room: optional(nodeRoom),
+    usesOwnTool: flag,
   }),
   answer: message({
     header,

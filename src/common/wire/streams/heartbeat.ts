@@ -9,17 +9,31 @@ import type { Result } from "../../base/result.ts";
 import type { Span } from "../../base/span.ts";
 import type { Refusal, RegisterRequest } from "../api.ts";
 import type { ApiServices, Caller } from "../api-services.ts";
-import { optional } from "../protobuf/codec.ts";
+import { Flaw, optional } from "../protobuf/codec.ts";
 import { list, mapOf, message } from "../protobuf/messages.ts";
 import { bool, bytes, enumOf, flag, string, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type MethodRow, methodRow, SERVICES } from "../rpc.ts";
-import { addresses, labels, name, span } from "../rpcs/common.ts";
+import { address, addresses, labels, name, span } from "../rpcs/common.ts";
 import { registrationScope, servedKeyspaces, uuid, zone } from "../rpcs/nodes.ts";
+import {
+  type CopyStatus,
+  copyStatuses,
+  type NodeActivity,
+  nodeActivity,
+  type OutgoingCopy,
+  outgoingCopy,
+  type SpanDrop,
+  spanDrop,
+  type StoredData,
+  storedData,
+  ticket,
+  type UnservedRange,
+  unservedRanges,
+} from "./heartbeat-store.ts";
 
 /** A token holds at most one key for each shard. */
 export const TOKEN_BYTES_MAX: number = 320 * 1024;
 export const TICKETS_MAX = 10_000;
-const TICKET_BYTES_MAX = 128;
 /** This also rejects a wall clock in microseconds or nanoseconds. */
 const CLOCK_MS_MAX = 2 ** 48;
 /** All the processes of a node that states no data directory count as having the same one. */
@@ -31,6 +45,8 @@ export interface NodeIdentity extends Pick<
 > {
   readonly dataUuid?: string | undefined;
   readonly mayJoinTrial?: boolean | undefined;
+  readonly copyAddress?: string | undefined;
+  readonly reportsStored?: boolean | undefined;
 }
 
 export interface Beat {
@@ -40,6 +56,10 @@ export interface Beat {
   readonly done: readonly Bytes[];
   readonly refused: readonly Bytes[];
   readonly state: "running" | "leaving" | "stopped";
+  readonly copies?: readonly CopyStatus[] | undefined;
+  readonly activity?: NodeActivity | undefined;
+  readonly unready?: readonly UnservedRange[] | undefined;
+  readonly stored?: StoredData | undefined;
 }
 
 export interface OwnedRange {
@@ -52,6 +72,8 @@ export interface OwnedRange {
   readonly untilMs: number;
   readonly mustHoldEpoch: Epoch;
   readonly epochFloor: Epoch;
+  readonly id?: string | undefined;
+  readonly copy?: OutgoingCopy | undefined;
 }
 
 export interface RangeUpdate {
@@ -73,6 +95,10 @@ export interface BeatAnswer {
   readonly closed: boolean;
   readonly notice: string;
   readonly clusterId: string;
+  readonly drops?: readonly SpanDrop[] | undefined;
+  readonly wantsStored?: boolean | undefined;
+  readonly lineage?: string | undefined;
+  readonly servers?: readonly string[] | undefined;
 }
 
 export const BELL: BeatAnswer = {
@@ -108,18 +134,42 @@ export interface HeartbeatCall {
 
 export type OpenHeartbeat = (call: HeartbeatCall) => HeartbeatStream;
 
-const tickets = list(bytes(TICKET_BYTES_MAX), { max: TICKETS_MAX });
+const tickets = list(ticket, { max: TICKETS_MAX });
 
 const ownedRange = message<OwnedRange>({
   span,
   epoch: uint64(),
   order: enumOf({ take: "ORDER_TAKE", serve: "ORDER_SERVE", release: "ORDER_RELEASE" }),
-  ticket: bytes(TICKET_BYTES_MAX),
+  ticket,
   lease: string,
   untilMs: uint64(),
   mustHoldEpoch: uint64(),
   epochFloor: uint64(),
+  id: optional(string),
+  copy: optional(outgoingCopy),
 });
+
+const nodeIdentity = message<NodeIdentity>(
+  {
+    nodeId: name,
+    dataUuid: optional(uuid),
+    addresses,
+    zone,
+    labels,
+    capacity: uint64(),
+    keyspaces: servedKeyspaces,
+    mayJoinTrial: flag,
+    copyAddress: optional(address),
+    reportsStored: flag,
+  },
+  ({ copyAddress, dataUuid, reportsStored }) =>
+    dataUuid === undefined && (copyAddress !== undefined || reportsStored === true)
+      ? new Flaw(
+          "is needed with copy_address or reports_stored; keep one in the store",
+          "data_uuid",
+        )
+      : undefined,
+);
 
 export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer>(
   SERVICES.ownership,
@@ -128,21 +178,16 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
     role: "node",
     scope: ({ node }) => registrationScope(node),
     request: message({
-      node: message<NodeIdentity>({
-        nodeId: name,
-        dataUuid: optional(uuid),
-        addresses,
-        zone,
-        labels,
-        capacity: uint64(),
-        keyspaces: servedKeyspaces,
-        mayJoinTrial: flag,
-      }),
+      node: nodeIdentity,
       token: bytes(TOKEN_BYTES_MAX),
       clockMs: uint64({ max: CLOCK_MS_MAX }),
       done: tickets,
       refused: tickets,
       state: enumOf({ running: "NODE_RUNNING", leaving: "NODE_LEAVING", stopped: "NODE_STOPPED" }),
+      copies: optional(copyStatuses),
+      activity: optional(nodeActivity),
+      unready: optional(unservedRanges),
+      stored: optional(storedData),
     }),
     answer: message({
       bell: bool,
@@ -163,6 +208,10 @@ export const HEARTBEAT: MethodRow<Beat, BeatAnswer> = methodRow<Beat, BeatAnswer
       notice: string,
       clusterId: string,
       timeoutMsMax: uint32(),
+      drops: optional(list(spanDrop)),
+      wantsStored: flag,
+      lineage: optional(string),
+      servers: optional(list(string)),
     }),
   },
 );
