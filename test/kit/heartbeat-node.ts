@@ -43,6 +43,8 @@ export interface HeartbeatNodePorts {
   readonly take?: (range: HeldRange) => Promise<boolean>;
   /** Resolves when the range's running requests have ended. */
   readonly release?: (range: HeldRange) => Promise<void>;
+  /** Adds the optional fields to a beat. */
+  readonly amend?: (beat: Beat) => Beat;
   /** Called after each answer has been applied. */
   readonly onAnswer?: (answer: BeatAnswer) => void;
 }
@@ -92,12 +94,16 @@ export class HeartbeatNode {
 
   serves(range: OwnedRange): boolean {
     const isUp = this.exit === undefined && this.state !== "stopped";
-    return isUp && range.order === "serve" && this.#ports.nowMs() < this.deadlineOf(range);
+    return isUp && range.order === "serve" && this.isLeased(range);
+  }
+
+  isLeased(range: OwnedRange): boolean {
+    return this.#ports.nowMs() < this.deadlineOf(range);
   }
 
   leave(state: "leaving" | "stopped" = "leaving"): void {
     if (this.state !== "stopped") this.state = state;
-    this.#hurry();
+    this.hurry();
   }
 
   kill(exit = "killed"): void {
@@ -105,7 +111,7 @@ export class HeartbeatNode {
     this.#hangUp();
   }
 
-  #hurry(): void {
+  hurry(): void {
     if (this.#wantsBeat || this.exit !== undefined) return;
     this.#wantsBeat = true;
     if (!this.#isWaiting) this.#setTimer(0, () => this.#beat());
@@ -123,13 +129,8 @@ export class HeartbeatNode {
       this.#redial();
     });
     const { state, token } = this;
-    (this.#line ??= this.#dial()).send({
-      node,
-      token,
-      state,
-      clockMs: Math.floor(nowMs()),
-      ...tickets,
-    });
+    const beat = { node, token, state, clockMs: Math.floor(nowMs()), ...tickets };
+    (this.#line ??= this.#dial()).send(this.#ports.amend?.(beat) ?? beat);
   }
 
   #dial(): Line {
@@ -137,7 +138,7 @@ export class HeartbeatNode {
       onMessage: (answer) => {
         if (this.#line !== line) return;
         if (!answer.bell) this.#apply(answer);
-        else if (!this.#isWaiting) this.#hurry();
+        else if (!this.#isWaiting) this.hurry();
       },
       onEnd: (status, message) => {
         if (this.#line !== line) return;
@@ -191,7 +192,7 @@ export class HeartbeatNode {
     const outcome = await (range.order === "take" ? take?.(range) : release?.(range));
     if (this.rangeOf(range.keyspace, range.span.startKey) !== range) return;
     this.#finished.set(range, outcome === false ? "refused" : "done");
-    this.#hurry();
+    this.hurry();
   }
 
   #setTimer(ms: number, run: () => void): void {

@@ -38,6 +38,25 @@ export const RESERVE_SHARE = 0.15;
 /** However little data it has, a store needs room to flush and compact its write buffers. */
 export const RESERVE_BYTES_MIN: number = 64 * MIB;
 
+/** A refused range may shrink, so it is offered again after this time. */
+export const REFUSAL_MS = 600_000;
+
+export function reserveBytesOf(dataBytes: number): number {
+  return Math.max(RESERVE_BYTES_MIN, Math.round(RESERVE_SHARE * dataBytes));
+}
+
+/** How much a store can take. What it takes is data too, and so raises the reserve. */
+export function roomBytesOf(
+  { dataBytes, freeBytes }: { readonly freeBytes: number; readonly dataBytes: number },
+  isUrgent: boolean,
+): number {
+  const part = isUrgent ? 1 / 2 : 1;
+  const share = part * RESERVE_SHARE;
+  const aboveShare = (freeBytes - share * dataBytes) / (1 + share);
+  const aboveMinimum = freeBytes - part * RESERVE_BYTES_MIN;
+  return Math.max(0, Math.floor(Math.min(aboveShare, aboveMinimum)));
+}
+
 /** The most data that a storage node can hold while its reserve stays free. */
 export function dataCapacityBytes(freeBytes: number, dataBytes: number): number {
   const bytes = freeBytes + dataBytes;

@@ -8,7 +8,7 @@ import { isBeforeCutover } from "../../machine/shard/moves/records.ts";
 import type { Keyspace } from "../../machine/shard/state.ts";
 import type { RangeRecord } from "../../machine/shard/types.ts";
 import { eligibleNodes, serves } from "../view/rules/eligibility.ts";
-import type { ClusterView, KeyspaceView } from "../view/cluster.ts";
+import type { ClusterView, KeyspaceView, NodeView } from "../view/cluster.ts";
 import { clusterView, type ViewSource } from "../view/read-cluster.ts";
 import { isUsable } from "../view/rules/missing-copies.ts";
 import { hasRoomForAny, ROOM_REMEDY } from "../view/rules/room.ts";
@@ -43,7 +43,11 @@ export function stopObstacles(source: ViewSource, nodeIds: readonly string[]): S
         const needsCopy = reason === "onlyCopy" || reason === "belowMinInSync";
         const lack =
           needsCopy && isShort ? lackOfRoom(source, keyspace, nodeId, firstRangeId) : undefined;
-        return [{ ...obstacle, firstRangeId, message: messageOf(obstacle, firstRangeId, lack) }];
+        const isStuck = reason === "onlyCopy" && lacksMover(all.nodes.get(nodeId));
+        const message = isStuck
+          ? noMoverText(obstacle, firstRangeId)
+          : messageOf(obstacle, firstRangeId, lack);
+        return [{ ...obstacle, firstRangeId, message }];
       });
     }),
   );
@@ -110,6 +114,21 @@ function rangesText(keyspace: string, rangeCount: number, firstRangeId: string):
   return rangeCount === 1
     ? `range ${firstRangeId} of ${keyspace}`
     : `${rangeCount} ranges of ${keyspace}, such as ${firstRangeId}`;
+}
+
+function lacksMover(node: NodeView | undefined): boolean {
+  return node?.health === "up" && node.hasMover !== true;
+}
+
+function noMoverText(
+  { keyspace, nodeId, rangeCount }: Omit<StopObstacle, "message" | "firstRangeId">,
+  firstRangeId: string,
+): string {
+  return (
+    `${nodeId} has the only copy of ${rangesText(keyspace, rangeCount, firstRangeId)}, and cannot ` +
+    "send its data; those keys wait while it is stopped, unless you first restart it with a " +
+    "mover, or with a copy_address if it is on Heartbeat"
+  );
 }
 
 function messageOf(

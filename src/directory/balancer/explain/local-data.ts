@@ -11,9 +11,11 @@ import { hasRoomForAny, ROOM_REMEDY } from "../view/rules/room.ts";
 import {
   awaitedIds,
   hasSender,
+  haveLikeMovers,
   heirsOf,
   lackOfRoomText,
   mayReceive,
+  moverMismatch,
   receivers,
   refugesOf,
 } from "../view/rules/copy-targets.ts";
@@ -71,6 +73,9 @@ function explainNextStep(
           reason: "noLegalTarget",
           message: `${why}; ${blockedText(copies, keyspace, range, fromNodeId)}`,
         };
+  const keepsOneCopy = copies.cluster.nodes.get(ownerId ?? "")?.usesOwnTool === true;
+  if (keepsOneCopy && copyCount > 1)
+    return { reason: "noLegalTarget", message: oneCopyText(ownerId) };
   const repairs = repairsOf(copies, keyspace, range);
   const isDelayed = (one: Repair): boolean =>
     one.waitMs > 0 &&
@@ -105,6 +110,13 @@ function explainNextStep(
     return judge(why, "moving", nodeId);
   }
   return undefined;
+}
+
+function oneCopyText(ownerId: string | undefined): string {
+  return (
+    `${ownerId} acknowledges writes on one copy, because a node on Heartbeat keeps no replicas; ` +
+    "use library nodes for this keyspace, or set --replicas 1"
+  );
 }
 
 function explainNextCopy(
@@ -156,7 +168,9 @@ export function drainCounts(
 ): Record<"movable" | "withoutTarget" | "staying", number> {
   const { copyCount, view } = keyspace;
   const { isLeaving = false, nodeId } = node;
-  const targets = isLeaving ? [] : receivers(copies, view).filter((one) => one.nodeId !== nodeId);
+  const targets = isLeaving
+    ? []
+    : receivers(copies, view).filter((one) => one.nodeId !== nodeId && haveLikeMovers(node, one));
   const counts = { movable: 0, withoutTarget: 0, staying: 0 };
   const stuck = isLeaving ? "staying" : "withoutTarget";
   const kindOf = (range: CopiedRange): keyof typeof counts =>
@@ -181,6 +195,10 @@ function blockedText(
 ): string {
   const lack = lackOfRoomText(copies, keyspace.view, range, fromNodeId);
   if (lack !== undefined) return `blocked: ${lack}; ${ROOM_REMEDY}`;
+  const owner = copies.cluster.nodes.get(range.ownerId ?? "");
+  const unlike = receivers(copies, keyspace.view).find((node) => !haveLikeMovers(owner, node));
+  const mismatch = owner && unlike && moverMismatch(owner, unlike);
+  if (mismatch !== undefined) return `blocked: ${mismatch}; start another node of the owner's kind`;
   const others = range.copyIds.filter((nodeId) => nodeId !== fromNodeId);
   const zones = [...new Set(others.map((id) => copies.zones.get(id) ?? ""))].filter(Boolean);
   const where = zones.length === 0 ? "" : ` in a zone other than ${zones.join(", ")}`;

@@ -39,7 +39,7 @@ export const OBSTACLES: Readonly<Record<Obstacle, string>> = {
   silent: "has stopped renewing",
   storeFails: "has a failing store or is slow",
   newStore: "has a replaced store that `cadastre node re-onboard` has not accepted",
-  tooOld: "lacks the mover of 0.3.0 or later that --min-in-sync needs",
+  tooOld: "lacks the library's mover of 0.3.0 or later that --min-in-sync needs",
 };
 
 /** Nodes that one message names. */
@@ -85,7 +85,11 @@ function explainPlace(cluster: ClusterView, keyspace: KeyspaceView, range: Range
   const readiness = explainReadiness(keyspace, range, keyspace.hasLocalData ? [] : eligible);
   if (readiness !== undefined) return readiness;
   if (keyspace.hasLocalData && owner.hasMover !== true) {
-    return say("localData", `${ownerId} has its data, and no mover to send it to another node`);
+    const risk = keyspace.isReplicated === true ? ", so it acknowledges writes on one copy" : "";
+    return say(
+      "localData",
+      `${ownerId} has its data, and no mover to send it to another node${risk}`,
+    );
   }
   const rule = ruleAgainst(owner, keyspace);
   if (rule === undefined) return explainBalance(cluster, keyspace, range, owner);

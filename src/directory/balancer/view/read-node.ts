@@ -3,6 +3,7 @@
  * shard may still, or already, have a session of another.
  */
 
+import { OWN_TOOL_PROTOCOL } from "../../../common/base/cluster-version.ts";
 import { nodeProfile } from "../../machine/root/state.ts";
 import type { NodeRecord } from "../../machine/root/types.ts";
 import { hasCopiesProtocol, steppedDownAtMs } from "../../machine/shard/moves/in-sync.ts";
@@ -65,6 +66,7 @@ function moverView(source: NodeSource, session: Session): Partial<NodeView> {
   const steppedDownMs = logTimeMs - (steppedDownAtMs(shard, session.nodeId) ?? -Infinity);
   return {
     hasMover: true,
+    usesOwnTool: mover.protocol === OWN_TOOL_PROTOCOL,
     enforcesMinInSync: hasCopiesProtocol(shard, session.nodeId),
     storeError: mover.storeError,
     room: observations.rooms.of(session, nowMs),

@@ -13,6 +13,7 @@ import {
   MIB,
   NO_ROOM,
   type NodeRoom,
+  REFUSAL_MS,
   REFUSED_COPIES_MAX,
 } from "../../../common/base/room.ts";
 import { sleep } from "../../client/wait.ts";
@@ -26,8 +27,6 @@ import { StoreSpace } from "../store/space.ts";
 const MEASURE_EVERY_MS = 2_000;
 /** By this time the shard has aborted a move that sends nothing. */
 const ABANDONED_MS = 30_000;
-/** A refused range may shrink, so it is offered again after this time. */
-const REFUSAL_MS = 600_000;
 /** Two stores' estimates for the same data differ by up to this factor, and this many bytes. */
 const ESTIMATE_FACTOR = 1.25;
 const ESTIMATE_BYTES = MIB;

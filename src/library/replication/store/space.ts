@@ -4,7 +4,7 @@
  * A store that throws, hangs or returns nonsense counts as one that states nothing.
  */
 
-import { type DiskSpace, RESERVE_BYTES_MIN, RESERVE_SHARE } from "../../../common/base/room.ts";
+import { type DiskSpace, reserveBytesOf, roomBytesOf } from "../../../common/base/room.ts";
 import { WHOLE_SPAN } from "../../../common/base/span.ts";
 import { limited } from "../../client/wait.ts";
 import type { MoverContext } from "../ports.ts";
@@ -38,8 +38,7 @@ export class StoreSpace {
   /** As last measured. undefined: the free space is unknown. */
   get disk(): DiskSpace | undefined {
     if (this.#freeBytes === undefined) return undefined;
-    const reserveBytes = Math.max(RESERVE_BYTES_MIN, Math.round(RESERVE_SHARE * this.#dataBytes));
-    return { freeBytes: this.#freeBytes, reserveBytes };
+    return { freeBytes: this.#freeBytes, reserveBytes: reserveBytesOf(this.#dataBytes) };
   }
 
   /** As last measured. undefined: the size is unknown. */
@@ -47,14 +46,9 @@ export class StoreSpace {
     return this.#isSized ? this.#dataBytes : undefined;
   }
 
-  /** How much the store can take. What it takes is data too, and so raises the reserve. */
   roomBytes(isUrgent: boolean): number {
     if (this.#freeBytes === undefined) return Infinity;
-    const part = isUrgent ? 1 / 2 : 1;
-    const share = part * RESERVE_SHARE;
-    const aboveShare = (this.#freeBytes - share * this.#dataBytes) / (1 + share);
-    const aboveMinimum = this.#freeBytes - part * RESERVE_BYTES_MIN;
-    return Math.max(0, Math.floor(Math.min(aboveShare, aboveMinimum)));
+    return roomBytesOf({ freeBytes: this.#freeBytes, dataBytes: this.#dataBytes }, isUrgent);
   }
 
   /** Counts received data until the next measurement does. */

@@ -97,7 +97,7 @@ export class LoadAdvisor {
 
   /**
    * Whether none of the keyspace's nodes reports load, although one has had the time to. Workers
-   * and nodes on `Heartbeat` never do.
+   * never do, and for nodes on `Heartbeat` it is optional.
    */
   isUnmeasured(view: KeyspaceView, nodes: ClusterView["nodes"]): boolean {
     const loads = this.#loads();

@@ -8,12 +8,13 @@ import type { Incarnation } from "../../../../common/base/brands.ts";
 import { balancingOf, pausedUntilMs } from "../../../machine/root/balancing.ts";
 import { nodeProfile, reportsReadiness } from "../../../machine/root/state.ts";
 import type { ShardEvent } from "../../../machine/shard/events.ts";
-import type { Keyspace, Session, ShardState } from "../../../machine/shard/state.ts";
-import type { RangeRecord } from "../../../machine/shard/types.ts";
+import type { Keyspace, Session } from "../../../machine/shard/state.ts";
+import type { Owner, RangeRecord } from "../../../machine/shard/types.ts";
 import { Condition } from "../blame/condition.ts";
 import { isUnchanged } from "../processes.ts";
 import { Acceptances } from "./acceptances.ts";
 import { Asks } from "./asks.ts";
+import { failingNow, noteUnready, UNREADY_LIFE_MS, type UnreadyList } from "./failing.ts";
 import { isLapsing, Lateness } from "./lateness.ts";
 import { lossesIn } from "./losses.ts";
 import { ReportedWaits } from "./reported-waits.ts";
@@ -27,9 +28,9 @@ import {
   READINESS_TUNING as TUNING,
   type Report,
   type ServiceFault,
-  type Unready,
 } from "./fitness.ts";
 
+const ALL_READY: UnreadyList = { ranges: [], isCutShort: false };
 const NO_RANGES = { ready: 0, preparing: 0, unready: 0 };
 /** Stands for a node that has never had a range of the keyspace. It is never changed. */
 const UNUSED = new Condition();
@@ -45,6 +46,8 @@ interface Process {
     readonly counts: ReadonlyMap<string, Counts>;
     readonly atMs: number;
   };
+  /** The unready ranges that a node on Heartbeat has named are forgotten at this time. */
+  unreadyUntilMs?: number | undefined;
   /** No report is expected before this time. */
   restsUntilMs?: number | undefined;
   /** Its last report named lapses that are not held against it. */
@@ -195,10 +198,7 @@ export class Readiness {
       }
       const reported = { ...claim, counts: own, named };
       named.push(...this.#waits.judge(source, reported));
-      named.push(
-        ...(condition.orders?.overdue.filter((one) => ownedRecord(shard, session, one)) ?? []),
-      );
-      const failing = this.#failingNow(shard, condition, named);
+      const failing = failingNow(shard, { session, condition, asks: this.asks }, named);
       const hasFailed = failing.length > condition.failing.size;
       // The next plan asks for a failed trial back, and the node should hear of that soon.
       if (hasFailed && condition.sickness?.trial) this.asks.expect(session.nodeId, nowMs);
@@ -213,15 +213,19 @@ export class Readiness {
     if (hasNews || hasAnswers) this.#onNews(hasAnswers);
   }
 
-  #failingNow(shard: ShardState, { failing }: Condition, named: readonly Unready[]): Unready[] {
-    if (failing.size + named.length === 0) return [];
-    // A range that the node has stopped in order to hand it over has not recovered.
-    const leaving = [...failing.values()].filter(
-      ({ rangeId }) =>
-        this.asks.standing.has(rangeId) || shard.rangesById.get(rangeId)?.status.successor,
-    );
-    const all = [...leaving, ...named];
-    return [...new Map(all.map((one) => [one.rangeId, one])).values()];
+  /** A node on Heartbeat names only its unready ranges. It is neither paced nor asked. */
+  takeUnready(source: Source, owner: Owner, list: UnreadyList): void {
+    const session = source.shard.sessions.get(owner.nodeId);
+    if (session?.incarnation !== owner.incarnation) return;
+    const process = this.#process(session);
+    process.unreadyUntilMs = list.ranges.length === 0 ? undefined : source.nowMs + UNREADY_LIFE_MS;
+    this.#follow(source, session);
+    for (const [keyspaceId, condition] of process.conditions) {
+      noteUnready(source, { session, keyspaceId, condition, asks: this.asks }, list);
+      this.#alert(condition, source.nowMs);
+    }
+    process.calmAt = undefined;
+    this.#onNews(false);
   }
 
   /** Returns whether the service has crashed or come back. */
@@ -239,8 +243,9 @@ export class Readiness {
   observe(source: Source): void {
     const { nowMs, shard } = source;
     this.lateness.observe(source);
-    for (const [nodeId, { incarnation }] of this.processes) {
+    for (const [nodeId, { incarnation, unreadyUntilMs = Infinity }] of this.processes) {
       const session = shard.sessions.get(nodeId);
+      if (unreadyUntilMs <= nowMs) this.takeUnready(source, { nodeId, incarnation }, ALL_READY);
       if (session?.incarnation === incarnation) this.#follow(source, session);
       else this.#forget(nodeId);
     }

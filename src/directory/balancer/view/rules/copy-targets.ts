@@ -44,14 +44,34 @@ export function lackOfRoomText(
 }
 
 function isLegalPlace(
-  { zones }: CopiesView,
+  { cluster, zones }: CopiesView,
   range: CopiedRange,
   nodeId: string,
   fromNodeId: string | undefined,
 ): boolean {
   if (range.copyIds.includes(nodeId)) return false;
+  const owner = cluster.nodes.get(range.ownerId ?? "");
+  if (owner?.usesOwnTool === true && fromNodeId !== owner.nodeId) return false;
+  if (!haveLikeMovers(owner, cluster.nodes.get(nodeId))) return false;
   const zone = zones.get(nodeId) ?? "";
   return zone === "" || range.copyIds.every((id) => id === fromNodeId || zones.get(id) !== zone);
+}
+
+/** A library node and a store's own tool have no protocol in common (law 53). */
+export function haveLikeMovers(a: NodeView | undefined, b: NodeView | undefined): boolean {
+  if (a?.hasMover !== true || b?.hasMover !== true) return true;
+  return (a.usesOwnTool === true) === (b.usesOwnTool === true);
+}
+
+/** Why the two nodes cannot copy to each other, if their movers are of different kinds. */
+export function moverMismatch(a: NodeView, b: NodeView): string | undefined {
+  if (haveLikeMovers(a, b)) return undefined;
+  const { nodeId: toolId } = a.usesOwnTool === true ? a : b;
+  const { nodeId: libraryId } = a.usesOwnTool === true ? b : a;
+  return (
+    `${toolId} is on Heartbeat and copies with its store's own tool, and ${libraryId} uses the ` +
+    "library's mover, so no range can move between them"
+  );
 }
 
 /** The best of the legal targets. Each preference narrows the choice only if some node meets it. */

@@ -15,7 +15,7 @@ import {
 } from "../types.ts";
 import { copyOf, hasOtherCopyInSync, isDeleting, unretire } from "./copies.ts";
 import { removeCopy, setCopies } from "./copy-changes.ts";
-import { hasCopiesProtocol, isLastWithData, isNeeded } from "./in-sync.ts";
+import { hasCopiesProtocol, isLastWithData, isNeeded, usesOwnTool } from "./in-sync.ts";
 import { finish, moverSession } from "./moves.ts";
 import { putByNode, setList } from "./tables.ts";
 import { changeSlot } from "../ranges/slots.ts";
@@ -70,10 +70,11 @@ export function afterMerge(state: ShardState, merged: RangeRecord, right: RangeR
   }
 }
 
-/** An owner without a mover acknowledges writes that no other copy gets, from this entry on. */
+/** An owner that feeds no replicas acknowledges writes that they lack, from this entry on. */
 export function afterAccept(state: ShardState, scope: EntryScope, slot: RangeSlot): void {
   const { owner, replicas } = slot.status;
-  if (owner === undefined || moverSession(state, owner.nodeId) !== undefined) return;
+  if (owner === undefined) return;
+  if (moverSession(state, owner.nodeId) !== undefined && !usesOwnTool(state, owner.nodeId)) return;
   for (const { nodeId } of replicas) {
     if (nodeId !== owner.nodeId) removeCopy(state, scope, slot, nodeId);
   }

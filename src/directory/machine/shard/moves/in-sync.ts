@@ -3,7 +3,7 @@
  * listed because of it.
  */
 
-import { COPIES_PROTOCOL } from "../../../../common/base/cluster-version.ts";
+import { COPIES_PROTOCOL, OWN_TOOL_PROTOCOL } from "../../../../common/base/cluster-version.ts";
 import type { ShardState } from "../state.ts";
 import type { RangeRecord } from "../types.ts";
 import type { Mover } from "./records.ts";
@@ -79,6 +79,11 @@ export function liveMover({ moves, sessions }: ShardState, nodeId: string): Move
 /** Whether the node's present process has checked in with a protocol that keeps law 38. */
 export function hasCopiesProtocol(state: ShardState, nodeId: string): boolean {
   return (liveMover(state, nodeId)?.protocol ?? 0) >= COPIES_PROTOCOL;
+}
+
+/** Whether the node's present process copies with its store's own tool, and so keeps no replicas. */
+export function usesOwnTool(state: ShardState, nodeId: string): boolean {
+  return liveMover(state, nodeId)?.protocol === OWN_TOOL_PROTOCOL;
 }
 
 /** Whether the keyspace's minimum lets the node's present process serve and copy its ranges. */

@@ -121,7 +121,10 @@ export interface MoveRecord extends Span {
 
 /** What a mover says about itself. From cluster version 4. */
 export interface MoverStatus {
-  /** 1: a node before 0.3.0. undefined: it has not checked in since cluster version 4. */
+  /**
+   * 0: it copies with its store's own tool. 1: a node before 0.3.0. undefined: it has not checked
+   * in since cluster version 4.
+   */
   readonly protocol?: number | undefined;
   readonly storeError?: string | undefined;
   /** The nodes that its links do not reach. */

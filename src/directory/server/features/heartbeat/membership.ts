@@ -118,7 +118,8 @@ export async function register(
 ): Answered<Token> {
   const { clientId, seenRevision } = token;
   const requestId = { clientId, sequence: 1, seenRevision, acknowledgedBelow: 0 };
-  const { dataUuid = NO_DATA_UUID, mayJoinTrial: _, ...stated } = node;
+  const { dataUuid = NO_DATA_UUID, addresses, capacity, keyspaces, labels, nodeId, zone } = node;
+  const stated = { nodeId, addresses, zone, labels, capacity, keyspaces };
   const request = { ...stated, requestId, dataUuid, start: undefined, severalShards: true };
   const registered = await agent.services.ownership.register(request, context);
   if (registered.ok) return ok({ ...token, incarnation: registered.value.incarnation });

@@ -4,12 +4,15 @@
  * stamped after the node read its clock, so law 10 applies to them as it does to a whole lease.
  */
 
-import type { Epoch, GroupId } from "../../../../common/base/brands.ts";
-import { EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import type { Epoch, GroupId, Revision } from "../../../../common/base/brands.ts";
+import { type Bytes, EMPTY_BYTES } from "../../../../common/base/bytes.ts";
+import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import {
+  bool,
   brandedUint,
   byteString,
   type Codec,
+  type FieldsOf,
   list,
   optional,
   struct,
@@ -19,9 +22,20 @@ import {
 import type { Span } from "../../../../common/base/span.ts";
 import { CLOCK_RATE_ERROR, GUARD_MS } from "../../../../common/base/time/lease-timing.ts";
 import type { OwnedRange, RangeUpdate } from "../../../../common/wire/streams/heartbeat.ts";
+import type { OutgoingCopy, SpanDrop } from "../../../../common/wire/streams/heartbeat-store.ts";
 import type { RootState } from "../../../machine/root/state.ts";
 import { epochCodec } from "../../../machine/shard/types.ts";
-import { encodeTicket, type Ticket, ticketCodec, type View, viewCodec } from "./token.ts";
+import { type ListedCopy, listedCopyCodec, type ListedDrop, listedDropCodec } from "./moves.ts";
+import {
+  encodeCopyTicket,
+  encodeDropTicket,
+  encodeTicket,
+  isName,
+  type Ticket,
+  ticketCodec,
+  type View,
+  viewCodec,
+} from "./token.ts";
 
 export interface Report {
   readonly view: View;
@@ -33,6 +47,9 @@ export interface Report {
   readonly marginMs: number;
   /** The shards that have split off since the last view. The root may not list them here yet. */
   readonly children: readonly GroupId[];
+  readonly drops?: readonly ListedDrop[] | undefined;
+  /** If the node has a copy address, the shard should be told of it. */
+  readonly needsCheckIn?: boolean | undefined;
 }
 
 export interface ListedSpan extends Span {
@@ -49,34 +66,50 @@ export interface ListedRange extends Span {
   readonly ticket: Ticket | undefined;
   /** A range without a time of its own is under its keyspace's lease. */
   readonly leftMs: number | undefined;
+  readonly rangeId?: string | undefined;
+  readonly copy?: ListedCopy | undefined;
 }
 
 const bounds = { startKey: byteString, endKey: optional(byteString) };
 
-const listedRange = struct<ListedRange>({
+const rangeFields = {
   ...bounds,
   epoch: epochCodec,
   mustHoldEpoch: epochCodec,
   ticket: optional(ticketCodec),
   leftMs: optional(uint),
-});
+};
 
-const listedSpan = struct<ListedSpan>({
-  ...bounds,
-  keyspaceId: uint,
-  keyspace: text,
-  epochFloor: epochCodec,
-  ranges: list(listedRange),
-});
+type PlainReport = Omit<Report, "drops" | "needsCheckIn">;
+
+function reportFields(range: Codec<ListedRange>): FieldsOf<PlainReport> {
+  const named = { keyspaceId: uint, keyspace: text, epochFloor: epochCodec };
+  return {
+    view: viewCodec,
+    spans: list(struct<ListedSpan>({ ...bounds, ...named, ranges: list(range) })),
+    bytes: uint,
+    leases: list(struct({ keyspaceId: uint, leftMs: uint })),
+    intervalMs: uint,
+    marginMs: uint,
+    children: list(brandedUint<GroupId>()),
+  };
+}
+
+/** The form that servers exchange at cluster version 6. It has no range ids, copies or drops. */
+export const plainReportCodec: Codec<Report> = struct<PlainReport>(
+  reportFields(struct<Omit<ListedRange, "rangeId" | "copy">>(rangeFields)),
+);
 
 export const reportCodec: Codec<Report> = struct<Report>({
-  view: viewCodec,
-  spans: list(listedSpan),
-  bytes: uint,
-  leases: list(struct({ keyspaceId: uint, leftMs: uint })),
-  intervalMs: uint,
-  marginMs: uint,
-  children: list(brandedUint<GroupId>()),
+  ...reportFields(
+    struct<ListedRange>({
+      ...rangeFields,
+      rangeId: optional(text),
+      copy: optional(listedCopyCodec),
+    }),
+  ),
+  drops: optional(list(listedDropCodec)),
+  needsCheckIn: optional(bool),
 });
 
 export interface DatedReport {
@@ -89,11 +122,17 @@ export interface DatedReport {
 export interface AnswerDraft {
   readonly updates: RangeUpdate[];
   readonly leases: Record<string, number>;
+  drops?: SpanDrop[];
 }
 
 export function addReport(draft: AnswerDraft, root: RootState, dated: DatedReport): void {
   const { clockMs, group, report } = dated;
   const leaseOf = (keyspaceId: number): string => `${group}.${keyspaceId}.${report.view.edition}`;
+  const hasIds = root.version >= OWN_TOOL_VERSION;
+  for (const { epochFloor, keyspace, ticket, ...span } of report.drops ?? []) {
+    const drop = { keyspace, span, stamp: ticket.deletionId, epochFloor };
+    (draft.drops ??= []).push({ ...drop, ticket: encodeDropTicket(ticket) });
+  }
   for (const { keyspaceId, leftMs } of report.leases)
     draft.leases[leaseOf(keyspaceId)] = deadlineOf(clockMs, leftMs);
   for (const { endKey, epochFloor, keyspace, keyspaceId, ranges, startKey } of report.spans) {
@@ -101,15 +140,17 @@ export function addReport(draft: AnswerDraft, root: RootState, dated: DatedRepor
     if ((root.keyspaceIds.get(keyspace) ?? 0) > keyspaceId) continue;
     const settings = root.keyspaces.get(keyspaceId)?.settings;
     const lease = leaseOf(keyspaceId);
-    const toOwned = ({ leftMs, ticket, ...range }: ListedRange): OwnedRange => ({
+    const toOwned = ({ copy, leftMs, rangeId, ticket, ...range }: ListedRange): OwnedRange => ({
       span: { startKey: range.startKey, endKey: range.endKey },
       epoch: range.epoch,
       order: orderOf(ticket),
-      ticket: ticket === undefined ? EMPTY_BYTES : encodeTicket(ticket),
+      ticket: ticketOf(ticket, copy),
       lease: leftMs === undefined ? lease : "",
       untilMs: deadlineOf(clockMs, leftMs ?? 0),
       mustHoldEpoch: range.mustHoldEpoch,
       epochFloor,
+      id: hasIds && rangeId !== undefined ? `${group}/${keyspaceId}/${rangeId}` : undefined,
+      copy: copy && toOutgoing(copy),
     });
     draft.updates.push({
       keyspace,
@@ -118,6 +159,27 @@ export function addReport(draft: AnswerDraft, root: RootState, dated: DatedRepor
       hashFunction: settings === undefined ? "" : (settings.hashFunction ?? "given"),
     });
   }
+}
+
+/** Reads the `id` of an OwnedRange. It returns undefined for any other text. */
+export function readRangeId(
+  id: string,
+): { readonly group: GroupId; readonly keyspaceId: number; readonly rangeId: string } | undefined {
+  const [group, keyspaceId, rangeId = ""] = id.split("/");
+  if (!isName(rangeId)) return undefined;
+  return { group: Number(group) as GroupId, keyspaceId: Number(keyspaceId), rangeId };
+}
+
+/** A release to a copy is reported as that copy's confirmation. */
+function ticketOf(ticket: Ticket | undefined, copy: ListedCopy | undefined): Bytes {
+  if (ticket === undefined) return EMPTY_BYTES;
+  return copy === undefined ? encodeTicket(ticket) : encodeCopyTicket(copy.ticket);
+}
+
+/** The copy's own ticket has no hand-over, so listing it as done can never release the range. */
+function toOutgoing({ address, maxBytesPerSecond, ticket }: ListedCopy): OutgoingCopy {
+  const own = encodeCopyTicket({ ...ticket, handOverRevision: 0 as Revision });
+  return { ticket: own, stamp: ticket.copyId, nodeId: ticket.nodeId, address, maxBytesPerSecond };
 }
 
 function orderOf(ticket: Ticket | undefined): OwnedRange["order"] {

@@ -29,13 +29,16 @@ import {
 import type { RangeSlot } from "../../../machine/shard/types.ts";
 import { mustHoldEpoch } from "../../calls/records.ts";
 import { type ChangedSpan, changesAfter } from "./changes.ts";
+import { copyToSend, dropsOf, needsCheckIn } from "./moves.ts";
 import type { ListedRange, ListedSpan, Report } from "./report.ts";
 import type { Listing, View } from "./token.ts";
 
 /** The changes have this much room, and so has a page, so that neither can starve the other. */
 export const PART_BYTES: number = 640 * 1024;
 /** What a span, a range or a lease takes in an answer at most, beside its keys. */
-const ITEM_BYTES = 100;
+const ITEM_BYTES = 140;
+/** What a copy adds to its range, with two long tickets and the longest address. */
+const COPY_BYTES = 700;
 const LARGE_FLEET_SESSIONS = 1_000;
 export const FIRST_PAGE: Listing = { keyspaceId: 0, key: EMPTY_BYTES, mustRepeat: false };
 
@@ -85,10 +88,22 @@ export class Reporter {
     }
     if (leases.length === 0) [intervalMs, marginMs] = [emptyIntervalMs(state), 0];
     const view = { revision: state.revision, edition, listing };
+    const drops = dropsOf(state, session);
+    for (const drop of drops) this.#bytes += ITEM_BYTES + bytesOf(drop);
     const bytes = this.#bytes + ITEM_BYTES * leases.length;
     const splits = state.handedOn.filter(({ revision }) => revision > (known.revision || Infinity));
     const children = splits.map(({ group }) => group);
-    return { view, spans: this.#spans, bytes, leases, intervalMs, marginMs, children };
+    return {
+      view,
+      spans: this.#spans,
+      bytes,
+      leases,
+      intervalMs,
+      marginMs,
+      children,
+      drops,
+      needsCheckIn: needsCheckIn(state, session),
+    };
   }
 
   /** Returns false if the node's present leases must not be extended any more. */
@@ -150,8 +165,9 @@ export class Reporter {
       }
       if (compareBytes(record.startKey, startKey) < 0) ({ startKey } = record);
       if (compareEndKeys(record.endKey, endKey) > 0) ({ endKey } = record);
-      ranges.push(this.#describe(slot));
-      this.#bytes += bytesOf(record);
+      const copy = copyToSend(state, record);
+      ranges.push({ ...this.#describe(slot), rangeId: record.rangeId, copy });
+      this.#bytes += bytesOf(record) + (copy === undefined ? 0 : COPY_BYTES);
     }
     const epochFloor = keyspace?.epochFloor ?? (0 as Epoch);
     this.#spans.push({ keyspaceId, keyspace: terms.name, epochFloor, startKey, endKey, ranges });

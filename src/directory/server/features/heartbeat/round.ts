@@ -4,15 +4,21 @@
  * safe to repeat, and safe if it arrives late.
  */
 
+import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
+import type { NodeRoom } from "../../../../common/base/room.ts";
 import type { ApiServices, CallContext } from "../../../../common/wire/api-services.ts";
 import type { Reason } from "../../../../common/wire/errors.ts";
+import type { NodeIdentity } from "../../../../common/wire/streams/heartbeat.ts";
+import type { StoredData } from "../../../../common/wire/streams/heartbeat-store.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { BATCH_TICKETS, renewForNode, type RenewalQuestion } from "./renewal.ts";
 import type { Report } from "./report.ts";
+import { openWithStored, STORED_WANTED } from "./stored.ts";
+import type { ShardTickets } from "./tickets.ts";
 import type { Ticket } from "./token.ts";
 
 /** The shard has answered, but an earlier process or a restore keeps the session from opening. */
@@ -20,8 +26,10 @@ const WAITS: ReadonlySet<Reason> = new Set(["SESSION_LIVE", "LEASE_HELD", "UNTRU
 
 export interface Round extends RenewalQuestion {
   readonly services: ApiServices;
-  readonly done: readonly Ticket[];
-  readonly refused: readonly Ticket[];
+  readonly node: NodeIdentity;
+  readonly tickets: ShardTickets;
+  readonly stored: StoredData | undefined;
+  readonly room: NodeRoom | undefined;
   /** Slow tickets hold the renewal back for at most this long. */
   readonly ticketsMs: number;
 }
@@ -36,24 +44,25 @@ export async function runRound(
   round: Round,
   context: CallContext,
 ): Answered<RoundResult> {
-  const { cursor, isStopped, owner, services } = round;
+  const { cursor, isStopped, node, owner, services, stored, tickets } = round;
   const session = { owner, group: cursor.group };
-  if (round.done.length + round.refused.length > 0)
-    await inTime(host.timers, round.ticketsMs, submitTickets(round, context));
+  if (tickets.count + tickets.progress.length > 0)
+    await inTime(host.timers, round.ticketsMs, submitTickets(host, round, context));
   for (;;) {
     const renewed = await renewForNode(host, round, context);
     if (!renewed.ok) return renewed;
     const { value } = renewed;
     if (value.kind === "remaining") return await releaseRemaining(round, value.tickets, context);
-    if (value.kind === "report") {
-      // Only the root knows a keyspace's hash function.
-      const { lastKeyspaceId } = host.rootState;
-      const lags = value.report.spans.some(({ keyspaceId }) => keyspaceId > lastKeyspaceId);
-      const unread = lags ? await readBarrier(host.root, context) : undefined;
-      return unread === undefined ? ok(value) : failed(unread);
-    }
+    if (value.kind === "report") return await complete(host, round, value.report, context);
     if (isStopped) return ok({ kind: "closed" });
-    const opened = await services.ownership.openSession(session, context);
+    if (node.reportsStored === true && stored === undefined)
+      return ok({ kind: "waiting", notice: STORED_WANTED });
+    const opened = await (stored === undefined
+      ? services.ownership.openSession(session, context)
+      : openWithStored({ root: host.rootState, services, node, stored }, session, context));
+    // The replica that answered had not applied the report yet, so the next round tries again.
+    if (opened.ok && opened.value.reportEpochsFirst === true)
+      return ok({ kind: "waiting", notice: STORED_WANTED });
     if (opened.ok) continue;
     const { message, reason } = opened.error;
     // A node logs each new notice, so the countdown is left out.
@@ -62,21 +71,55 @@ export async function runRound(
   }
 }
 
+async function complete(
+  host: Serving,
+  round: Round,
+  report: Report,
+  context: CallContext,
+): Answered<RoundResult> {
+  const checkingIn = report.needsCheckIn === true ? checkIn(host, round, context) : undefined;
+  if (checkingIn !== undefined) await inTime(host.timers, round.ticketsMs, checkingIn);
+  // Only the root knows a keyspace's hash function.
+  const { lastKeyspaceId } = host.rootState;
+  const lags = report.spans.some(({ keyspaceId }) => keyspaceId > lastKeyspaceId);
+  const unread = lags ? await readBarrier(host.root, context) : undefined;
+  if (unread !== undefined) return failed(unread);
+  // If the check-in of a drop has failed, the node would otherwise repeat it without a pause.
+  const { dropped } = round.tickets;
+  if (dropped.length === 0) return ok({ kind: "report", report });
+  const drops = report.drops?.filter(({ ticket: { deletionId, rangeId } }) =>
+    dropped.every((one) => one.deletionId !== deletionId || one.rangeId !== rangeId),
+  );
+  return ok({ kind: "report", report: { ...report, drops } });
+}
+
 /** The outcomes are not needed: the report shows them, and the node repeats any other ticket. */
-function submitTickets(round: Round, context: CallContext): Promise<unknown> {
-  const { cursor, done, owner, refused } = round;
-  const { accept, release } = round.services.ownership;
+function submitTickets(host: Serving, round: Round, context: CallContext): Promise<unknown> {
+  const { cursor, owner, services, tickets } = round;
+  const { accept, release } = services.ownership;
+  const session = { owner, group: cursor.group };
   const submit = (call: typeof release, all: readonly Ticket[], untrusted = false): unknown => {
     const ranges = all.slice(0, BATCH_TICKETS);
-    return ranges.length > 0 && call({ owner, group: cursor.group, ranges, untrusted }, context);
+    return ranges.length > 0 && call({ ...session, ranges, untrusted }, context);
   };
-  const taken = done.filter(({ handOverRevision }) => handOverRevision === 0);
-  const released = done.filter(({ handOverRevision }) => handOverRevision !== 0);
+  const reports = [...tickets.outcomes, ...tickets.progress].slice(0, BATCH_TICKETS);
   return Promise.all([
-    submit(accept, taken),
-    submit(release, released),
-    submit(release, refused, true),
+    submit(accept, tickets.taken),
+    submit(release, tickets.released),
+    submit(release, tickets.refused, true),
+    reports.length > 0 && services.moves.reportCopies({ ...session, reports }, context),
+    tickets.dropped.length > 0 && checkIn(host, round, context),
   ]);
+}
+
+/** Returns undefined for a node that takes no part in moves. */
+function checkIn(host: Serving, round: Round, context: CallContext): Promise<unknown> | undefined {
+  const { cursor, node, owner, room, services, tickets } = round;
+  const address = node.copyAddress;
+  if (address === undefined || host.rootState.version < OWN_TOOL_VERSION) return undefined;
+  const deleted = tickets.dropped.slice(0, BATCH_TICKETS);
+  const request = { owner, group: cursor.group, address, usesOwnTool: true, room, deleted };
+  return services.moves.checkIn(request, context);
 }
 
 async function releaseRemaining(

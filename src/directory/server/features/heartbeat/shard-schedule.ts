@@ -12,6 +12,8 @@ import type { Cursor } from "./token.ts";
 export const RETRY_MS = 250;
 /** For a node that waits for the leases of its earlier process. */
 export const WAITING_RETRY_MS = 1_000;
+/** The progress of a copy is shown to operators, and keeps its move from being aborted. */
+const COPYING_EVERY_MS = 1_000;
 /** A shard that is down for everyone should not keep its nodes changing servers. */
 export const UNLEASED_STUCK_MS = 60_000;
 
@@ -20,6 +22,7 @@ export interface StartedRound {
   readonly clockMs: number;
   readonly startMs: number;
   readonly ticketCount: number;
+  readonly isCopying: boolean;
   result: Result<RoundResult, Refusal> | undefined;
 }
 
@@ -32,6 +35,8 @@ export class ShardSchedule {
   changedAt = 0;
   intervalMs = 0;
   isClosed = false;
+  /** As far as the last round, or else the token, has shown. */
+  hasSession: boolean;
   /** Why the last round gave no report. */
   notice = "";
   #dueMs = 0;
@@ -40,6 +45,7 @@ export class ShardSchedule {
 
   constructor(cursor: Cursor) {
     this.cursor = cursor;
+    this.hasSession = cursor.view.revision > 0;
   }
 
   get hasNews(): boolean {
@@ -87,7 +93,9 @@ export class ShardSchedule {
   }
 
   /** `jitter` is a random fraction. It spreads out the nodes that joined together. */
-  onSuccess({ startMs, ticketCount }: StartedRound, result: RoundResult, jitter: number): void {
+  onSuccess(round: StartedRound, result: RoundResult, jitter: number): void {
+    const { isCopying, startMs, ticketCount } = round;
+    this.hasSession = result.kind !== "waiting";
     this.#unansweredSinceMs = Infinity;
     this.notice = result.kind === "waiting" ? result.notice : "";
     if (result.kind !== "report") {
@@ -99,9 +107,20 @@ export class ShardSchedule {
     const { intervalMs, spans, view } = result.report;
     this.intervalMs = intervalMs;
     this.#dueMs = startMs + intervalMs * (0.9 + 0.07 * jitter);
+    if (isCopying || spans.some(({ ranges }) => ranges.some(({ copy }) => copy !== undefined)))
+      this.#dueMs = Math.min(this.#dueMs, startMs + COPYING_EVERY_MS);
     // Tickets that failed, or were too many for one round, are still on the node's list.
     if (ticketCount > 0 && spans.length === 0) this.#dueMs = startMs + RETRY_MS;
     else if (ticketCount > BATCH_TICKETS) this.#dueMs = 0;
     if (view.listing !== undefined) this.#dueMs = 0;
   }
+}
+
+/** A shard opens a session only for data that the cluster has admitted. */
+export function sessionsOf(shards: readonly ShardSchedule[]): {
+  readonly isAdmitted: boolean;
+  readonly lacksSession: boolean;
+} {
+  const isAdmitted = shards.some(({ hasSession }) => hasSession);
+  return { isAdmitted, lacksSession: shards.some(({ hasSession }) => !hasSession) };
 }

@@ -26,23 +26,19 @@ import { refuseAbstaining } from "../../calls/abstention.ts";
 import { countdown, inTime } from "../../peers/countdown.ts";
 import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
+import { ActivityReports } from "./activity.ts";
 import { Bells } from "./bells.ts";
-import { type Agent, drain, JoinQueue, readToken, register } from "./membership.ts";
-import { isRunningElsewhere, takenText } from "./predecessor.ts";
+import { join } from "./joining.ts";
+import { type Agent, drain, JoinQueue, readToken } from "./membership.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
-import { RETRY_MS, ShardSchedule, type StartedRound, WAITING_RETRY_MS } from "./shard-schedule.ts";
-import { readTickets, type Tickets } from "./tickets.ts";
+import { RETRY_MS, sessionsOf, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
+import { currentStored, storeFields } from "./stored.ts";
+import { NO_TICKETS, readTickets, type Tickets } from "./tickets.ts";
+import { ACCEPT_MS_MAX, TIMEOUT_MS_MAX, timeoutMsMaxOf, timeoutMsOf } from "./timeouts.ts";
 import { type Cursor, encodeToken, firstCursor, type Token } from "./token.ts";
 import { isStale, listUnrenewed, staleAtMs, UNHEARD, UnheardLog } from "./unheard.ts";
 
-/** A node without a lease waits this long for an answer, unless the cluster is slow. */
-const TIMEOUT_MS_MAX = 10_000;
-/** A node can try this many servers between a missed renewal and the end of its lease. */
-const ATTEMPTS = 3;
-/** When a whole fleet reconnects, its last node may wait this long to be accepted. */
-const ACCEPT_MS_PER_NODE = 3;
-const ACCEPT_MS_MAX = 30_000;
 /** Once one shard has answered, the others have this share of the node's timeout. */
 const STRAGGLER_SHARE = 1 / 8;
 /** One more report and the token still fit into gRPC's default of 4 MiB. */
@@ -73,6 +69,8 @@ class NodeStream implements HeartbeatStream {
   readonly #agent: Agent;
   readonly #bells: Bells;
   readonly #call: HeartbeatCall;
+  readonly #activity: ActivityReports;
+  #serversDigest = 0;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
   /** In ascending order of their groups, so a split's parent comes before its child. */
   #shards: ShardSchedule[] = [];
@@ -87,6 +85,7 @@ class NodeStream implements HeartbeatStream {
     this.#agent = agent;
     this.#bells = bells;
     this.#call = call;
+    this.#activity = new ActivityReports(agent);
   }
 
   async beat(beat: Beat): Answered<BeatAnswer> {
@@ -115,6 +114,8 @@ class NodeStream implements HeartbeatStream {
       if (beat.state === "stopped") await inTime(host.timers, timeoutMs / 4, this.#draining);
     }
     this.#addShards(host.rootState.cluster?.shardGroups ?? []);
+    if (this.#activity.isDue(beat))
+      this.#activity.send(beat, token.value, this.#context()).catch(this.#call.onBug);
     await this.#awaitRounds(this.#startRounds(beat, token.value, tickets.value), timeoutMs);
     return this.#answer(beat, token.value);
   }
@@ -142,24 +143,16 @@ class NodeStream implements HeartbeatStream {
   }
 
   async #join(beat: Beat, token: Token): Answered<BeatAnswer> {
-    const { node, state, token: given } = beat;
-    const isDue = given.length > 0 && state === "running";
-    const isTaken = isDue && (await isRunningElsewhere(this.#agent, node, this.#context()));
-    const mayRegister = isDue && !isTaken;
-    const next = mayRegister
-      ? await register(this.#agent, { node, token }, this.#context())
-      : ok(token);
-    if (!next.ok) return next;
-    const ending = { drained: state !== "running", closed: state === "stopped" };
-    const { host, joins } = this.#agent;
-    // Each try surveys all shards, so nodes that must try again share the pace of new ones.
-    const needsTurn = given.length === 0 || isTaken;
-    const turnMs = needsTurn ? joins.takeTurn(node.nodeId, host.clock.nowMs()) : 0;
-    const waitMs = isTaken ? Math.max(turnMs, WAITING_RETRY_MS) : turnMs;
-    const nextMs = state === "running" ? waitMs : RETRY_MS;
-    const notice = isTaken ? takenText(node.nodeId) : "";
+    const step = await join(this.#agent, { beat, token }, this.#context());
+    if (!step.ok) return step;
+    const { nextMs, notice, token: next } = step.value;
+    const ending = { drained: beat.state !== "running", closed: beat.state === "stopped" };
+    const store = storeFields(this.#agent.host.rootState, beat, {
+      isAdmitted: next.incarnation !== 0,
+      lacksSession: true,
+    });
     const pace = { nextMs, timeoutMs: TIMEOUT_MS_MAX };
-    return ok({ ...this.#bare(beat, next.value), notice, ...pace, ...ending });
+    return ok({ ...this.#bare(beat, next), notice, ...pace, ...ending, ...store });
   }
 
   async #answerUnheard(beat: Beat, token: Token): Answered<BeatAnswer> {
@@ -181,7 +174,15 @@ class NodeStream implements HeartbeatStream {
   #bare(beat: Beat, token: Token): BeatAnswer {
     const { clusterId } = token;
     const next = this.#send(beat, token);
-    return { ...BELL, bell: false, clusterId, token: next, timeoutMsMax: ACCEPT_MS_MAX };
+    const servers = this.#newServers();
+    return { ...BELL, bell: false, clusterId, token: next, timeoutMsMax: ACCEPT_MS_MAX, servers };
+  }
+
+  #newServers(): readonly string[] | undefined {
+    const { facts, serversDigest } = this.#agent.host;
+    if (this.#serversDigest === serversDigest()) return undefined;
+    this.#serversDigest = serversDigest();
+    return facts.servers().map(({ grpcAddress }) => grpcAddress);
   }
 
   async #drain({ incarnation, nodeId }: Token): Promise<void> {
@@ -217,16 +218,17 @@ class NodeStream implements HeartbeatStream {
     const [startMs, isStopped] = [host.clock.nowMs(), beat.state === "stopped"];
     const keyspaces = keyspacesOf(beat);
     const [owner, ticketsMs] = [{ nodeId, incarnation }, this.#timeoutMs() / 4];
+    const stored = currentStored(host.rootState, beat);
     const started: StartedRound[] = [];
     for (const shard of this.#shards) {
       if (shard.round !== undefined || shard.isClosed) continue;
       const { cursor, intervalMs } = shard;
-      const done = tickets.done.filter(({ group }) => group === cursor.group);
-      const refused = tickets.refused.filter(({ group }) => group === cursor.group);
-      const ticketCount = done.length + refused.length;
+      const own = tickets.get(cursor.group) ?? NO_TICKETS;
+      const ticketCount = own.count;
+      const isCopying = own.progress.length > 0;
       const isUrgent = ticketCount > 0 || isStopped || shard.hasNews;
       if (!isUrgent && !shard.isDue(startMs)) continue;
-      const round: StartedRound = { clockMs, startMs, ticketCount, result: undefined };
+      const round: StartedRound = { clockMs, startMs, ticketCount, isCopying, result: undefined };
       started.push(round);
       shard.onStart(round);
       const mayWaitMs = isUrgent ? 0 : Math.floor(Math.min(intervalMs / 16, ticketsMs / 4));
@@ -238,8 +240,10 @@ class NodeStream implements HeartbeatStream {
         mayWaitMs,
         isStopped,
         ticketsMs,
-        done,
-        refused,
+        node: beat.node,
+        tickets: own,
+        stored,
+        room: this.#activity.room,
       };
       runRound(host, work, this.#context()).then((result) => {
         round.result = result;
@@ -296,23 +300,25 @@ class NodeStream implements HeartbeatStream {
       shard.onFailure(nowMs, result.error, isCrowded ? this.#timeoutMs() / 4 : RETRY_MS);
     }
     const timeoutMs = this.#timeoutMs();
-    let dueMs = state === "running" ? Infinity : nowMs + RETRY_MS;
+    let dueMs = nowMs + (state === "running" ? this.#activity.everyMs : RETRY_MS);
     for (const shard of this.#shards) dueMs = Math.min(dueMs, shard.nextBeatMs(nowMs, timeoutMs));
     const nextMs = dueMs === Infinity ? RETRY_MS : Math.max(0, Math.ceil(dueMs - nowMs));
     this.#mayRing = nextMs > 0;
-    const acceptMs = ACCEPT_MS_PER_NODE * this.#agent.host.rootState.nodes.size;
     return ok({
       bell: false,
       token: this.#send(beat, token),
       nextMs,
       timeoutMs,
-      timeoutMsMax: Math.max(timeoutMs, Math.min(acceptMs, ACCEPT_MS_MAX)),
+      timeoutMsMax: timeoutMsMaxOf(this.#agent.host, timeoutMs),
       updates: draft.updates,
       leases: draft.leases,
       drained: this.#isDrained,
       closed: state === "stopped" && this.#shards.every(({ isClosed }) => isClosed),
       notice: this.#notice(node),
       clusterId: token.clusterId,
+      drops: draft.drops,
+      servers: this.#newServers(),
+      ...storeFields(this.#agent.host.rootState, beat, sessionsOf(this.#shards)),
     });
   }
 
@@ -360,13 +366,8 @@ class NodeStream implements HeartbeatStream {
     return this.#sent.bytes;
   }
 
-  /** In a cluster that is slow or crowded, another server would be no faster (law 43). */
   #timeoutMs(): number {
-    let timeoutMs = TIMEOUT_MS_MAX;
-    for (const { cursor } of this.#shards)
-      if (cursor.marginMs > 0) timeoutMs = Math.min(timeoutMs, cursor.marginMs / ATTEMPTS);
-    const { patienceMs, root } = this.#agent.host;
-    return Math.ceil(timeoutMs + Math.min(timeoutMs, Math.max(root.slackMs, patienceMs() ?? 0)));
+    return timeoutMsOf(this.#agent.host, this.#shards);
   }
 
   #context(): CallContext {

@@ -4,10 +4,11 @@
  * signed, because they can say nothing that the node could not say with the other calls.
  *
  * Running nodes keep them across upgrades. Every later release must read each form, and may write
- * a new one only from a later cluster version. Form 2 of the token is from cluster version 7.
+ * a new one only from a later cluster version. Form 2 of the token is from cluster version 7, and so
+ * are forms 2 and 3 of a ticket, which are those of a copy and of a drop.
  */
 
-import type { GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";
+import type { Epoch, GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";
 import { type Bytes, bytesEqual, concatBytes } from "../../../../common/base/bytes.ts";
 import {
   bool,
@@ -29,6 +30,8 @@ import { epochCodec, revisionCodec } from "../../../machine/shard/types.ts";
 
 const FORM = 1;
 const DATED_FORM = 2;
+const COPY_FORM = 2;
+const DROP_FORM = 3;
 const CHECKSUM_BYTES = 4;
 const SEQUENCE_MAX = 2 ** 48;
 
@@ -84,6 +87,24 @@ export interface Ticket extends GivenUpRange {
   readonly group: GroupId;
 }
 
+/** An order to send a copy, or to release the range to it if `handOverRevision` is not 0. */
+export interface CopyTicket {
+  readonly group: GroupId;
+  readonly rangeId: string;
+  readonly epoch: Epoch;
+  readonly copyId: Revision;
+  readonly handOverRevision: Revision;
+  /** These two name the receiver. */
+  readonly nodeId: string;
+  readonly incarnation: Incarnation;
+}
+
+export interface DropTicket {
+  readonly group: GroupId;
+  readonly rangeId: string;
+  readonly deletionId: Revision;
+}
+
 export const viewCodec: Codec<View> = struct<View>({
   revision: revisionCodec,
   edition: revisionCodec,
@@ -106,6 +127,22 @@ export const ticketCodec: Codec<Ticket> = struct<Ticket>({
   epoch: epochCodec,
   descriptorRevision: revisionCodec,
   handOverRevision: revisionCodec,
+});
+
+export const copyTicketCodec: Codec<CopyTicket> = struct<CopyTicket>({
+  group: brandedUint<GroupId>(),
+  rangeId: text,
+  epoch: epochCodec,
+  copyId: revisionCodec,
+  handOverRevision: revisionCodec,
+  nodeId: text,
+  incarnation: brandedUint<Incarnation>(),
+});
+
+export const dropTicketCodec: Codec<DropTicket> = struct<DropTicket>({
+  group: brandedUint<GroupId>(),
+  rangeId: text,
+  deletionId: revisionCodec,
 });
 
 const tokenFields = {
@@ -156,7 +193,28 @@ export function decodeTicket(bytes: Bytes): Ticket | undefined {
   return ticket !== undefined && isName(ticket.rangeId) && ticket.epoch > 0 ? ticket : undefined;
 }
 
-function isName(name: string): boolean {
+export function encodeCopyTicket(ticket: CopyTicket): Bytes {
+  return seal(copyTicketCodec, ticket, COPY_FORM);
+}
+
+export function decodeCopyTicket(bytes: Bytes): CopyTicket | undefined {
+  const ticket = unseal(copyTicketCodec, bytes, COPY_FORM);
+  if (ticket === undefined || ticket.epoch === 0 || ticket.copyId === 0) return undefined;
+  return isName(ticket.rangeId) && isName(ticket.nodeId) ? ticket : undefined;
+}
+
+export function encodeDropTicket(ticket: DropTicket): Bytes {
+  return seal(dropTicketCodec, ticket, DROP_FORM);
+}
+
+export function decodeDropTicket(bytes: Bytes): DropTicket | undefined {
+  const ticket = unseal(dropTicketCodec, bytes, DROP_FORM);
+  return ticket !== undefined && isName(ticket.rangeId) && ticket.deletionId > 0
+    ? ticket
+    : undefined;
+}
+
+export function isName(name: string): boolean {
   return name.length <= NAME_CHARS_MAX && /^[\w.-]+$/.test(name);
 }
 

@@ -132,5 +132,5 @@ async function listHere(
   const spans = report.spans.map((span) => {
     return { ...span, ranges: span.ranges.map((range) => ({ ...range, leftMs: 0 })) };
   });
-  return ok({ ...report, spans, leases: [] });
+  return ok({ ...report, spans, leases: [], drops: [] });
 }

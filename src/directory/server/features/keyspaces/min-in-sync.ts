@@ -6,7 +6,7 @@
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { list, oneOf, struct, text } from "../../../../common/base/codec.ts";
 import { nodeProfile, replicaCount } from "../../../machine/root/state.ts";
-import { hasCopiesProtocol, liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import { hasCopiesProtocol, liveMover, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import type { Refusal } from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
@@ -15,7 +15,7 @@ import { shardQuery } from "../../calls/shard-queries.ts";
 import type { Serving } from "../serving.ts";
 
 /** unknown: its last check-in was before cluster version 4, so its protocol is not on record. */
-const CAUSES = ["oldNode", "noMover", "unknown"] as const;
+const CAUSES = ["oldNode", "noMover", "unknown", "ownTool"] as const;
 const RETRY_MS = 250;
 
 interface OldNode {
@@ -43,6 +43,7 @@ function oldNodes({ root, shard }: ViewSource, name: string): readonly OldNode[]
     if (mover === undefined) return isServing ? [{ nodeId, cause: "noMover" }] : [];
     const { keyspaces } = nodeProfile(root, nodeId);
     if (!isServing && keyspaces.length > 0 && !keyspaces.includes(name)) return [];
+    if (usesOwnTool(shard, nodeId)) return [{ nodeId, cause: "ownTool" }];
     return [{ nodeId, cause: mover.protocol === undefined ? "unknown" : "oldNode" }];
   });
 }
@@ -84,10 +85,11 @@ export async function refuseMinInSync(
     const message = `storage node ${nodeId} has not checked in since the upgrade; try again`;
     return refusal("TRANSIENT", message, { metadata, retryAfterMs: RETRY_MS });
   }
-  const how =
-    cause === "oldNode"
-      ? "with a release before 0.3.0; upgrade or stop it first"
-      : "without a mover; restart it with one";
+  const how = {
+    oldNode: "with a release before 0.3.0; upgrade or stop it first",
+    noMover: "without a mover; restart it with one",
+    ownTool: "on Heartbeat, where nodes keep no replicas; use library nodes for this keyspace",
+  }[cause];
   const message = `--min-in-sync cannot be above 1 while node ${nodeId} serves ${keyspace} ${how}`;
   return refusal("DENIED", message, { metadata: { ...metadata, cause } });
 }

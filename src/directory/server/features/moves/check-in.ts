@@ -5,7 +5,11 @@
 import type { ViewSource } from "../../../balancer/view/read-cluster.ts";
 import type { Revision } from "../../../../common/base/brands.ts";
 import { bytesEqual } from "../../../../common/base/bytes.ts";
-import { COPIES_PROTOCOL, GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  COPIES_PROTOCOL,
+  GROWTH_VERSION,
+  OWN_TOOL_PROTOCOL,
+} from "../../../../common/base/cluster-version.ts";
 import { encode } from "../../../../common/base/codec.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NoteEmpty } from "../../../machine/shard/moves/commands.ts";
@@ -21,6 +25,7 @@ import type { Handler } from "../serving.ts";
 import { deletionsFor, handedOnDeletions } from "./deletions.ts";
 import { addressOf, hasCopiesVersion, readShard, sourceOf } from "./reading.ts";
 import { storeNewsOf, storeNoteOf } from "./stores.ts";
+import { copiesRefusedBy } from "./tool-room.ts";
 
 /** Only a read, unless the node is new, has changed, or has deleted something. */
 export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
@@ -30,7 +35,7 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   if (!read.ok) return read;
   const { nowMs, observations } = read.value;
   if (read.value.shard.sessions.get(nodeId)?.incarnation === incarnation) {
-    observations.rooms.note(owner, request.room, nowMs);
+    observations.rooms.note(owner, roomOf(read.value.shard, request), nowMs);
   }
   const store = storeNewsOf(read.value, request);
   // The store comes first, so that the planner never sees the mover without it.
@@ -64,6 +69,14 @@ export const checkIn: Handler<"checkIn"> = async (groups, request, context) => {
   return ok({ header: answered.value.header, ...orders, ...store });
 };
 
+function roomOf(
+  shard: ShardState,
+  { owner, room, usesOwnTool }: api.CheckInRequest,
+): api.CheckInRequest["room"] {
+  if (room === undefined || usesOwnTool !== true) return room;
+  return { ...room, refused: copiesRefusedBy(shard, owner.nodeId) };
+}
+
 /** undefined: the shard has this list already, or cannot store it yet. */
 function emptyNoteOf(
   { root, shard }: ViewSource,
@@ -81,9 +94,10 @@ function statusOf({
   reached,
   storeError,
   unreachable,
+  usesOwnTool,
 }: api.CheckInRequest): MoverStatus {
   return {
-    protocol: Math.min(protocol, COPIES_PROTOCOL),
+    protocol: usesOwnTool === true ? OWN_TOOL_PROTOCOL : Math.min(protocol, COPIES_PROTOCOL),
     storeError,
     unreachable: unreachable?.toSorted(),
     reached: reached?.toSorted(),

@@ -10,6 +10,7 @@ import { compareBytes } from "../../../../common/base/bytes.ts";
 import { compareStrings } from "../../../../common/base/collections/ordered-map.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { spansOverlap } from "../../../../common/base/span.ts";
+import { usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import type { Finding } from "../../../machine/shard/moves/records.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
@@ -149,7 +150,9 @@ export const getCheck: Handler<"getCheck"> = async (groups, { group }, context) 
   return ok({ header: headerOf(groups, group), nodes });
 };
 
-function stateOf({ moves, sessions }: ShardState, nodeId: string): string {
+function stateOf(shard: ShardState, nodeId: string): string {
+  const { moves, sessions } = shard;
+  if (usesOwnTool(shard, nodeId)) return "unsupported";
   const check = moves.checks.get(nodeId);
   if (check?.findingCount !== undefined) return "reported";
   if (check !== undefined && sessions.has(nodeId)) return "awaited";

@@ -6,7 +6,7 @@ import type { Incarnation, Revision } from "../../../../common/base/brands.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { isBelowMinInSync } from "../../../balancer/view/rules/urgency.ts";
 import { copyOf } from "../../../machine/shard/moves/copies.ts";
-import { keepsMinimum } from "../../../machine/shard/moves/in-sync.ts";
+import { keepsMinimum, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import { moverSession } from "../../../machine/shard/moves/moves.ts";
 import { movesOwner } from "../../../machine/shard/moves/records.ts";
 import { ownerOf } from "../../../machine/shard/ranges/ranges.ts";
@@ -46,9 +46,9 @@ export const getCopy: Handler<"getCopy"> = async (
     const metadata = { range_id: rangeId, copy_id: String(copyId), node_id: nodeId };
     return failed(refusal("NOT_FOUND", message, { metadata }));
   }
-  const session = keepsMinimum(shard, record.keyspaceId, nodeId)
-    ? moverSession(shard, nodeId)
-    : undefined;
+  const isAlike = usesOwnTool(shard, nodeId) === usesOwnTool(shard, record.owner?.nodeId ?? nodeId);
+  const isAble = isAlike && keepsMinimum(shard, record.keyspaceId, nodeId);
+  const session = isAble ? moverSession(shard, nodeId) : undefined;
   const move = shard.moves.active.get(rangeId);
   const isHandedOver = move?.moveId === copyId && movesOwner(move) && hasCopiesVersion(read.value);
   const isUrgent = move?.moveId === copyId && isBelowMinInSync(read.value, record);

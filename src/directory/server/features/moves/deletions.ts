@@ -13,7 +13,11 @@ import { addressOf } from "./reading.ts";
 /** A node before 0.3.0 does not tell namespaces apart, so its purges wait for its upgrade. */
 export function deletionsFor(
   shard: ShardState,
-  { deleted, owner: { nodeId }, protocol = 1 }: api.CheckInRequest,
+  {
+    deleted,
+    owner: { nodeId },
+    protocol = 1,
+  }: Pick<api.CheckInRequest, "deleted" | "owner" | "protocol">,
 ): readonly api.Deletion[] {
   const { deletions, purges } = shard.moves;
   const isCurrent = protocol >= COPIES_PROTOCOL;

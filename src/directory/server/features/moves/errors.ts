@@ -37,7 +37,9 @@ export const MOVE_PHRASES: Phrases<MoveRefusal> = {
   alreadyThere: conflict((id) => `${id} has the range already; name another node`),
   noCopy: conflict((id) => `${id} has no copy of the range; \`cadastre range get\` lists them`),
   noMover: conflict(
-    (id) => `storage node ${id} cannot send or receive data; start it with a mover`,
+    (id) =>
+      `storage node ${id} cannot send or receive data; start it with a mover, or with a ` +
+      "copy_address if it is on Heartbeat",
   ),
   oldNode: conflict(
     (id) => `storage node ${id} is too old for --min-in-sync; upgrade it to 0.3.0 or later`,

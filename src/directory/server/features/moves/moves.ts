@@ -3,6 +3,7 @@
  * and labels, are checked here; the shard checks the rest when it applies the command.
  */
 
+import { moverMismatch } from "../../../balancer/view/rules/copy-targets.ts";
 import { ruleAgainst } from "../../../balancer/view/rules/eligibility.ts";
 import { clusterView, type ViewSource } from "../../../balancer/view/read-cluster.ts";
 import { type GroupId, type Revision, ROOT_GROUP } from "../../../../common/base/brands.ts";
@@ -181,11 +182,18 @@ function refuseDestination(
   // Of a range that has changed, the shard says that it has, or repeats its first answer.
   if (record?.descriptorRevision !== expectedDescriptorRevision) return undefined;
   if (shard.moves.active.has(rangeId) || record.owner?.nodeId === toNodeId) return undefined;
-  const node = clusterView(source, []).nodes.get(toNodeId);
+  const { nodes } = clusterView(source, []);
+  const node = nodes.get(toNodeId);
   if (node === undefined) return noSuchNode(groups, toNodeId);
-  const name = termsOf(shard, record.keyspaceId)?.name ?? "";
+  const { dataKind, name = "" } = termsOf(shard, record.keyspaceId) ?? {};
   const rule = ruleAgainst(node, { name, policy: keyspaceProfile(root, record.keyspaceId).policy });
-  if (rule === undefined) return undefined;
+  if (rule === undefined) {
+    const owner = dataKind === "local" ? nodes.get(record.owner?.nodeId ?? "") : undefined;
+    const mismatch = owner && moverMismatch(owner, node);
+    return mismatch === undefined
+      ? undefined
+      : rejected("otherMover", toNodeId, `${mismatch}; name another node`);
+  }
   const texts: Readonly<Record<string, string>> = {
     draining: "is draining; undrain it, or name another node",
     labels: `lacks a label that keyspace ${name} requires; name another node`,

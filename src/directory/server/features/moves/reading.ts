@@ -7,7 +7,7 @@ import { defined } from "../../../../common/base/assert.ts";
 import type { GroupId } from "../../../../common/base/brands.ts";
 import { COPIES_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
-import { liveMover } from "../../../machine/shard/moves/in-sync.ts";
+import { liveMover, usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
 import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
@@ -39,8 +39,8 @@ export function hasCopiesVersion({ root, shard }: ViewSource): boolean {
   return Math.max(root.version, shard.version) >= COPIES_VERSION;
 }
 
-/** undefined: the node is down, or has no mover. */
+/** undefined: the node is down, or has no mover that speaks the library's protocol. */
 export function addressOf(shard: ShardState, nodeId: string): api.MoverAddress | undefined {
-  const mover = liveMover(shard, nodeId);
+  const mover = usesOwnTool(shard, nodeId) ? undefined : liveMover(shard, nodeId);
   return mover && { nodeId, address: mover.address };
 }

@@ -14,13 +14,17 @@ import type { AbortMove } from "../../../machine/shard/moves/commands.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
 import { isBeforeCutover, MOVE_STEPS } from "../../../machine/shard/moves/records.ts";
 import type { Logger } from "../../../replica/ports.ts";
+import { movesWithoutRoom } from "../moves/tool-room.ts";
 
 const RANGES_PER_ENTRY = 1_000;
 
 export function moveUpkeep(source: ViewSource, view: CopiesView): ShardCommand[] {
   // The copies of empty ranges share their ids.
   const aborts = new Map(
-    [...forbidden(view, source), ...hopeless(view)].map((one) => [one.moveId, one]),
+    [...forbidden(view, source), ...hopeless(view), ...movesWithoutRoom(view)].map((one) => [
+      one.moveId,
+      one,
+    ]),
   );
   return [...cleanUpDue(source), ...aborts.values()];
 }

@@ -96,7 +96,7 @@ export function heartbeatHandler(
 
 /**
  * A beat is never refused for its size, because it carries a renewal. Without room it loses most of
- * its tickets, which the node lists again in its next beat.
+ * its tickets and its optional lists, which the node sends again in a later beat.
  */
 function admitBeat(
   bytes: Buffer,
@@ -105,11 +105,17 @@ function admitBeat(
   const read = HEARTBEAT.decodeRequest(bytes);
   if (!read.ok) return read;
   const beat = read.value;
-  const charge = decoded.admit([beat.done, beat.refused], true);
+  const charge = decoded.admit(
+    [beat.done, beat.refused, beat.copies, beat.unready, beat.activity, beat.stored],
+    true,
+  );
   if (charge !== undefined) return ok({ beat, charge });
   const done = beat.done.slice(0, TICKETS_WITHOUT_ROOM);
   const refused = beat.refused.slice(0, TICKETS_WITHOUT_ROOM);
-  return ok({ beat: { ...beat, done, refused }, charge: 0 });
+  const copies = beat.copies?.slice(0, TICKETS_WITHOUT_ROOM);
+  const unready = beat.unready?.slice(0, TICKETS_WITHOUT_ROOM);
+  const lists = { done, refused, copies, unready, activity: undefined, stored: undefined };
+  return ok({ beat: { ...beat, ...lists }, charge: 0 });
 }
 
 function ignore(): void {}

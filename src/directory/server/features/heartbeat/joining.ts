@@ -1,0 +1,57 @@
+/**
+ * The beats of a process that has not registered yet. It waits for its turn, for its data to be
+ * admitted, and for an earlier process with its id to fall silent.
+ */
+
+import { ok } from "../../../../common/base/result.ts";
+import type { CallContext } from "../../../../common/wire/api-services.ts";
+import type { Beat } from "../../../../common/wire/streams/heartbeat.ts";
+import type { Answered } from "../../peers/methods.ts";
+import { type Agent, register } from "./membership.ts";
+import { isRunningElsewhere, takenText } from "./predecessor.ts";
+import { RETRY_MS, WAITING_RETRY_MS } from "./shard-schedule.ts";
+import { currentStored, isAdmitted, STORED_WANTED } from "./stored.ts";
+import type { Token } from "./token.ts";
+
+const FOREIGN =
+  "the local data of this node belongs to another cluster; check the node's list of servers, " +
+  "and see `cadastre status`";
+
+export interface JoinStep {
+  readonly token: Token;
+  readonly nextMs: number;
+  readonly notice: string;
+}
+
+export async function join(
+  agent: Agent,
+  { beat, token }: { readonly beat: Beat; readonly token: Token },
+  context: CallContext,
+): Answered<JoinStep> {
+  const { host, joins } = agent;
+  const { node } = beat;
+  if (beat.state !== "running") return ok({ token, nextMs: RETRY_MS, notice: "" });
+  const turnMs = (): number => joins.takeTurn(node.nodeId, host.clock.nowMs());
+  if (beat.token.length === 0) return ok({ token, nextMs: turnMs(), notice: "" });
+  const obstacle = await obstacleOf(agent, beat, context);
+  if (!obstacle.ok) return obstacle;
+  const notice = obstacle.value;
+  // Each try surveys all shards, so nodes that must try again share the pace of new ones.
+  if (notice !== "") return ok({ token, nextMs: Math.max(turnMs(), WAITING_RETRY_MS), notice });
+  const registered = await register(agent, { node, token }, context);
+  return registered.ok ? ok({ token: registered.value, nextMs: 0, notice }) : registered;
+}
+
+/** Why the node may not register yet. It is empty if the node may. */
+async function obstacleOf(agent: Agent, beat: Beat, context: CallContext): Answered<string> {
+  const { host, services } = agent;
+  const { node } = beat;
+  if (node.reportsStored === true) {
+    const stored = currentStored(host.rootState, beat);
+    if (stored === undefined) return ok(STORED_WANTED);
+    const admitted = await isAdmitted({ root: host.rootState, services, node, stored }, context);
+    if (!admitted.ok) return admitted;
+    if (!admitted.value) return ok(FOREIGN);
+  }
+  return ok((await isRunningElsewhere(agent, node, context)) ? takenText(node.nodeId) : "");
+}
