@@ -1,5 +1,6 @@
 """The node's side of Ownership.Heartbeat. The numbered rules are those of heartbeat.proto."""
 
+import collections
 import itertools
 import logging
 import queue
@@ -50,7 +51,9 @@ class Node:
         """
         threading.Thread(target=report_stalls, daemon=True).start()
         backoff, failures, redial_ms = 0.1, 0, 0
-        for server in itertools.cycle(random.sample(list(channels), len(channels))):
+        servers = collections.deque(random.sample(list(channels), len(channels)))
+        while True:
+            server = servers[0]
             # The network may have dropped all connections, or a balancer's may lead nowhere.
             if failures >= 2 and now_ms() >= redial_ms:
                 channels[server].close()
@@ -64,6 +67,9 @@ class Node:
                     self._log(server, answer.notice)
                     if answer.closed:
                         return
+                    for added in set(answer.servers) - set(servers):
+                        channels[added] = dial(added)
+                        servers.append(added)
                     self._stand_by(channels[other] for other in channels if other != server)
                     with self.lock:
                         self._apply(answer)
@@ -80,6 +86,7 @@ class Node:
                 beats.put(None)
             time.sleep(random.uniform(0, backoff))
             backoff, failures = min(2 * backoff, 1), failures + 1
+            servers.rotate(-1)
 
     def hurry(self, state=pb.NODE_RUNNING):
         """Asks for a beat now. Rule 6: the state only moves forward."""
@@ -113,16 +120,19 @@ class Node:
         beat = pb.HeartbeatRequest(node=self.identity, token=self.token, clock_ms=self.sent_ms)
         with self.lock:
             self.has_news = False
-            # Rules 5 and 6: a release and a stop wait for the running requests.
-            beat.state = min(self.state, pb.NODE_LEAVING) if self.running else self.state
-            busy = set(map(self.ranges.find, self.running))
-            for held, outcome in itertools.islice(self.outcomes.items(), TICKETS_MAX):
-                if held.order == pb.ORDER_TAKE or held not in busy:
-                    getattr(beat, outcome).append(held.ticket)
+            self._fill(beat)
         beats.put(beat.SerializeToString())
         while (message := inbox.get(timeout=self.timeout_ms / 1000)) and message.bell:
             pass
         return message
+
+    def _fill(self, beat):
+        """Rules 5 and 6: a release and a stop wait for the running requests."""
+        beat.state = min(self.state, pb.NODE_LEAVING) if self.running else self.state
+        busy = set(map(self.ranges.find, self.running))
+        for held, outcome in itertools.islice(self.outcomes.items(), TICKETS_MAX):
+            if held.order == pb.ORDER_TAKE or held not in busy:
+                getattr(beat, outcome).append(held.ticket)
 
     def _apply(self, answer):
         """Rule 2: the caller holds the lock, so no request sees half of an answer."""
@@ -139,13 +149,21 @@ class Node:
                 if held.order == pb.ORDER_TAKE:
                     to_take.append(held)
                 elif held.order == pb.ORDER_RELEASE:
-                    self._finish(held, "done")
-        if to_take:  # Rule 3: the store works in the background, so it cannot delay a beat.
-            self.store.take_later(self.cluster_id, to_take, self._finish)
+                    self._release(held)
+        if to_take:
+            self._take(to_take)
         if answer.drained and self.state == pb.NODE_LEAVING:
             self.hurry(pb.NODE_STOPPED)
 
-    def _finish(self, held, outcome):
+    def _take(self, ranges):
+        """Rule 3: the store works in the background, so it cannot delay a beat."""
+        self.store.take_later(self.cluster_id, ranges, self.finish)
+
+    def _release(self, held):
+        self.finish(held, "done")
+
+    def finish(self, held, outcome):
+        """Lists the range's ticket as "done" or "refused", unless an update has replaced it."""
         with self.lock:
             if self.ranges.find(held.start) is held:
                 self.outcomes[held] = outcome

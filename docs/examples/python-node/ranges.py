@@ -33,6 +33,9 @@ class Ranges:
     def __init__(self):
         self._all, self.leases = [], {}
 
+    def __iter__(self):
+        return iter(self._all)
+
     def find(self, position):
         at = bisect_right(self._all, position, key=lambda held: held.start) - 1
         return self._all[at] if at >= 0 and position < self._all[at].end else None

@@ -10,6 +10,8 @@ import threading
 import time
 from contextlib import contextmanager
 
+from serving import Rejected
+
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS cluster (id TEXT);
 -- A mark is the highest epoch of the positions from its start to the next mark.
@@ -31,10 +33,6 @@ RECORD = "INSERT OR IGNORE INTO operations (floor, key, id) VALUES (?, ?, ?)"
 FORGET = "DELETE FROM operations WHERE at < datetime('now', '-1 day')"
 GET = "SELECT value FROM entries WHERE floor = ? AND key = ?"
 PUT = "REPLACE INTO entries VALUES (?, ?, ?)"
-
-
-class StaleEpoch(Exception):
-    pass
 
 
 class Store:
@@ -79,11 +77,17 @@ class Store:
 
     def access(self, held, position, key, value, operation):
         """Writes the value if there is one, and returns what the key holds, or None."""
+        try:
+            return self._access(held, position, key, value, operation)
+        except sqlite3.Error as error:
+            raise Rejected("UNCERTAIN", f"the store has failed: {error}") from None
+
+    def _access(self, held, position, key, value, operation):
         row = (held.epoch_floor, key)
         with self._transaction():
             [(mark,)] = self._db.execute(MARK_AT, (position,))
             if mark > held.epoch:
-                raise StaleEpoch(f"the store has epoch {mark}")
+                raise Rejected("STALE_EPOCH", f"the store has epoch {mark}")
             if value is not None:
                 self._db.execute(FORGET)
                 # A late repeat would otherwise undo the writes that have followed it.
