@@ -7,16 +7,16 @@ const SCRIPT = scriptPath("foreign/standard_services.py");
 /** Debian's packages serve its own Python, which another one may stand before. */
 const CANDIDATES = ["python3", "/usr/bin/python3"];
 const MISSING =
-  "these tests talk to a server from Python: install Debian's python3-grpcio, python3-protobuf" +
-  " and protobuf-compiler (apt-get install, as .ci/run does), then run them again";
+  "these tests talk to a server from Python: run `.ci/install-tools gate`, which installs" +
+  " Debian's python3-grpcio, python3-protobuf, protobuf-compiler and more, then run them again";
 
-/** The interpreter; rejects when there is none that can run the script. */
-export async function findPython(): Promise<string> {
+/** The interpreter; rejects when there is none that has the modules. */
+export async function findPython(modules = "grpc, google.protobuf"): Promise<string> {
   if ((await statusOf("protoc", ["--version"])) !== 0) throw new Error(`no protoc; ${MISSING}`);
   for (const candidate of CANDIDATES) {
-    if ((await statusOf(candidate, ["-c", "import grpc, google.protobuf"])) === 0) return candidate;
+    if ((await statusOf(candidate, ["-c", `import ${modules}`])) === 0) return candidate;
   }
-  throw new Error(`no python3 with the modules grpc and google.protobuf; ${MISSING}`);
+  throw new Error(`no python3 with the modules ${modules}; ${MISSING}`);
 }
 
 async function statusOf(file: string, args: readonly string[]): Promise<number | null> {
