@@ -26,6 +26,8 @@ export class CopyingRig extends Rig {
   /** A message between nodes is delivered when this resolves, and lost if it resolves to false. */
   carry: (message: CopyMessage) => boolean | Promise<boolean> = () => true;
 
+  beforeDrop: Promise<unknown> | undefined;
+
   /** The node "a" has all four ranges of a keyspace with local data, and `KEYS` are written. */
   static async withData(
     keyspace: Partial<CreateKeyspaceRequest> = {},
@@ -53,6 +55,7 @@ export class CopyingRig extends Rig {
       launch: (own) => this.launch(nodeId, { ...own, ...(at && { at }) }),
       work: async (step) => {
         await pass(this.clock, step === "idle" ? 20 : 1);
+        if (step === "drop") await this.beforeDrop;
         if (node.heartbeat.exit !== undefined) await new Promise(() => {});
       },
       send: async (address, message) => {
@@ -97,21 +100,31 @@ export class CopyingRig extends Rig {
   }
 
   /** Starts a move, and returns its name and a way to read it. */
-  async move(key: string, toNodeId: string, more: Partial<StartMoveRequest> = {}) {
+  async startMove(key: string, toNodeId: string, more: Partial<StartMoveRequest> = {}) {
     const { header, move } = await this.answer(this.tryMove(key, toNodeId, more));
     const named = { group: header.group, moveId: move.moveId };
     const now = async () => (await this.answer(this.at().moves.getMove(named, WAIT))).move;
     const reaches = async (step: string, limitMs = 20_000) => {
       for (let ms = 0; ms < limitMs && (await now()).step !== step; ms += 100) await this.pass(100);
-      expect(await now()).toMatchObject({ step });
-      return await now();
+      const last = await now();
+      expect(last.step, last.reason).toBe(step);
+      return last;
     };
     return { named, now, reaches };
   }
 
   async problems(): Promise<string[]> {
-    const { problems } = await this.answer(this.at().cluster.listProblems({}, WAIT));
+    const { problems } = await this.answer(this.at().directory.getVerdict({}, WAIT));
     return problems.map(({ cause, kind }) => `${kind}: ${cause}`);
+  }
+
+  async drain(nodeId: string): Promise<void> {
+    await this.answer(this.at().ownership.drainNode({ requestId: freshId(), nodeId }, WAIT));
+  }
+
+  /** How many ranges each of these nodes serves. */
+  counts(ids: string): number[] {
+    return Array.from(ids, (id) => this.copiers.get(id)?.heartbeat.served.length ?? 0);
   }
 
   async #access(key: string, value?: string) {

@@ -224,8 +224,7 @@ test("a node's timeout stays short while all its ranges move to a new shard", as
 
 test("a new node gets its share of a keyspace that is set to be balanced by load", async () => {
   const rig = await Rig.start({}, { placement: "auto" });
-  const update = { requestId: freshId(), keyspace: "demo", balanceBy: "load" } as const;
-  await rig.answer(rig.at().keyspaces.updateBalancing(update, WAIT));
+  await rig.balance({ balanceBy: "load" });
   const first = rig.launch("a");
   await rig.until(() => first.served.length === 4);
   await rig.clock.advance(35_000);

@@ -5,8 +5,19 @@ import type { ServerId } from "../../src/common/base/brands.ts";
 import { bytesToUtf8, EMPTY_BYTES, utf8ToBytes } from "../../src/common/base/bytes.ts";
 import type { Result } from "../../src/common/base/result.ts";
 import { spansOverlap } from "../../src/common/base/span.ts";
-import type { CreateKeyspaceRequest, GrantRequest, Refusal } from "../../src/common/wire/api.ts";
+import type {
+  CreateKeyspaceRequest,
+  GrantRequest,
+  Refusal,
+  UpdateBalancingRequest,
+} from "../../src/common/wire/api.ts";
+import {
+  type ApiServices,
+  type CallContext,
+  methodOf,
+} from "../../src/common/wire/api-services.ts";
 import { REASONS } from "../../src/common/wire/errors.ts";
+import { byMethod } from "../../src/common/wire/methods.ts";
 import {
   type Beat,
   type BeatAnswer,
@@ -52,6 +63,11 @@ export class Rig extends VirtualCluster {
     const splitKeys = ["g", "m", "t"].map(utf8ToBytes);
     const request = { requestId: freshId(), name: "demo", ...SETTINGS, splitKeys, ...more };
     await this.answer(this.at().keyspaces.createKeyspace(request, WAIT));
+  }
+
+  async balance(more: Partial<UpdateBalancingRequest>): Promise<void> {
+    const request = { requestId: freshId(), keyspace: "demo", ...more };
+    await this.answer(this.at().keyspaces.updateBalancing(request, WAIT));
   }
 
   launch(nodeId: string, { at = this.ids, loses, ...ports }: NodeOptions = {}): HeartbeatNode {
@@ -118,7 +134,11 @@ export class Rig extends VirtualCluster {
 
   #open(server: ServerId, ring: () => void) {
     const { heartbeat, services } = this.core(server);
-    return heartbeat({ services, ring, onBug: (bug) => expect(bug).toBeUndefined() });
+    return heartbeat({
+      services: asRelayed(services),
+      ring,
+      onBug: (bug) => expect(bug).toBeUndefined(),
+    });
   }
 
   #dial(server: ServerId, events: LineEvents, loses: NodeOptions["loses"]): Line {
@@ -149,6 +169,15 @@ export class Rig extends VirtualCluster {
       close: () => stream.close(),
     };
   }
+}
+
+/** A call that a server makes for a node must also be valid when it is relayed to another. */
+function asRelayed(services: ApiServices): ApiServices {
+  return byMethod((named) => {
+    const { row } = named;
+    return (request: unknown, context: CallContext) =>
+      methodOf(services, named)(valueOf(row.decodeRequest(row.encodeRequest(request))), context);
+  });
 }
 
 export function beatOf(nodeId: string, more: Partial<Beat> = {}): Beat {

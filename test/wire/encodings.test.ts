@@ -168,13 +168,28 @@ const state = constantFrom("running", "leaving", "stopped");
 const span = record({ startKey: payload });
 const deadline = { lease: fc.string(), untilMs: id, order: constantFrom("take", "release") };
 const epochs = { epoch: id, mustHoldEpoch: id, epochFloor: id };
-const ranges = array(record({ span, ticket: payload, ...deadline, ...epochs }));
+const short = { maxLength: 3 };
+const sent = { ticket: payload, stamp: id, maxBytesPerSecond: id, address: fc.string() };
+const moving = { id: constant("1/1/1.2.3"), copy: record({ ...sent, nodeId: constant("b") }) };
+const ranges = array(record({ span, ticket: payload, ...deadline, ...epochs, ...moving }), short);
+const placed = { keyspace: constant("k"), span, epochFloor: id };
+const drops = array(record({ ...placed, ticket: payload, stamp: id }), short);
+const counts = { copiedBytes: fc.nat(2), totalBytes: id, backlogBytes: fc.nat(2) };
+const used = record({ id: fc.string(), requests: id, networkBytes: id, storedBytes: id });
+const levels = { maxRequestsPerSecond: id, freeBytes: fc.nat(2), storedBytes: id };
+const spans = array(record({ ...placed, epoch: id, isCopy: fc.boolean() }), short);
+const ofStore = {
+  copies: array(record({ ticket: payload, ...counts, error: fc.string() }), short),
+  activity: record({ elapsedMs: id, ranges: array(used, short), ...levels }),
+  unready: array(record({ id: fc.string(), epoch: id, why: fc.string() }), short),
+  stored: record({ lineage: constant("a".repeat(32)), clusterId: constant("c"), spans }),
+};
 const updates = array(record({ keyspace: constant("k"), span, ranges, hashFunction: fc.string() }));
 const leases = fc.dictionary(constantFrom("1.1.1", "2.1.9"), id, { maxKeys: 2 });
 testMethod(
   HEARTBEAT,
-  record({ node, state, token: payload, clockMs: id, done: tickets, refused: tickets }),
-  record({ token: payload, nextMs: id, updates, leases }).map((one) =>
+  record({ node, state, token: payload, clockMs: id, done: tickets, refused: tickets, ...ofStore }),
+  record({ token: payload, nextMs: id, updates, leases, drops }).map((one) =>
     Object.assign({}, BELL, one),
   ),
 );

@@ -54,7 +54,7 @@ const COLUMNS = ["NODE", "KEYSPACE", "RANGE", "SPAN", "FINDING"].map((title) => 
 const UNCHECKED: Readonly<Record<string, string>> = {
   awaited: "did not answer in time; check that it runs, or raise --timeout or --wait",
   unreachable: "has no session; start it",
-  unsupported: "has no mover, so it cannot report what it holds",
+  unsupported: "has no mover or is on Heartbeat, so it cannot report what it holds",
 };
 
 export function registerCheck(range: Command, context: CliContext, world: VerbWorld): void {

@@ -74,7 +74,7 @@ export interface StoredSpan {
 
 export interface StoredData {
   readonly lineage?: string | undefined;
-  readonly clusterId: string;
+  readonly clusterId?: string | undefined;
   readonly spans: readonly StoredSpan[];
 }
 
@@ -136,7 +136,7 @@ export const unservedRanges: Codec<readonly UnservedRange[]> = list(
 
 export const storedData: Codec<StoredData> = message({
   lineage: optional(uuid),
-  clusterId: text({ max: NAME_CHARS_MAX }),
+  clusterId: optional(name),
   spans: list(
     message<StoredSpan>({
       keyspace: name,

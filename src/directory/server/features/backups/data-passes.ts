@@ -7,6 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { failed, ok } from "../../../../common/base/result.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
+import { usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import { headerOf } from "../../groups/cluster-groups.ts";
 import { addressOf, readShard } from "../moves/reading.ts";
 import type { Handler } from "../serving.ts";
@@ -19,6 +20,12 @@ export const issueDataPass: Handler<"issueDataPass"> = async (groups, request, c
   const { group, nodeId } = request;
   const read = await readShard(groups, group, context);
   if (!read.ok) return read;
+  if (usesOwnTool(read.value.shard, nodeId)) {
+    const message =
+      `storage node ${nodeId} is on Heartbeat, so Cadastre cannot read or write its data; ` +
+      "export and import with its store's own tools";
+    return failed(refusal("INVALID", message, { metadata: { node_id: nodeId } }));
+  }
   const { clock, dataPasses } = groups;
   const nowMs = clock.nowMs();
   for (const [oldest, { untilMs }] of dataPasses) {

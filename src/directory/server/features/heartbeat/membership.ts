@@ -4,7 +4,11 @@
  */
 
 import type { Incarnation } from "../../../../common/base/brands.ts";
-import { HEARTBEAT_VERSION } from "../../../../common/base/cluster-version.ts";
+import {
+  HEARTBEAT_VERSION,
+  OWN_TOOL_VERSION,
+  upgradeNeededText,
+} from "../../../../common/base/cluster-version.ts";
 import type { Prng } from "../../../../common/base/prng.ts";
 import { failed, ok, type Result } from "../../../../common/base/result.ts";
 import { isTrialCluster } from "../../../../common/base/trial-cluster.ts";
@@ -17,7 +21,7 @@ import {
   NO_DATA_UUID,
   type NodeIdentity,
 } from "../../../../common/wire/streams/heartbeat.ts";
-import { nodeProfile } from "../../../machine/root/state.ts";
+import { nodeProfile, type RootState } from "../../../machine/root/state.ts";
 import { readBarrier } from "../../calls/read-barrier.ts";
 import { refuseSuperseded } from "../../calls/refusals.ts";
 import { requireVersion } from "../../calls/versions.ts";
@@ -142,6 +146,15 @@ export async function drain(agent: Agent, owner: Owner, context: CallContext): P
   }
   const described = await describeNode({ nodeId }, context);
   return described.ok && described.value.rangesMovable === 0;
+}
+
+/** What the node has asked for, and the cluster lacks. It is usually empty. */
+export function noticeFor(root: RootState, { copyAddress, keyspaces }: NodeIdentity): string {
+  const unknown = keyspaces?.find((name) => !root.keyspaceIds.has(name));
+  if (unknown !== undefined)
+    return `there is no keyspace ${unknown}; create it, or correct the name`;
+  if (copyAddress === undefined || root.version >= OWN_TOOL_VERSION) return "";
+  return upgradeNeededText("copy_address", root.version, OWN_TOOL_VERSION);
 }
 
 function newRequestId({ host, prng }: Agent): RequestId {

@@ -92,7 +92,9 @@ export function needsCheckIn(state: ShardState, { nodeId }: Owner): boolean {
 export function doneReport(ticket: CopyTicket): CopyReport {
   const { handOverRevision, incarnation } = ticket;
   if (handOverRevision === 0) return { ...subjectOf(ticket), event: "caughtUp" };
-  return { ...subjectOf(ticket), event: "confirmed", handOverRevision, incarnation };
+  // The tool has no positions, so the data ends somewhere in the owner's epoch.
+  const position = { epoch: ticket.epoch, offset: 0 };
+  return { ...subjectOf(ticket), event: "confirmed", handOverRevision, incarnation, position };
 }
 
 export function failureReport(ticket: CopyTicket, why: string): CopyReport {

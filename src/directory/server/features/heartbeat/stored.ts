@@ -75,7 +75,7 @@ export async function openWithStored(
   const { openSession, reportEpochs } = services.ownership;
   const inShard = spans.filter((span) => groupOf(root, span) === session.group);
   const epochs = highestEpochs(inShard, session.group);
-  const seen = lineage === undefined ? undefined : { clusterId, lineage, epochs };
+  const seen = lineage && clusterId ? { clusterId, lineage, epochs } : undefined;
   const request = { ...session, lineage, seen, canReportEpochs: true };
   const opened = await openSession(request, context);
   if (!opened.ok || opened.value.reportEpochsFirst !== true) return opened;

@@ -29,7 +29,7 @@ import type { Serving } from "../serving.ts";
 import { ActivityReports } from "./activity.ts";
 import { Bells } from "./bells.ts";
 import { join } from "./joining.ts";
-import { type Agent, drain, JoinQueue, readToken } from "./membership.ts";
+import { type Agent, drain, JoinQueue, noticeFor, readToken } from "./membership.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
 import { RETRY_MS, sessionsOf, ShardSchedule, type StartedRound } from "./shard-schedule.ts";
@@ -274,6 +274,7 @@ class NodeStream implements HeartbeatStream {
 
   #answer(beat: Beat, token: Token): Result<BeatAnswer, Refusal> {
     const { node, state } = beat;
+    const { rootState } = this.#agent.host;
     const nowMs = this.#agent.host.clock.nowMs();
     const draft: AnswerDraft = { updates: [], leases: {} };
     let bytes = 0;
@@ -314,11 +315,12 @@ class NodeStream implements HeartbeatStream {
       leases: draft.leases,
       drained: this.#isDrained,
       closed: state === "stopped" && this.#shards.every(({ isClosed }) => isClosed),
-      notice: this.#notice(node),
+      notice:
+        this.#shards.find(({ notice }) => notice !== "")?.notice ?? noticeFor(rootState, node),
       clusterId: token.clusterId,
       drops: draft.drops,
       servers: this.#newServers(),
-      ...storeFields(this.#agent.host.rootState, beat, sessionsOf(this.#shards)),
+      ...storeFields(rootState, beat, sessionsOf(this.#shards)),
     });
   }
 
@@ -334,12 +336,6 @@ class NodeStream implements HeartbeatStream {
     const nonce = prng.nextUint32();
     const untilMs = round.clockMs + report.leases.reduce((ms, one) => Math.max(ms, one.leftMs), 0);
     shard.cursor = { group, sequence: sequence + 1, nonce, lastNonce, marginMs, untilMs, view };
-  }
-
-  #notice({ keyspaces }: Beat["node"]): string {
-    const unknown = keyspaces?.find((name) => !this.#agent.host.rootState.keyspaceIds.has(name));
-    const missing = unknown && `there is no keyspace ${unknown}; create it, or correct the name`;
-    return this.#shards.find(({ notice }) => notice !== "")?.notice ?? missing ?? "";
   }
 
   #onChange(group: GroupId, revision: Revision): void {
