@@ -13,6 +13,7 @@ import { commit } from "../kit/processes/child.ts";
 import { missing, newCoverage } from "./runner/coverage.ts";
 import { APP_COVERAGE } from "./data/apps/app-profile.ts";
 import { MIXED_COVERAGE } from "./data/mixed-profile.ts";
+import { TOOL_COVERAGE } from "./data/tools/profile.ts";
 import { HEARTBEAT_COVERAGE } from "./heartbeats/coverage.ts";
 import { minimise } from "./runner/minimise.ts";
 import { commandOf, parseOptions, type SimOptions, USAGE, UsageError } from "./runner/options.ts";
@@ -32,10 +33,14 @@ const DATA_TIME_SHARE = 0.25;
 const SEEDS_PER_GRAY_SEED = 5;
 const GRAY_TIME_SHARE = 0.2;
 const HEARTBEAT_TIME_SHARE = 0.1;
+const TOOL_TIME_SHARE = 0.1;
+const WHOLE_TIME_SHARE =
+  1 - DATA_TIME_SHARE - GRAY_TIME_SHARE - HEARTBEAT_TIME_SHARE - TOOL_TIME_SHARE;
 /** What a run of a profile must have met, if it has enough seeds. */
 const DEMANDED: Readonly<Record<string, readonly string[]>> = {
   data: [...MIXED_COVERAGE, ...APP_COVERAGE],
   heartbeats: HEARTBEAT_COVERAGE,
+  "tool-copies": TOOL_COVERAGE,
 };
 const LOGS_PRINTED = 3;
 const PROGRESS_MS = 10_000;
@@ -105,7 +110,7 @@ async function main(options: SimOptions): Promise<number> {
   const passed = tallies.reduce((sum, tally) => sum + tally.passed, 0);
   const seeds = passed + failed.length;
   if (options.jsonFile !== undefined) {
-    const [coverage, dataCoverage, grayCoverage, heartbeatCoverage] = tallies.map(
+    const [coverage, dataCoverage, grayCoverage, heartbeatCoverage, toolCoverage] = tallies.map(
       (tally) => tally.coverage,
     );
     const report = {
@@ -116,6 +121,7 @@ async function main(options: SimOptions): Promise<number> {
       dataCoverage,
       grayCoverage,
       heartbeatCoverage,
+      toolCoverage,
     };
     writeFileSync(options.jsonFile, `${JSON.stringify(report, undefined, 2)}\n`);
   }
@@ -131,10 +137,7 @@ function partsOf(options: SimOptions): SimOptions[] {
   const { clocks, isVerbose, keep, minutes, mode, profile, seeds } = options;
   if (isVerbose || (profile ?? mode ?? clocks ?? keep) !== undefined) return [options];
   return [
-    {
-      ...options,
-      minutes: minutes && minutes * (1 - DATA_TIME_SHARE - GRAY_TIME_SHARE - HEARTBEAT_TIME_SHARE),
-    },
+    { ...options, minutes: minutes && minutes * WHOLE_TIME_SHARE },
     {
       ...options,
       profile: "data",
@@ -152,6 +155,12 @@ function partsOf(options: SimOptions): SimOptions[] {
       profile: "heartbeats",
       seeds: seeds && Math.ceil(seeds / SEEDS_PER_DATA_SEED),
       minutes: minutes && minutes * HEARTBEAT_TIME_SHARE,
+    },
+    {
+      ...options,
+      profile: "tool-copies",
+      seeds: seeds && Math.ceil(seeds / SEEDS_PER_DATA_SEED),
+      minutes: minutes && minutes * TOOL_TIME_SHARE,
     },
   ];
 }

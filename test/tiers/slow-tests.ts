@@ -21,7 +21,7 @@ export const SLOW_TESTS: readonly SlowTests[] = [
       src/library/fence src/library/node src/library/replication src/library/work src/testing
       test/sim test/invariants`,
     tests: `sim/data/moves sim/data/splits sim/gray/gray sim/gray/waits/waits
-      sim/gray/overload/mutants sim/heartbeats/mutants week`,
+      sim/gray/overload/mutants sim/heartbeats/mutants sim/data/tools/mutants week`,
     hasSeeds: true,
   },
   {
@@ -133,6 +133,11 @@ export const SLOW_TESTS: readonly SlowTests[] = [
   {
     sources: "docs/build docs/examples proto src/directory/server/features/heartbeat",
     tests: "integration/foreign/python-node integration/foreign/go-node heartbeat/large-node",
+  },
+  {
+    sources: `docs/examples proto src/directory/server/features/heartbeat
+      src/directory/machine/shard/moves test/integration/foreign`,
+    tests: "integration/foreign/redis/faults integration/foreign/redis/operations",
   },
   {
     sources: "src/directory/balancer src/directory/server/features",

@@ -24,7 +24,7 @@ export type CopyMessage = Place & {
   readonly stamp: number;
 } & (
     | { readonly kind: "open"; readonly epoch: Epoch }
-    | { readonly kind: "rows"; readonly rows: readonly Row[] }
+    | { readonly kind: "rows"; readonly rows: readonly Row[]; readonly batch?: number }
     | { readonly kind: "complete" }
   );
 
@@ -79,10 +79,13 @@ export class CopyingNode {
     });
   }
 
-  /** Rule 4. It writes the value if there is one, and resolves to what the key holds. */
+  /**
+   * Rule 4. It writes the value if there is one, and resolves to what the key holds. A function
+   * makes the value from the present one. The empty value deletes the key.
+   */
   async access(
     { epoch, key, keyspace }: { keyspace: string; key: Bytes; epoch?: number },
-    value?: string,
+    change?: string | ((found: string) => string),
   ): Promise<{ readonly value: string | undefined } | "rejected" | "uncertain"> {
     const { heartbeat } = this;
     const range = heartbeat.rangeOf(keyspace, key);
@@ -91,16 +94,24 @@ export class CopyingNode {
     const request = { keyspace, key };
     this.#running.add(request);
     await this.#ports.work("access");
-    const row = this.store.access(range, range.epoch, key, value);
+    const found = this.store.access(range, range.epoch, key);
     this.#running.delete(request);
-    if (row === false) return "rejected";
-    for (const { range: sent, unsent } of row && value !== undefined ? this.#sendings.values() : [])
-      if (row && sent.keyspace === keyspace && spanContains(sent.span, key))
-        unsent.set(bytesToHex(key), row);
+    if (found === false) return "rejected";
+    const value = typeof change === "function" ? change(found?.value ?? "") : change;
+    if (value !== undefined) this.#write(range, { key, value });
     const now = heartbeat.rangeOf(keyspace, key);
     return now?.epoch === range.epoch && heartbeat.isLeased(now)
-      ? { value: row?.value }
+      ? { value: value ?? found?.value }
       : "uncertain";
+  }
+
+  /** Rule 7. A copy must also send the rows that change while it runs. */
+  #write(range: HeldRange, row: Row): void {
+    this.store.access(range, range.epoch, row.key, row.value);
+    for (const { range: sent, unsent } of this.#sendings.values()) {
+      const isSent = sent.keyspace === range.keyspace && spanContains(sent.span, row.key);
+      if (isSent) unsent.set(bytesToHex(row.key), row);
+    }
   }
 
   /** Rule 9. */
@@ -110,8 +121,8 @@ export class CopyingNode {
       message.nodeId === this.#ports.nodeId && message.clusterId === this.#last?.clusterId;
     if (!isMeant || !this.#bind()) return false;
     if (message.kind === "open") return this.store.open(message, message.stamp, message.epoch);
-    if (message.kind === "rows") return this.store.receive(message, message.stamp, message.rows);
-    return this.store.complete(message, message.stamp);
+    if (message.kind === "complete") return this.store.complete(message, message.stamp);
+    return this.store.receive(message, message.stamp, message.rows, message.batch);
   }
 
   /** Stores the lineage, which must precede every epoch and stamp. */
@@ -173,12 +184,14 @@ export class CopyingNode {
     const { epoch, epochFloor, keyspace, span } = range;
     const clusterId = this.#last?.clusterId ?? "";
     const head = { keyspace, epochFloor, span, clusterId, nodeId: copy.nodeId, stamp: copy.stamp };
-    let isSound = await this.#ports.send(copy.address, { ...head, kind: "open", epoch });
+    const send = (message: CopyMessage) => this.#ports.send(copy.address, message);
+    let batch = 0;
+    let isSound = await send({ ...head, kind: "open", epoch });
     while (isSound && isOrdered() && (unsent.size > 0 || sending.onComplete === undefined)) {
       const rows = [...unsent.values()].slice(0, BATCH_ROWS);
       for (const { key } of rows) unsent.delete(bytesToHex(key));
       if (rows.length === 0) await this.#ports.work("idle");
-      else isSound = await this.#ports.send(copy.address, { ...head, kind: "rows", rows });
+      else isSound = await send({ ...head, kind: "rows", rows, batch: ++batch });
       const copiedBytes = (sending.status.copiedBytes ?? 0) + bytesOf(rows);
       const isCatchingUp = copiedBytes >= sending.status.totalBytes;
       const backlogBytes = isCatchingUp ? bytesOf([...unsent.values()]) : undefined;
@@ -189,7 +202,7 @@ export class CopyingNode {
       }
     }
     if (!isOrdered()) return;
-    isSound &&= await this.#ports.send(copy.address, { ...head, kind: "complete" });
+    isSound &&= await send({ ...head, kind: "complete" });
     // An update may replace the range, and then calls for the release again.
     while (isSound && isOrdered()) {
       sending.onComplete?.();

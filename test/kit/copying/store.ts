@@ -25,6 +25,7 @@ export interface Place {
   readonly span: Span;
 }
 
+/** An empty value stands for a deletion. It is sent to a receiver, and never stored. */
 export interface Row {
   readonly key: Bytes;
   readonly value: string;
@@ -34,6 +35,8 @@ interface Mark extends Span {
   fence: number;
   epoch: Epoch;
   holds: "owned" | "copy" | "part" | "nothing";
+  /** The number of the last batch of rows that has arrived under this fence. */
+  batch: number;
 }
 
 interface Table {
@@ -91,21 +94,25 @@ export class CopyingStore {
   access(place: Place, epoch: Epoch, key: Bytes, value?: string): Row | undefined | false {
     const { marks, rows } = this.#table(place);
     if (marks.some((mark) => spanContains(mark, key) && mark.fence > epoch)) return false;
-    if (value !== undefined) rows.set(bytesToHex(key), { key, value });
+    if (value !== undefined) this.#put(place, { key, value });
     return rows.get(bytesToHex(key));
   }
 
   open(place: Place, stamp: number, epoch: Epoch): boolean {
     const marks = this.#marks(place);
     if (marks.some(({ fence }) => fence >= stamp)) return false;
-    for (const mark of marks) Object.assign(mark, { fence: stamp, epoch, holds: "part" });
+    for (const mark of marks) Object.assign(mark, { fence: stamp, epoch, holds: "part", batch: 0 });
     this.#erase(place);
     return true;
   }
 
-  receive(place: Place, stamp: number, rows: readonly Row[]): boolean {
+  /** A numbered batch that comes again is skipped, because it would undo the later ones. */
+  receive(place: Place, stamp: number, rows: readonly Row[], batch?: number): boolean {
+    const marks = this.#marks(place);
     if (!this.#isOpen(place, stamp)) return false;
-    for (const row of rows) this.#table(place).rows.set(bytesToHex(row.key), row);
+    if (batch !== undefined && marks.some((mark) => mark.batch >= batch)) return true;
+    for (const mark of marks) mark.batch = batch ?? mark.batch;
+    for (const row of rows) this.#put(place, row);
     return true;
   }
 
@@ -124,6 +131,12 @@ export class CopyingStore {
 
   #isOpen(place: Place, stamp: number): boolean {
     return this.#marks(place).every(({ fence, holds }) => fence === stamp && holds === "part");
+  }
+
+  #put(place: Place, row: Row): void {
+    const { rows } = this.#table(place);
+    if (row.value === "") rows.delete(bytesToHex(row.key));
+    else rows.set(bytesToHex(row.key), row);
   }
 
   #erase(place: Place): void {
@@ -156,6 +169,7 @@ export class CopyingStore {
       fence: 0,
       epoch: 0 as Epoch,
       holds: "nothing",
+      batch: 0,
     };
     const table = this.#tables.get(name) ?? {
       keyspace,

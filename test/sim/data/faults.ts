@@ -118,13 +118,17 @@ function stop(world: DataWorld, id: string, ms: number, meanwhile?: () => unknow
 }
 
 /** Does not wait for a restarted node to join, so the next fault can strike it while it does. */
-async function lasting(world: DataWorld, ms: number, undo: () => Promise<void>): Promise<void> {
+export async function lasting(
+  world: DataWorld,
+  ms: number,
+  undo: () => Promise<void>,
+): Promise<void> {
   await world.pass(ms);
   world.pacer.inBackground(undo());
   await world.pass(world.between(1, 50));
 }
 
-function bothWays(some: readonly string[], others: readonly string[]): Cut[] {
+export function bothWays(some: readonly string[], others: readonly string[]): Cut[] {
   return [
     { from: some, to: others },
     { from: others, to: some },

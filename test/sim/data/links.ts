@@ -55,7 +55,7 @@ export class Links {
     const { events, prng } = this.#world;
     await this.#world.pass(prng.nextInteger(0, 4) + (this.slowMs.get(to) ?? 0));
     const arrived = await this.#cross(from, to, frame);
-    if (this.#befalls("repeated", from, to)) {
+    if (this.befalls("repeated", from, to)) {
       void Promise.allSettled([this.#delay().then(() => deliver())]);
     }
     events.detail(() => `frame ${from}>${to} ${show(request)}`);
@@ -67,12 +67,12 @@ export class Links {
   }
 
   async #cross(from: string, to: string, frame: Frame): Promise<Frame> {
-    if (this.isCut(from, to) || this.#befalls("lost", from, to)) return new Promise(() => {});
+    if (this.isCut(from, to) || this.befalls("lost", from, to)) return new Promise(() => {});
     const delayMs = this.delayMs(from, to);
     if (delayMs > 0) await this.#world.pass(delayMs);
-    if (this.#befalls("reset", from, to)) throw new Error("the connection was reset");
-    if (this.#befalls("late", from, to)) await this.#delay();
-    if (!this.#befalls("damaged", from, to)) return frame;
+    if (this.befalls("reset", from, to)) throw new Error("the connection was reset");
+    if (this.befalls("late", from, to)) await this.#delay();
+    if (!this.befalls("damaged", from, to)) return frame;
     return { ...frame, payload: frame.payload.map((byte, at) => (at === 0 ? byte ^ 1 : byte)) };
   }
 
@@ -80,7 +80,7 @@ export class Links {
     return this.#world.pass(this.#world.prng.pick([20, 200, 700, 4_000]));
   }
 
-  #befalls(wanted: Noise["mishap"], from: string, to: string): boolean {
+  befalls(wanted: Noise["mishap"], from: string, to: string): boolean {
     const { events, prng } = this.#world;
     for (const { mishap, nodeIds, share } of this.noises) {
       const applies = mishap === wanted && (nodeIds.includes(from) || nodeIds.includes(to));

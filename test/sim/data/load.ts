@@ -60,8 +60,18 @@ interface Call {
 interface Run {
   readonly order: number;
   readonly nodeId: string;
-  readonly context: RequestContext;
+  readonly epoch: number;
+  /** The key, and the range if the node names it. Each has one writer in an epoch. */
+  readonly scopes: readonly string[];
   readonly value: string;
+}
+
+/** The nodes of a keyspace that do not use the library. They keep no receipts. */
+export interface OtherNodes {
+  has(nodeId: string): boolean;
+  valueOn(nodeId: string, stored: Bytes): string;
+  /** Answers with the value that it has found, which `change` replaces. */
+  access(claim: Claim, stored: Bytes, change?: (found: string) => string): Promise<Answer>;
 }
 
 export class Load {
@@ -72,13 +82,15 @@ export class Load {
   /** Of all writes that a handler has tried to store. */
   readonly receipts: Receipt[] = [];
   readonly #world: DataWorld;
+  readonly #others: OtherNodes | undefined;
   readonly #keys = new Map<string, KeyState>();
   readonly #accepted: Run[] = [];
   #calls = 0;
   #runs = 0;
 
-  constructor(world: DataWorld, keyspace: KeyspaceRecord, routes: Routes) {
+  constructor(world: DataWorld, keyspace: KeyspaceRecord, routes: Routes, others?: OtherNodes) {
     this.#world = world;
+    this.#others = others;
     this.keyspace = keyspace;
     this.routes = routes;
   }
@@ -127,9 +139,10 @@ export class Load {
   checkOneWriter(): void {
     const latest = new Map<string, Run>();
     for (const run of this.#accepted.toSorted((a, b) => a.order - b.order)) {
-      for (const scope of [run.context.key, run.context.rangeId]) {
+      for (const scope of run.scopes) {
         const last = latest.get(scope) ?? run;
-        const [epoch, before] = [run.context.fenceToken.epoch, last.context.fenceToken.epoch];
+        const { epoch } = run;
+        const before = last.epoch;
         must(
           epoch > before || (epoch === before && run.nodeId === last.nodeId),
           ONE_WRITER,
@@ -151,6 +164,7 @@ export class Load {
   }
 
   #valueOn(nodeId: string, { stored }: KeyState, namespace = this.namespace): string {
+    if (this.#others?.has(nodeId) === true) return this.#others.valueOn(nodeId, stored);
     const bytes = this.#world.disks.get(nodeId)?.store.get(namespace, stored);
     return (bytes && bytesToUtf8(bytes))?.split("_", 1)[0] ?? "";
   }
@@ -195,6 +209,7 @@ export class Load {
     const [world, nodeId, { sequence, state, write }] = [this.#world, claim.nodeId ?? "", call];
     const sentMs = world.nowMs;
     await world.pass(1);
+    if (this.#others?.has(nodeId) === true) return await this.#deliverToOther(claim, call);
     const process = world.processes.get(nodeId);
     if (process?.node === undefined) return failed(localRefusal("LOST_AUTHORITY", "it is down"));
     const { clock, disk, node } = process;
@@ -213,7 +228,9 @@ export class Load {
       const value = valueAfter(write, found);
       const bytes = value === "" ? undefined : utf8ToBytes(value + "_".repeat(state.padding));
       write.allowed = isOnce ? Math.max(1, write.allowed) : write.allowed + 1;
-      state.lastRun = run = { order: ++this.#runs, nodeId, context, value };
+      const scopes = [context.key, context.rangeId];
+      run = { order: ++this.#runs, nodeId, epoch: context.fenceToken.epoch, scopes, value };
+      state.lastRun = run;
       const entries = [{ key: state.stored, value: bytes }];
       const receipt = there(receiptOf(context, found));
       this.receipts.push(receipt);
@@ -230,6 +247,25 @@ export class Load {
     });
     if (answer.ok && run !== undefined) this.#onAccepted(state, run);
     await world.pass(1);
+    return answer;
+  }
+
+  async #deliverToOther(claim: Claim, { sequence, state, write }: Call): Promise<Answer> {
+    const { epoch, nodeId = "" } = claim;
+    let run: Run | undefined;
+    const change = (found: string): string => {
+      const value = valueAfter(there(write), found);
+      there(write).allowed++;
+      run = { order: ++this.#runs, nodeId, epoch, scopes: [state.key], value };
+      return value;
+    };
+    const answer = await there(this.#others).access(claim, state.stored, write && change);
+    this.#world.events.detail(() => {
+      const outcome = answer.ok ? "ok" : answer.error.reason;
+      return `request ${sequence} of ${state.key} at ${nodeId}, epoch ${epoch}: ${outcome}`;
+    });
+    if (answer.ok && run !== undefined) this.#accepted.push(run);
+    await this.#world.pass(1);
     return answer;
   }
 

@@ -287,7 +287,7 @@ class MixedRun {
 }
 
 /** Half of a client's keys lie on each side of the key at which its range may be split. */
-function keysOf(client: string): string[] {
+export function keysOf(client: string): string[] {
   return Array.from(
     { length: KEYS_PER_CLIENT },
     (_, at) => `${String.fromCharCode(client.charCodeAt(0) - (at % 2))}-${at}`,

@@ -45,8 +45,9 @@ export async function move(
   world: DataWorld,
   key = world.prng.pick(KEYS),
   choices: { toNodeId?: string; fromNodeId?: string; settleMs?: number } = {},
+  keyspace = KEYSPACE,
 ) {
-  const range = await lookUp(world, KEYSPACE, key);
+  const range = await lookUp(world, keyspace, key);
   const { group } = range;
   const to = { group, toNodeId: world.prng.pick(world.nodeIds), settleMs: 50, ...choices };
   const started = await world.cadastre.client.moves.startMove({ ...expectedOf(range), ...to });
@@ -118,23 +119,30 @@ export const OPERATIONS: Readonly<
     return cadastre.client.keyspaces.splitShard({ keyspace: KEYSPACE, key, enable: true });
   },
   "shard move": moveShard,
-  drain: async (world, key) => {
-    const [{ ownership }, nodeId] = [world.cadastre.client, world.prng.pick(world.holdersOf(key))];
-    try {
-      // An attempt that waits at a frozen server could take effect after the undrain.
-      let rejection = await rejectionOf(ownership.drainNode({ nodeId }));
-      while (rejection?.outcome === "unknown" && rejection.reason !== "EXPIRED_ID") {
-        const { requestId } = rejection;
-        await world.pass(100);
-        rejection = await rejectionOf(ownership.drainNode({ nodeId, requestId }));
-      }
-      if (rejection !== undefined) throw rejection;
-      await world.pass(world.between(500, 4_000));
-    } finally {
-      await insist(world, () => ownership.drainNode({ nodeId, undrain: true }), "NOT_FOUND");
-    }
-  },
+  drain: (world, key) => drain(world, world.prng.pick(world.holdersOf(key))),
 };
+
+/** Drains a node while something happens, or else for a few seconds, and then undrains it. */
+export async function drain(
+  world: DataWorld,
+  nodeId: string,
+  meanwhile = (): Promise<void> => world.pass(world.between(500, 4_000)),
+): Promise<void> {
+  const { ownership } = world.cadastre.client;
+  try {
+    // An attempt that waits at a frozen server could take effect after the undrain.
+    let rejection = await rejectionOf(ownership.drainNode({ nodeId }));
+    while (rejection?.outcome === "unknown" && rejection.reason !== "EXPIRED_ID") {
+      const { requestId } = rejection;
+      await world.pass(100);
+      rejection = await rejectionOf(ownership.drainNode({ nodeId, requestId }));
+    }
+    if (rejection !== undefined) throw rejection;
+    await meanwhile();
+  } finally {
+    await insist(world, () => ownership.drainNode({ nodeId, undrain: true }), "NOT_FOUND");
+  }
+}
 
 /** Keeps asking for a move until the node owns the key, for six seconds at most. */
 async function bringTo(world: DataWorld, key: string, toNodeId: string): Promise<void> {

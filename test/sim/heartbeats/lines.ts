@@ -27,6 +27,8 @@ export interface LineWorld {
   readonly serverAt: (id: ServerId) => { core: ServerCore; clock: ProcessClock } | undefined;
   /** Wraps the services that a server calls for a node. */
   readonly tap?: (services: ServerCore["services"]) => ServerCore["services"];
+  /** A cut in one direction, between a node and all servers. */
+  readonly isCut?: (what: "beat" | "answer", nodeId: string) => boolean;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -96,6 +98,7 @@ export class Lines {
     let [lastMs, isBroken] = [0, false];
     return (arrive) => {
       const isCut = [...this.cuts].some((cut) => cut.nodeId === nodeId && cut.servers.includes(id));
+      isBroken ||= this.#world.isCut?.(what, nodeId) === true;
       isBroken ||= isCut || this.#befalls(what, "lost");
       if (isBroken) return;
       const delayMs = this.#befalls(what, "late") ? prng.pick(LATE_MS) : 2 * prng.nextFraction();

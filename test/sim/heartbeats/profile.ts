@@ -27,10 +27,10 @@ import { HEARTBEAT_IDS, HeartbeatNodes, REST_WITHIN_MS } from "./nodes.ts";
 
 const [AUTO, MANUAL] = ["auto", "manual"];
 const LIBRARY_IDS = ["a", "b"];
-const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
+export const RATES = [1 - CLOCK_RATE_ERROR, 1, 1 + CLOCK_RATE_ERROR];
 const ROUNDS = 3;
 /** Long ticks halve the cost of a seed. */
-const RAFT = {
+export const RAFT = {
   tickMs: 100,
   electionTimeoutTicksMin: 10,
   electionTimeoutTicksMax: 16,

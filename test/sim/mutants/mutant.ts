@@ -13,7 +13,16 @@ import { readdirSync, readFileSync } from "node:fs";
 import { register } from "node:module";
 
 /** Each is named after the profile of the simulation that is run on its patches. */
-export const PROFILE_FOLDERS = ["data", "moves", "splits", "heartbeats", "overload"] as const;
+export const PROFILE_FOLDERS = [
+  "data",
+  "moves",
+  "splits",
+  "heartbeats",
+  "overload",
+  "tool-copies",
+] as const;
+/** The product, and the model of a node that follows the rules of heartbeat.proto. */
+const PATCHED_FOLDERS = ["src/", "test/kit/copying/"];
 
 export interface Mutant {
   readonly id: number;
@@ -66,7 +75,8 @@ function parseHunk(name: string, text: string): Hunk {
   const without = (sign: string): string =>
     ["", ...lines.flatMap((line) => (line[0] === sign ? [] : [line.slice(1)])), ""].join("\n");
   const [before, after] = [without("+"), without("-")];
-  if (!file.startsWith("src/") || before === after || lines.some((line) => /^[^-+ ]/.test(line))) {
+  const isPatchable = PATCHED_FOLDERS.some((folder) => file.startsWith(folder));
+  if (!isPatchable || before === after || lines.some((line) => /^[^-+ ]/.test(line))) {
     throw new Error(`${name} has a bad hunk; change a file of src by lines with "-", "+" or " "`);
   }
   return { file, before, after };

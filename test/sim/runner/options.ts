@@ -12,7 +12,7 @@ export const USAGE =
   "usage: npm run sim -- [--seeds N | --minutes M | --seed S] [--first S]" +
   " [--mode safety|liveness] [--clocks within|beyond] [--keep TROUBLE,...|none]" +
   " [--workers W] [--data | --apps | --moves | --splits | --shard-moves | --slow-nodes | --fleet" +
-  " | --heartbeats] [--gray | --overload [--fault NAME] [--severity N]]" +
+  " | --heartbeats | --tool-copies] [--gray | --overload [--fault NAME] [--severity N]]" +
   " [--waits [--fault NAME]]" +
   " [--trace TEXT,...] [--json FILE]";
 
@@ -26,6 +26,7 @@ const PROFILE_NAMES = [
   "slow-nodes",
   "fleet",
   "heartbeats",
+  "tool-copies",
 ] as const;
 export type ProfileName = (typeof PROFILE_NAMES)[number];
 const FLAGS = [...PROFILE_NAMES, "gray", "waits", "overload"] as const;

@@ -33,3 +33,5 @@ export const SUSPECT_NAMED = 58;
 export const TABLE_IS_TRUE = 59;
 export const RIGHT_EXIT = 60;
 export const KEEPS_SERVING = 61;
+export const LIKE_MOVERS = 69;
+export const LOSS_IS_NOT_HIDDEN = 70;

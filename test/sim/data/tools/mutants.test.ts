@@ -1,0 +1,21 @@
+// The seeds of the simulation of copy tools pass, can be repeated, and notice each planted bug.
+import { expect, test } from "vitest";
+import { readMutants } from "../../mutants/mutant.ts";
+import { runTrial } from "../../mutants/trial.ts";
+
+const SEEDS = { simulation: "tool-copies", first: 1, last: 40 } as const;
+const SLOW = { timeout: 900_000 };
+
+test("the seeds pass without a mutant", SLOW, async () => {
+  const found = await runTrial({ mutant: undefined, ...SEEDS });
+  expect(found.kind, found.log).toBe("passed");
+});
+
+test.each(readMutants().filter(({ simulation }) => simulation === "tool-copies"))(
+  "the simulation notices when $bug",
+  SLOW,
+  async (mutant) => {
+    const found = await runTrial({ mutant, ...SEEDS });
+    expect(found.kind, found.what).toBe("accused");
+  },
+);
