@@ -34,3 +34,18 @@ test("a node that joined servers of 0.5.0 serves through an upgrade and a rollba
   await restartAll(() => released.createServerCore, 6);
   await restartAll(() => today.createServerCore, SUPPORTED_VERSION);
 });
+
+test("servers of 0.5.0 and of this release answer for each other's shards", async () => {
+  const coreOf = (id: number) => (id % 2 === 0 ? released : today).createServerCore;
+  const rig = await Rig.start({ count: 5, coreOf });
+  for (const [holders, at, key] of [
+    [[2, 4, 5], 1, "g"],
+    [[1, 3, 5], 2, "m"],
+  ] as const) {
+    await rig.answer(rig.move(1, holders));
+    await rig.settled();
+    const node = await rig.owner(key, [key], { at: [at] });
+    await rig.pass(2 * LEASE_MS);
+    expect([startsOf(node), node.lapseCount]).toEqual([[key], 0]);
+  }
+});

@@ -159,7 +159,7 @@ test.each([
   await (await rig.startMove("g", "b")).reaches(ownerId === "a" ? "aborted" : "settle");
   expect(rig.servingId("g1")).toBe(ownerId);
   if (ownerId === "b") return;
-  await rig.drain("a");
+  await rig.drainNode("a");
   await rig.clock.advance(90_000);
   const { moves } = await rig.answer(rig.at().moves.listMoves({ group: SHARD }, WAIT));
   expect(moves.length).toBeLessThanOrEqual(8);

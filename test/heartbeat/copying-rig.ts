@@ -118,7 +118,7 @@ export class CopyingRig extends Rig {
     return problems.map(({ cause, kind }) => `${kind}: ${cause}`);
   }
 
-  async drain(nodeId: string): Promise<void> {
+  async drainNode(nodeId: string): Promise<void> {
     await this.answer(this.at().ownership.drainNode({ requestId: freshId(), nodeId }, WAIT));
   }
 

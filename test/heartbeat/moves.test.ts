@@ -145,7 +145,7 @@ test("new nodes are filled, and a drained node ends with nothing", async () => {
   const rig = await CopyingRig.withData(AUTO);
   for (const id of "bcd") rig.copier(id);
   await rig.until(() => rig.counts("abcd").join() === "1,1,1,1", 120_000);
-  await rig.drain("a");
+  await rig.drainNode("a");
   await rig.until(() => rig.stores.get("a")?.rowCount === 0, 60_000);
   await rig.pass(200);
   const described = rig.at().ownership.describeNode({ nodeId: "a", countOldCopies: true }, WAIT);
@@ -195,7 +195,9 @@ test.each([
     "converge",
   ],
 ])("under a long lease, a copy that %s", async (_, statusAt, step, reason) => {
-  expect(await slowMove(statusAt)).toMatchObject({ step, reason: expect.stringContaining(reason) });
+  const move = await slowMove(statusAt);
+  expect(move.step).toBe(step);
+  expect(move.reason).toContain(reason);
 });
 
 test("a move between the two kinds of node is refused by name, and is never planned", async () => {
@@ -207,10 +209,10 @@ test("a move between the two kinds of node is refused by name, and is never plan
     error: {
       reason: "NO_SUCCESSOR",
       metadata: { cause: "otherMover" },
-      message: expect.stringContaining(mismatch),
+      message: `${mismatch}, so no range can move between them; name another node`,
     },
   });
-  await rig.drain("a");
+  await rig.drainNode("a");
   const described = await rig.answer(rig.at().ownership.describeNode({ nodeId: "a" }, WAIT));
   expect(described).toMatchObject({ rangesMovable: 0, rangesWithoutTarget: 4 });
   const { rangeId } = await rig.rangeAt("g");
@@ -251,9 +253,7 @@ test("a node without a copy address is told what it lacks, and what that costs",
   expect(obstacles.map(({ message }) => message)).toEqual([
     expect.stringMatching(/cannot send its data.*copy_address/),
   ]);
-  expect(await rig.tryMove("g", "b")).toMatchObject({
-    error: { message: expect.stringContaining("copy_address") },
-  });
+  await expect(rig.startMove("g", "b")).rejects.toThrow("copy_address");
 });
 
 test("a check of the map does not wait for such a node, and an export is refused by name", async () => {

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Epoch } from "../../src/common/base/brands.ts";
 import { HEARTBEAT } from "../../src/common/wire/streams/heartbeat.ts";
 import { STORED_SPANS_MAX } from "../../src/common/wire/streams/heartbeat-store.ts";
+import { decodeToken, encodeToken } from "../../src/directory/server/features/heartbeat/token.ts";
 import { backupOf, restore } from "../backup/support.ts";
 import { CopyingStore } from "../kit/copying/store.ts";
 import { SHARD, WAIT } from "../kit/virtual/cluster.ts";
@@ -105,6 +106,20 @@ test("a node with another cluster's data is not registered, until an operator ad
   await other.answer(other.at().cluster.adoptNode({ nodeId: "e" }, WAIT));
   await other.until(() => other.counts("ae").join() === "0,4");
   expect([empty.lineage, store.rowCount]).toEqual([other.root.lineage, 20]);
+});
+
+test("a node that has waited at another lineage's servers joins its own when they are back", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  there(rig.nodes[0]).kill();
+  const other = new CopyingRig({ seed: 99, count: 1 });
+  other.copier("a", { store: there(rig.stores.get("a")) });
+  await other.pass(3_000);
+  const { token } = there(other.nodes[0]);
+  expect(token.length).toBeGreaterThan(0);
+  const { heartbeat } = rig.copier("a");
+  // The virtual clusters have one id, so the token is given another.
+  heartbeat.token = encodeToken({ ...there(decodeToken(token)), clusterId: "other" });
+  await rig.expectAllWrites();
 });
 
 test("data without a lineage gets one only from the cluster that lists it", async () => {

@@ -8,8 +8,7 @@
  *   5  changing the number of replicas, empty copies in batches, exports and imports of data,
  *      closing sessions, forgetting unused nodes, snapshots with ranges in columns
  *   6  ids of forgotten nodes, misplaced ranges, new stores, Heartbeat, 25,000 nodes, GrantEach
- *   7  the lineage, witnesses of lost state, gaps in a restore's knowledge, tagged keyspaces,
- *      moves over Heartbeat
+ *   7  lineages, witnesses of lost state, gaps in a restore, tagged keyspaces, Heartbeat's moves
  */
 
 export const FIRST_VERSION = 1;

@@ -23,6 +23,7 @@ const NEAREST: readonly (readonly [RegExp, string])[] = [
   [/\| psql /, "integration/postgres/documented"],
   [/^node .* test\/week\/main\.ts/, "week/week"],
   [/^protoc |^python3 node\.py |^node client\.mjs /, "integration/foreign/python-node"],
+  [/^python3 agent\.py |^node \.\.\/python-node\//, "integration/foreign/redis/operations"],
   [/^go |^\.\/go-node /, "integration/foreign/go-node"],
   [/^redis-cli /, "importers/redis-cluster"],
   [/^cockroach /, "importers/cockroach-ranges"],

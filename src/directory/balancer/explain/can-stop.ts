@@ -125,8 +125,8 @@ function noMoverText(
   firstRangeId: string,
 ): string {
   return (
-    `${nodeId} has the only copy of ${rangesText(keyspace, rangeCount, firstRangeId)}, and cannot ` +
-    "send its data; those keys wait while it is stopped, unless you first restart it with a " +
+    `${nodeId} has the only copy of ${rangesText(keyspace, rangeCount, firstRangeId)}, and ` +
+    "cannot send its data; those keys wait while it is stopped, unless you first restart it with a " +
     "mover, or with a copy_address if it is on Heartbeat"
   );
 }

@@ -34,7 +34,7 @@ export interface NodeView {
   readonly isLeaving?: boolean;
   /** Its process can send and receive copies. */
   readonly hasMover?: boolean;
-  /** It copies with its store's own tool, so only to nodes that do the same, and keeps no replicas. */
+  /** It copies with its store's own tool, so only to its like, and keeps no replicas. */
   readonly usesOwnTool?: boolean;
   /** An operator drains it, so it will not keep its copies. */
   readonly isDrained?: boolean;

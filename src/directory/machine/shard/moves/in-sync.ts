@@ -81,7 +81,7 @@ export function hasCopiesProtocol(state: ShardState, nodeId: string): boolean {
   return (liveMover(state, nodeId)?.protocol ?? 0) >= COPIES_PROTOCOL;
 }
 
-/** Whether the node's present process copies with its store's own tool, and so keeps no replicas. */
+/** Whether the node's present process copies with its store's own tool (law 53). */
 export function usesOwnTool(state: ShardState, nodeId: string): boolean {
   return liveMover(state, nodeId)?.protocol === OWN_TOOL_PROTOCOL;
 }

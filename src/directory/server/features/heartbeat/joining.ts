@@ -11,7 +11,7 @@ import { type Agent, register } from "./membership.ts";
 import { isRunningElsewhere, takenText } from "./predecessor.ts";
 import { RETRY_MS, WAITING_RETRY_MS } from "./shard-schedule.ts";
 import { currentStored, isAdmitted, STORED_WANTED } from "./stored.ts";
-import type { Token } from "./token.ts";
+import { decodeToken, type Token } from "./token.ts";
 
 const FOREIGN =
   "the local data of this node belongs to another cluster; check the node's list of servers, " +
@@ -32,7 +32,9 @@ export async function join(
   const { node } = beat;
   if (beat.state !== "running") return ok({ token, nextMs: RETRY_MS, notice: "" });
   const turnMs = (): number => joins.takeTurn(node.nodeId, host.clock.nowMs());
-  if (beat.token.length === 0) return ok({ token, nextMs: turnMs(), notice: "" });
+  // The node must have kept the token's request id before that id is used.
+  const isNew = decodeToken(beat.token)?.clientId !== token.clientId;
+  if (isNew) return ok({ token, nextMs: turnMs(), notice: "" });
   const obstacle = await obstacleOf(agent, beat, context);
   if (!obstacle.ok) return obstacle;
   const notice = obstacle.value;

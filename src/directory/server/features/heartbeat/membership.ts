@@ -71,7 +71,12 @@ export async function readToken(agent: Agent, beat: Beat, context: CallContext):
   if (tooOld !== undefined) return failed({ ...tooOld, reason: "TRANSIENT" });
   if (beat.token.length === 0) return await newToken(agent, beat.node, context);
   const token = decodeToken(beat.token);
-  if (token?.nodeId === beat.node.nodeId) return inThisCluster(agent.host, token, beat);
+  if (token?.nodeId === beat.node.nodeId) {
+    const own = inThisCluster(agent.host, token, beat);
+    // A node that has waited at another lineage's servers has joined nothing, and begins again.
+    const hasWaited = token.incarnation === 0 && beat.node.reportsStored === true;
+    return own.ok || !hasWaited ? own : await newToken(agent, beat.node, context);
+  }
   const cause = token === undefined ? "is damaged" : `belongs to storage node ${token.nodeId}`;
   const message = `token ${cause}; send that of the last answer unchanged, and none at the start`;
   return failed(refusal("INVALID", message, { field: "token" }));

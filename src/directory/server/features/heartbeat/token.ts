@@ -4,8 +4,8 @@
  * signed, because they can say nothing that the node could not say with the other calls.
  *
  * Running nodes keep them across upgrades. Every later release must read each form, and may write
- * a new one only from a later cluster version. Form 2 of the token is from cluster version 7, and so
- * are forms 2 and 3 of a ticket, which are those of a copy and of a drop.
+ * a new one only from a later cluster version. Form 2 of the token is from cluster version 7, and
+ * so are forms 2 and 3 of a ticket, which are those of a copy and of a drop.
  */
 
 import type { Epoch, GroupId, Incarnation, Revision } from "../../../../common/base/brands.ts";

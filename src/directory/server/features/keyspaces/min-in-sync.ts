@@ -41,9 +41,9 @@ function oldNodes({ root, shard }: ViewSource, name: string): readonly OldNode[]
     const mover = liveMover(shard, nodeId);
     // A new node checks in before it accepts a range. Until then it looks like one without a mover.
     if (mover === undefined) return isServing ? [{ nodeId, cause: "noMover" }] : [];
+    if (usesOwnTool(shard, nodeId)) return isServing ? [{ nodeId, cause: "ownTool" }] : [];
     const { keyspaces } = nodeProfile(root, nodeId);
     if (!isServing && keyspaces.length > 0 && !keyspaces.includes(name)) return [];
-    if (usesOwnTool(shard, nodeId)) return [{ nodeId, cause: "ownTool" }];
     return [{ nodeId, cause: mover.protocol === undefined ? "unknown" : "oldNode" }];
   });
 }
