@@ -111,15 +111,17 @@ test("an unready range without another node stays, and is explained until it has
   expect(await explain(rig, "g")).not.toContain("its index is broken");
 });
 
-test("a leader forgets an unready range that the node has stopped naming at another server", async () => {
-  const rig = await Rig.start({}, SHARED);
-  const leader = await rig.leader(SHARD);
-  const followers = rig.ids.filter((id) => id !== leader);
+test("a leader forgets an unready range that the node's next stream does not name", async () => {
+  const rig = await Rig.start({ count: 1 }, SHARED);
   let isBroken = true;
-  sick(rig, "a", (start) => isBroken && start === "g", followers);
+  const a = sick(rig, "a", (start) => isBroken && start === "g");
   await rig.clock.advance(8_000);
+  // The beat that would tell this stream is lost, and the node opens another.
+  rig.isReachable = false;
   isBroken = false;
-  rig.crash(there(followers[0]));
+  a.hurry();
+  await rig.clock.advance(100);
+  rig.isReachable = true;
   await rig.clock.advance(5_000);
   expect(await explain(rig, "g")).toContain("its index is broken");
   await rig.clock.advance(15_000);

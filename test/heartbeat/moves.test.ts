@@ -39,6 +39,19 @@ async function withLibraryNode(rig: CopyingRig): Promise<void> {
   await rig.pass(1_500);
 }
 
+async function purge(rig: CopyingRig): Promise<void> {
+  const keyspaceId = there(rig.root.keyspaceIds.get("demo"));
+  const deletion = {
+    requestId: freshId(),
+    keyspace: "demo",
+    keyspaceId,
+    force: true,
+    purgeData: true,
+  };
+  await rig.answer(rig.at().keyspaces.deleteKeyspace(deletion, WAIT));
+  await rig.until(() => rig.root.keyspaces.size === 0);
+}
+
 test.each([
   ["its server holds the shard", {}],
   ["its server has no replica of the shard", { count: 5 }],
@@ -158,16 +171,7 @@ test("a purge drops the deleted keyspace, and not the next one with its name", a
   const drops = latch();
   const rig = await CopyingRig.withData(AUTO);
   rig.beforeDrop = drops.opened;
-  const keyspaceId = there(rig.root.keyspaceIds.get("demo"));
-  const deletion = {
-    requestId: freshId(),
-    keyspace: "demo",
-    keyspaceId,
-    force: true,
-    purgeData: true,
-  };
-  await rig.answer(rig.at().keyspaces.deleteKeyspace(deletion, WAIT));
-  await rig.until(() => rig.root.keyspaces.size === 0);
+  await purge(rig);
   await rig.addKeyspace({ dataKind: "local", ...AUTO });
   await rig.pass(3_000);
   rig.written.clear();
@@ -175,6 +179,8 @@ test("a purge drops the deleted keyspace, and not the next one with its name", a
   drops.open();
   await rig.until(() => rig.stores.get("a")?.rowCount === 1);
   await rig.expectAllWrites();
+  await purge(rig);
+  await rig.until(() => rig.stores.get("a")?.rowCount === 0);
 });
 
 test.each([
