@@ -167,7 +167,8 @@ class NodeStream implements HeartbeatStream {
     const draft = await listUnrenewed(host, node, limits);
     unheardLog.note(nodeId);
     const pace = { nextMs: 0, timeoutMs: this.#timeoutMs() };
-    return ok({ ...this.#bare(beat, token), ...draft, ...pace, notice: UNHEARD });
+    const store = storeFields(host.rootState, beat, sessionsOf(this.#shards));
+    return ok({ ...this.#bare(beat, token), ...draft, ...pace, ...store, notice: UNHEARD });
   }
 
   /** An answer that has only the next token. */
