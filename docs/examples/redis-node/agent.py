@@ -6,7 +6,6 @@ The data is in ./ID.redis. The node in ../python-node follows rules 1 to 6 of he
 this one adds rules 7 to 10, with which ranges move between the nodes' Redis servers.
 """
 
-import logging
 import queue
 import re
 import shutil
@@ -31,7 +30,7 @@ class RedisNode(Node):
 
     def __init__(self, identity, store):
         super().__init__(identity, store)
-        self.cluster = Cluster("", "")  # This is what the last answer said.
+        self.cluster = Cluster("", "")  # It has a lineage once the data has been admitted.
         self.senders = {}  # Maps the stamp and the span of each outgoing copy to its Sender.
         self.drops = queue.SimpleQueue()
         self.dropping = {}  # Maps the ticket of each queued drop to whether it has been finished.
@@ -70,7 +69,7 @@ class RedisNode(Node):
         return stored
 
     def _apply(self, answer):
-        self.cluster = Cluster(answer.cluster_id, answer.lineage)
+        self.cluster = Cluster(answer.cluster_id, answer.lineage or self.cluster.lineage)
         self.wants_stored = answer.wants_stored
         super()._apply(answer)
         if answer.updates:

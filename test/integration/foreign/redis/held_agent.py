@@ -11,7 +11,7 @@ from pathlib import Path
 import agent
 import copies
 from redis_process import RedisProcess
-from redis_store import RedisStore
+from redis_store import NOTHING, RedisStore, clip
 
 # The first pass then takes several batches.
 copies.BATCH_KEYS = 20
@@ -64,7 +64,9 @@ class HeldStore(RedisStore):
         return super().take(cluster, ranges)
 
     def _erase(self, span, stamp):
-        wait_at("cleanup")
+        # The drop has stored its stamp by now. An incoming copy erases too, and does not wait.
+        if clip(self.state.marks, *span)[0].holds == NOTHING:
+            wait_at("cleanup")
         super()._erase(span, stamp)
 
 

@@ -2,7 +2,7 @@
 // acknowledged write. Unless a test asks for the plain agent, they run under held_agent.py.
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFailed, onTestFinished } from "vitest";
 import type { TlsOptions } from "../../../../src/common/tls/tls-files.ts";
 import { ROOT } from "../../../kit/processes/builds.ts";
 import { outputOf, startProgram } from "../../../kit/processes/child.ts";
@@ -44,14 +44,14 @@ export async function copyRedisExample(): Promise<Example> {
   for (const name of ["python-node", "python-tier", "redis-node"])
     cpSync(path.join(ROOT, "docs/examples", name), path.join(top, name), { recursive: true });
   const folder = path.join(top, "redis-node");
-  await generate(folder, "common", "heartbeat");
+  await generate(folder, "cadastre/v1/{common,heartbeat}.proto");
   return { python, folder };
 }
 
-export async function generate(cwd: string, ...protos: string[]): Promise<void> {
-  const files = protos.map((name) => `cadastre/v1/${name}.proto`);
-  const words = ["-I", path.join(ROOT, "proto"), "--python_out=.", ...files];
-  await outputOf(startProgram("protoc", words, { cwd }));
+export async function generate(cwd: string, protos: string): Promise<void> {
+  const line = `protoc -I "$PROTO" --python_out=. ${protos}`;
+  const env = { PROTO: path.join(ROOT, "proto") };
+  await outputOf(startProgram("bash", ["-c", line], { cwd, env }));
 }
 
 export class RedisSite extends Site {
@@ -75,6 +75,7 @@ export class RedisSite extends Site {
     const env = { ...pythonPathOf(this.#example), HOLDS: this.#holds, ...more };
     const agent = await super.start(id, env);
     this.#agents.set(id, agent);
+    onTestFailed(() => void process.stderr.write(`${id} said:\n${agent.stderr()}`));
     return agent;
   }
 
