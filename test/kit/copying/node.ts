@@ -44,7 +44,8 @@ export interface CopyingPorts {
 
 interface Sending {
   readonly range: HeldRange;
-  readonly copy: OutgoingCopy;
+  /** As in the last update. Its ticket changes when the receiver restarts. */
+  copy: OutgoingCopy;
   /** The rows that the receiver lacks, by key. */
   readonly unsent: Map<string, Row>;
   status: CopyStatus;
@@ -57,7 +58,7 @@ export class CopyingNode {
   readonly heartbeat: HeartbeatNode;
   readonly store: CopyingStore;
   readonly #ports: CopyingPorts;
-  /** By the copy's ticket, because two shards may give out the same stamp. */
+  /** By stamp and place, because two shards may give out the same stamp. */
   readonly #sendings = new Map<string, Sending>();
   readonly #running = new Set<{ readonly keyspace: string; readonly key: Bytes }>();
   readonly #dropping = new Set<string>();
@@ -163,9 +164,13 @@ export class CopyingNode {
   }
 
   #sendingOf(range: HeldRange, copy: OutgoingCopy): Sending {
-    const name = bytesToHex(copy.ticket);
+    const name = `${copy.stamp} ${range.keyspace} ${bytesToHex(range.span.startKey)}`;
     let sending = this.#sendings.get(name);
-    if (sending !== undefined) return sending;
+    if (sending !== undefined) {
+      sending.copy = copy;
+      sending.status = { ...sending.status, ticket: copy.ticket };
+      return sending;
+    }
     const unsent = new Map(this.store.rows(range).map((row) => [bytesToHex(row.key), row]));
     const status = {
       ticket: copy.ticket,

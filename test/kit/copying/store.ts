@@ -86,7 +86,8 @@ export class CopyingStore {
     const heldEpoch = (mark: Mark): number =>
       mark.holds === "owned" || mark.holds === "copy" ? mark.epoch : 0;
     if (marks.some((mark) => mark.fence > epoch || heldEpoch(mark) < mustHoldEpoch)) return false;
-    for (const mark of marks) Object.assign(mark, { fence: epoch, epoch, holds: "owned" });
+    const taken = { fence: epoch, epoch, holds: "owned", batch: 0 };
+    for (const mark of marks) Object.assign(mark, taken);
     return true;
   }
 

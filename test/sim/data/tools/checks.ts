@@ -1,4 +1,4 @@
-/** Comparisons of the stores of nodes with their own tool with the map and with what clients saw. */
+/** What must hold of the stores and the moves of nodes that copy with their own tool. */
 
 import type { MoveRecord } from "../../../../src/directory/machine/shard/moves/records.ts";
 import { must } from "../../properties/must.ts";

@@ -4,11 +4,9 @@ import type { Epoch } from "../../../../src/common/base/brands.ts";
 import { type Bytes, bytesEqual } from "../../../../src/common/base/bytes.ts";
 import { failed, ok } from "../../../../src/common/base/result.ts";
 import { type Span, WHOLE_SPAN } from "../../../../src/common/base/span.ts";
-import type { Beat } from "../../../../src/common/wire/streams/heartbeat.ts";
 import type { Claim } from "../../../../src/index.ts";
 import { localRefusal } from "../../../../src/library/client/errors.ts";
-import type { CopyMessage } from "../../../kit/copying/node.ts";
-import { CopyingStore, type Place, type Row } from "../../../kit/copying/store.ts";
+import type { Row } from "../../../kit/copying/store.ts";
 import { there } from "../../../there.ts";
 import { Guards } from "../../heartbeats/guards.ts";
 import { Lines } from "../../heartbeats/lines.ts";
@@ -18,41 +16,11 @@ import { SERVERS } from "../links.ts";
 import type { OtherNodes } from "../load.ts";
 import { type DataWorld, inside } from "../world.ts";
 import { isToolNode } from "./layout.ts";
+import { RecordingStore, type ToolMachine } from "./machine.ts";
 import { ToolProcess } from "./process.ts";
 import { Wires } from "./wires.ts";
 
 const RESTART_MS = 500;
-
-/** A store that remembers what was asked of it, so that a fault can ask again. */
-export class RecordingStore extends CopyingStore {
-  /** Every message that was sent to it, whether that arrived or not. */
-  readonly sent: CopyMessage[] = [];
-  readonly #drops: (() => void)[] = [];
-
-  override drop(place: Place, stamp: number): void {
-    this.#drops.push(() => super.drop(place, stamp));
-    super.drop(place, stamp);
-  }
-
-  /** Returns how many there were. */
-  repeatDrops(): number {
-    for (const drop of this.#drops) drop();
-    return this.#drops.length;
-  }
-}
-
-/** What outlives a node's processes. */
-export interface ToolMachine {
-  readonly nodeId: string;
-  readonly sendsActivity: boolean;
-  store: RecordingStore;
-  /** Each step of the store takes up to this much longer. */
-  slowMs: number;
-  isUnready: boolean;
-  isFull: boolean;
-  /** The last beat that has listed the stored spans. */
-  listingBeat?: Beat | undefined;
-}
 
 export class ToolNodes {
   readonly keyspaces: readonly string[];

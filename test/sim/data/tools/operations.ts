@@ -32,7 +32,7 @@ export const TOOL_OPERATIONS: Readonly<
     const started = await moveAway(scene, key);
     await reaches(scene, started, world.prng.pick(["copy", "catchUp", "handOver"]));
     await world.pass(world.between(0, scene.nodes.stepMs));
-    await world.cadastre.client.moves.abortMove(started);
+    await world.cadastre.client.moves.abortMove({ group: started.group, moveId: started.moveId });
   },
   "withdrawn hand-over": async (scene, key) => {
     const { world } = scene;
@@ -43,9 +43,9 @@ export const TOOL_OPERATIONS: Readonly<
     await ownership.withdrawSuccessor({ group: range.group, ...expectedOf(range) });
   },
   reversal: async (scene, key) => {
-    const started = await moveAway(scene, key, 3_000);
+    const { group, moveId } = await moveAway(scene, key, 3_000);
     await scene.world.pass(scene.world.between(500, 2_500));
-    await scene.world.cadastre.client.moves.reverseMove(started);
+    await scene.world.cadastre.client.moves.reverseMove({ group, moveId });
   },
   // A node gets a range back while it still has its retired copy, or just after dropping it.
   "moves to and fro": async (scene, key) => {
@@ -60,17 +60,26 @@ export const TOOL_OPERATIONS: Readonly<
   },
   "fault at a step": async (scene, key) => {
     const { events, prng } = scene.world;
-    const ends = [ownerOf(scene, key), strangerTo(scene, key)] as const;
     const step = prng.pick(STRUCK_STEPS);
     // A quick move skips the steps between its start and its hand-over.
-    scene.nodes.stepMs = Math.max(30, scene.nodes.stepMs);
+    scene.nodes.stepMs = Math.max(step === "copy" ? 600 : 30, scene.nodes.stepMs);
     if (step === "copy" || step === "catchUp") scene.nodes.catchUpMs = 1_200;
-    const started = await move(scene.world, key, { toNodeId: ends[1], settleMs: 300 }, TOOLS);
+    const started = await moveAway(scene, key, 300);
+    const ends = [ownerOf(scene, key), started.toNodeId];
     if (!(await reaches(scene, started, step))) return;
     const name = prng.pick(SUDDEN_FAULTS);
     const id = prng.pick(ends);
     events.act(`fault at ${step}`, `${name} (${id})`);
     await there(TOOL_FAULTS[name])(scene, id, prng.pick(FAULT_MS));
+  },
+  // The copy outlasts its receiver's process, and goes on under the same stamp.
+  "restart of a receiver": async (scene, key) => {
+    const { nodes, world } = scene;
+    nodes.stepMs = Math.max(30, nodes.stepMs);
+    const started = await moveAway(scene, key, 300);
+    await reaches(scene, started, "handOver");
+    await world.pass(world.between(0, nodes.stepMs));
+    await there(TOOL_FAULTS[world.prng.pick(["kill", "leave"])])(scene, started.toNodeId, 50);
   },
   "move of hashed keys": ({ nodes, world }, key) =>
     move(world, key, { toNodeId: world.prng.pick(nodes.ids) }, TOOL_SCRATCH),
@@ -103,8 +112,15 @@ function strangerTo(scene: Scene, key: string): string {
   return scene.world.prng.pick(scene.nodes.ids.filter((id) => id !== ownerOf(scene, key)));
 }
 
-export function moveAway(scene: Scene, key: string, settleMs = 50): Promise<Started> {
-  return move(scene.world, key, { toNodeId: strangerTo(scene, key), settleMs }, TOOLS);
+/** Another move of the range is often under way, so the operator asks a few times. */
+export async function moveAway(scene: Scene, key: string, settleMs = 50) {
+  for (let left = 3; ; left--) {
+    const toNodeId = strangerTo(scene, key);
+    const starting = move(scene.world, key, { toNodeId, settleMs }, TOOLS);
+    if ((await rejectionOf(starting)) === undefined || left === 0)
+      return { ...(await starting), toNodeId };
+    await scene.world.pass(500);
+  }
 }
 
 /** Waits until the move is at that step or beyond it, and returns whether it is at that step. */
@@ -187,7 +203,7 @@ export function restoreAmidMove(scene: Scene, backup: Bytes, key: string): Promi
   });
 }
 
-/** The key's last owner hears no server for a while, and its list from before the restore arrives. */
+/** The key's last owner reaches no server for a while, and an old list of its spans arrives. */
 async function sendOldList({ nodes, world }: Scene, key: string): Promise<void> {
   const { cluster, events, prng } = world;
   const epochAt = (id: string): number =>

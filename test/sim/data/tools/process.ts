@@ -9,14 +9,16 @@ import {
   type Token,
 } from "../../../../src/directory/server/features/heartbeat/token.ts";
 import { ProcessClock } from "../../../../src/testing/virtual/process-clock.ts";
-import { CopyingNode, type CopyingPorts } from "../../../kit/copying/node.ts";
+import { CopyingNode, type CopyingPorts, type CopyMessage } from "../../../kit/copying/node.ts";
 import { HeartbeatNode, type Line, type LineEvents } from "../../../kit/heartbeat-node.ts";
 import { there } from "../../../there.ts";
 import type { Admitted, Guarding } from "../../checkers/p16-one-owner.ts";
+import type { Guards } from "../../heartbeats/guards.ts";
+import type { Lines } from "../../heartbeats/lines.ts";
 import { RATES } from "../../heartbeats/profile.ts";
 import { show } from "../events.ts";
 import type { DataWorld } from "../world.ts";
-import type { ToolMachine, ToolNodes } from "./nodes.ts";
+import type { ToolMachine } from "./machine.ts";
 
 const IDLE_MS = 25;
 /** Now and then a request outlasts a whole hand-over. */
@@ -24,6 +26,17 @@ const ACCESS_MS = [2, 2, 2, 6, 6, 40, 120];
 const ACTIVITY_MS = 2_000;
 const FREE_BYTES = 2 ** 40;
 const ROW_BYTES = 100;
+
+/** What all such nodes of a seed share. */
+interface Surroundings {
+  readonly keyspaces: readonly string[];
+  readonly guards: Guards;
+  readonly lines: Lines;
+  readonly wires: { send(sender: ToolProcess, to: string, message: CopyMessage): Promise<boolean> };
+  readonly stepMs: number;
+  readonly catchUpMs: number;
+  onFinalError(process: ToolProcess, reason: string): void;
+}
 
 export class ToolProcess implements Guarding {
   readonly name: string;
@@ -34,13 +47,13 @@ export class ToolProcess implements Guarding {
   /** Since the last report of activity, by the range's id. */
   readonly requests = new Map<string, number>();
   readonly #world: DataWorld;
-  readonly #nodes: ToolNodes;
+  readonly #nodes: Surroundings;
   readonly #machine: ToolMachine;
   /** When each copy may be listed as done, by its ticket. */
   readonly #dueMs = new Map<string, number>();
   #reportedMs: number;
 
-  constructor(world: DataWorld, nodes: ToolNodes, machine: ToolMachine) {
+  constructor(world: DataWorld, nodes: Surroundings, machine: ToolMachine) {
     const { nodeId, store } = machine;
     this.name = nodeId;
     this.#world = world;

@@ -7,19 +7,24 @@ import { spansOverlap } from "../../../../src/common/base/span.ts";
 import type { CopyMessage } from "../../../kit/copying/node.ts";
 import { show } from "../events.ts";
 import { type DataWorld, inside } from "../world.ts";
-import type { ToolNodes } from "./nodes.ts";
+import type { ToolMachine } from "./machine.ts";
 import { short, type ToolProcess } from "./process.ts";
 
 const NO_ANSWER_MS = 1_000;
 const LATE_MS = [20, 200, 700, 4_000];
 
+interface Receivers {
+  readonly processes: ReadonlyMap<string, ToolProcess>;
+  machineOf(id: string): ToolMachine;
+}
+
 export class Wires {
   /** This share of the batches that arrive is followed by a batch of an earlier copy. */
   echoShare = 0;
   readonly #world: DataWorld;
-  readonly #nodes: ToolNodes;
+  readonly #nodes: Receivers;
 
-  constructor(world: DataWorld, nodes: ToolNodes) {
+  constructor(world: DataWorld, nodes: Receivers) {
     this.#world = world;
     this.#nodes = nodes;
   }
