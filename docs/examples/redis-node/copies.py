@@ -86,9 +86,10 @@ class Sender:
         except (Refused, redis.ResponseError, OSError, http.client.HTTPException) as error:
             # A MIGRATE that timed out could still overwrite what a second try has sent. Only a new
             # stamp, with its new login, makes another try safe.
-            logging.warning("gave up the copy to %s: %r", self.held.copy.node_id, error)
+            why = f"{type(error).__name__}: {error}"
+            logging.warning("gave up the copy to %s: %s", self.held.copy.node_id, why)
             with self.node.lock:
-                self.status.error = repr(error)[:256]
+                self.status.error = why[:256]
                 self.node.hurry()
         finally:
             with self.store.lock:

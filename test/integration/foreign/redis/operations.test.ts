@@ -64,6 +64,22 @@ test("a copy keeps to its rate, and one that is aborted is dropped", async () =>
   await load.readBack();
 }, 120_000);
 
+test("a copy is given up when MIGRATE times out, because its keys may still arrive", async () => {
+  const { load, site } = await withOneRange();
+  await site.start("n2");
+  const hold = site.hold("copy");
+  const stepNow = await site.startMove("apple", "n2");
+  await until(hold.isReached, WAIT_MS);
+  process.kill(site.redisOf("n2").pid, "SIGSTOP");
+  hold.release();
+  await site.agent("n1").says("gave up the copy to n2");
+  process.kill(site.redisOf("n2").pid, "SIGCONT");
+  expect(await endOf(stepNow)).toBe("aborted");
+  expect((await site.moves()).at(-1)?.reason).toContain("timeout");
+  await until(async () => (await site.keyCount("n2")) === 0, WAIT_MS);
+  await load.readBack();
+}, 120_000);
+
 test("a hand-over waits for a running write, and brings it along", async () => {
   const { load, site } = await withOneRange();
   await load.readBack();

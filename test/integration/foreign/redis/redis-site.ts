@@ -84,7 +84,7 @@ export class RedisSite extends Site {
   }
 
   redisOf(id: string): { pid: number; port: string; password: string } {
-    const [, pid, port, password] = there(/redis: (\d+) (\d+) (\w+)/.exec(this.agent(id).stdout()));
+    const [, pid, port, password] = /redis: (\d+) (\d+) (\w+)/.exec(this.agent(id).stdout()) ?? [];
     return { pid: Number(pid), port: there(port), password: there(password) };
   }
 
