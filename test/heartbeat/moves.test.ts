@@ -185,7 +185,8 @@ test("a purge drops the deleted keyspace, and not the next one with its name", a
 
 test.each([
   ["grows", (seconds: number) => ({ copiedBytes: seconds }), "copy", ""],
-  ["is not counted", () => ({}), "catchUp", ""],
+  ["is not counted", () => ({}), "copy", ""],
+  ["is counted late", (s: number) => (s < 10 ? {} : { copiedBytes: s }), "copy", ""],
   ["stands still", () => ({ copiedBytes: 1 }), "aborted", "step copy made no progress for 30s"],
   ["is not listed", () => undefined, "aborted", "step prepare made no progress for 30s"],
   [
@@ -246,6 +247,14 @@ test("with several replicas, a problem says that writes are acknowledged on one 
   await expect(rig.answer(rig.at().keyspaces.updateKeyspace(update, WAIT))).rejects.toThrow(
     /node a serves demo on Heartbeat/,
   );
+});
+
+test("with several replicas, a drained node still drops its old copies", async () => {
+  const rig = await CopyingRig.withData({ ...AUTO, replicas: 3 });
+  await rig.joined("b");
+  await rig.drainNode("a");
+  await rig.until(() => rig.stores.get("a")?.rowCount === 0, 30_000);
+  await rig.expectAllWrites();
 });
 
 test("a node without a copy address is told what it lacks, and what that costs", async () => {

@@ -126,8 +126,8 @@ function noMoverText(
 ): string {
   return (
     `${nodeId} has the only copy of ${rangesText(keyspace, rangeCount, firstRangeId)}, and ` +
-    "cannot send its data; those keys wait while it is stopped, unless you first restart it with a " +
-    "mover, or with a copy_address if it is on Heartbeat"
+    "cannot send its data; those keys wait while it is stopped, unless you first restart it " +
+    "with a mover, or with a copy_address if it is on Heartbeat"
   );
 }
 

@@ -12,8 +12,9 @@ import type { CopyReport, ReportCopies } from "./commands.ts";
 import { copyOf, retire } from "./copies.ts";
 import { liftFor, setCopies } from "./copy-changes.ts";
 import { failCopy, forgetExpiredStalls, type Reported, stepDown, withdraw } from "./faults.ts";
+import { usesOwnTool } from "./in-sync.ts";
 import { abort, advance, askToHandOver, settle, zoneConflict } from "./moves.ts";
-import { backlogOf, type MoveRecord, movesOwner } from "./records.ts";
+import { backlogOf, type MoveRecord, movesOwner, type MoveStep } from "./records.ts";
 
 type Refusal = RangeOutcome["refused"];
 
@@ -51,9 +52,14 @@ function applyReport(
   if (event === "stepDown" || event === "isolated") return stepDown(state, scope, slot, report);
   if (move === undefined || move.step === "handOver") return undefined;
   if (event === "caughtUp") return caughtUp(state, scope, slot, measured(state, move, report));
-  if (event === "waiting") advance(state, measured(state, move, report), "catchUp");
-  else noteProgress(state, move, report);
+  if (event !== "waiting") noteProgress(state, move, report);
+  else advance(state, measured(state, move, report), waitingStep(state, move));
   return undefined;
+}
+
+/** A store's own tool may wait before it counts, and that count is heard only in step "copy". */
+function waitingStep(state: ShardState, { senderId, step }: MoveRecord): MoveStep {
+  return usesOwnTool(state, senderId) && step !== "catchUp" ? "copy" : "catchUp";
 }
 
 /** Only real progress moves the deadline: more of the snapshot, or a new low of the backlog. */

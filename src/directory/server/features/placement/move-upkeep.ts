@@ -12,6 +12,7 @@ import type { ShardCommand } from "../../../machine/shard/commands.ts";
 import { isCleanUpDue } from "../../../machine/shard/moves/cleanup.ts";
 import type { AbortMove } from "../../../machine/shard/moves/commands.ts";
 import { missingCopies } from "../../../machine/shard/moves/copies.ts";
+import { usesOwnTool } from "../../../machine/shard/moves/in-sync.ts";
 import { isBeforeCutover, MOVE_STEPS } from "../../../machine/shard/moves/records.ts";
 import type { Logger } from "../../../replica/ports.ts";
 import { movesWithoutRoom } from "../moves/tool-room.ts";
@@ -42,7 +43,9 @@ function cleanUpDue({ logTimeMs, root, shard }: ViewSource): ShardCommand[] {
   for (const rangeId of new Set([...shard.moves.settling.keys(), ...shard.moves.retired.keys()])) {
     const record = shard.rangesById.get(rangeId)?.record;
     if (record === undefined) continue;
-    const copyCount = replicaCount(root, record.keyspaceId);
+    // An owner that keeps no replicas would wait for them for ever.
+    const isAlone = usesOwnTool(shard, record.owner?.nodeId ?? "");
+    const copyCount = isAlone ? 1 : replicaCount(root, record.keyspaceId);
     if (isCleanUpDue(shard, record, copyCount, logTimeMs)) ranges.push({ rangeId, copyCount });
     if (ranges.length === RANGES_PER_ENTRY) break;
   }
