@@ -39,7 +39,7 @@ class Receiver(QuietHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    def receive(self, node_id, keyspace, cluster, span, stamp, epoch):
+    def receive(self, node_id, keyspace, cluster, span, stamp, epoch, sender_id=""):
         node = self.server.node
         cluster = Cluster(*cluster)
         span = Span(*map(int, span))
@@ -55,7 +55,7 @@ class Receiver(QuietHandler):
         if not 0 <= span.start < span.end <= ADDRESS_END or not 0 <= epoch < stamp < 1 << 64:
             raise Refused("the span, the epoch or the stamp is invalid")
         if self.path == "/open":
-            return node.store.open(cluster, span, int(stamp), int(epoch))
+            return node.store.open(cluster, span, int(stamp), int(epoch), sender_id)
         if self.path == "/complete":
             return node.store.complete(cluster, span, int(stamp), int(epoch))
         raise Refused("use /open or /complete")
@@ -71,6 +71,7 @@ class Sender:
         self.held = held  # The node replaces this when an update continues the copy.
         self.span = span_of(held)
         self.changed = {}  # Maps each written key to its size, until it is sent. See `access`.
+        self.copied_bytes = 0
         self.status = pb.CopyStatus()  # The node's lock guards this and the next.
         self.is_caught_up = False
         self.stopped = threading.Event()
@@ -99,8 +100,12 @@ class Sender:
         sizes = {name: size for batch in self.store.scan(self.span) for name, size in batch.items()}
         with self.node.lock:
             self.status.total_bytes = sum(sizes.values())
-            self.status.copied_bytes = 0
         while sizes and not self.stopped.is_set():
+            if self.store.must_yield(self.held.copy):
+                with self.node.lock:  # A count that stood still would abort the move.
+                    self.status.ClearField("copied_bytes")
+                self.stopped.wait(POLL_SECONDS)
+                continue
             rate = self.held.copy.max_bytes_per_second
             sent = self.send_batch(sizes, min(rate / 10 or BATCH_BYTES, BATCH_BYTES))
             self.stopped.wait(sent / rate if rate else 0.001)
@@ -141,7 +146,8 @@ class Sender:
             if names:
                 self.store.migrate(self.receiver()[0], self.login, names)
         with self.node.lock:
-            self.status.copied_bytes += sent
+            self.copied_bytes += sent
+            self.status.copied_bytes = self.copied_bytes
         return sent
 
     def receiver(self):
@@ -152,6 +158,7 @@ class Sender:
         copy = self.held.copy
         body = {
             "node_id": copy.node_id,
+            "sender_id": self.node.identity.node_id,
             "keyspace": self.store.state.keyspace,
             "cluster": self.cluster,
             "span": self.span,

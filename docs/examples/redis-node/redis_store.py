@@ -24,6 +24,7 @@ Span = namedtuple("Span", "start end")
 # The fence is the highest epoch or stamp of a span. The epoch of a copy is that of its sender.
 Mark = namedtuple("Mark", "start end fence epoch holds")
 NOTHING, PART, COPY, OWNED = "nothing", "part", "copy", "owned"
+Login = namedtuple("Login", "span stamp sender_id")
 Cluster = namedtuple("Cluster", "id lineage")
 # The marks cover all addresses, in order. The state is in Redis, so it is lost only with the data.
 State = namedtuple("State", "data_uuid keyspace cluster_id lineage marks")
@@ -39,7 +40,7 @@ local sizes = {}
 for at, name in ipairs(KEYS) do sizes[at] = #name + redis.call('STRLEN', name) end
 return sizes
 """
-# MIGRATE blocks its Redis, so two that send to each other both wait for this long, and then fail.
+# MIGRATE blocks its Redis until the receiver has answered, or for this long.
 MIGRATE_TIMEOUT_MS = 2000
 
 
@@ -84,7 +85,7 @@ class RedisStore:
         self.process = process
         # This guards Redis and all below, so no fence changes between a check and its command.
         self.lock = threading.RLock()
-        self.logins = {}  # Maps the Redis user of each incoming copy to its span.
+        self.logins = {}  # Maps the Redis user of each incoming copy to its Login.
         self.watchers = {}  # Maps each outgoing copy to its span. See `access`.
         self.requests = Counter()  # This and the next count by the id of the range.
         self.network_bytes = Counter()
@@ -137,7 +138,7 @@ class RedisStore:
         logging.warning("refused epoch %d: fence %d, data of epoch %d", held.epoch, fence, epoch)
         return False
 
-    def open(self, cluster, span, stamp, epoch):
+    def open(self, cluster, span, stamp, epoch, sender_id=""):
         """Rule 9: makes room for a copy, and returns the login for its sender."""
         with self.lock:
             if any(mark.fence >= stamp for mark in clip(self.state.marks, *span)):
@@ -153,7 +154,7 @@ class RedisStore:
             self._expect_fence(span, stamp)
             rights = ["on", f">{password}", "+select", "+restore", *keys]
             self.process.call("ACL", "SETUSER", user, *rights)
-            self.logins[user] = span
+            self.logins[user] = Login(span, stamp, sender_id)
         return {"port": self.process.port, "user": user, "password": password}
 
     def complete(self, cluster, span, stamp, epoch):
@@ -188,6 +189,12 @@ class RedisStore:
         with self.lock:
             self.process.call("MIGRATE", *target, *options, "KEYS", *names)
 
+    def must_yield(self, copy):
+        """Two Redis servers that send to each other block each other, so the later copy waits."""
+        with self.lock:
+            logins = self.logins.values()
+            return any(one.sender_id == copy.node_id and one.stamp < copy.stamp for one in logins)
+
     def expect_owned(self, span, epoch):
         if any(mark.fence > epoch for mark in clip(self.state.marks, *span)):
             raise Refused(f"the sender's data of epoch {epoch} has been dropped or replaced")
@@ -219,8 +226,8 @@ class RedisStore:
         state = self.state
         marks = state.marks
         for mark in changed:
-            for user, span in list(self.logins.items()):
-                if span.start < mark.end and mark.start < span.end:
+            for user, login in list(self.logins.items()):
+                if login.span.start < mark.end and mark.start < login.span.end:
                     self.process.call("ACL", "DELUSER", user)  # This closes its connections too.
                     del self.logins[user]
             marks = [*clip(marks, 0, mark.start), mark, *clip(marks, mark.end, ADDRESS_END)]

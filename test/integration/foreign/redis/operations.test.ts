@@ -64,6 +64,26 @@ test("a copy keeps to its rate, and one that is aborted is dropped", async () =>
   await load.readBack();
 }, 120_000);
 
+test("of two copies that cross, the later one waits, because MIGRATE blocks its Redis", async () => {
+  const site = new RedisSite(example, await startCluster(1));
+  await site.createKeyspace("--partitions=2");
+  await site.verbs.must("balancer pause --for 10m");
+  await site.start("n1");
+  const load = await site.startWrites();
+  await site.start("n2");
+  // These two keys are in different ranges.
+  await site.move("pear", "n2");
+  expect((await site.rangeOf("apple")).owner).toBe("n1");
+  await site.startMove("pear", "n1", "100ms", "--max-rate=100B/s");
+  const earlier = there((await site.moves()).at(-1));
+  const laterStep = await site.startMove("apple", "n2");
+  await quietWindow(2_000);
+  expect(await laterStep()).toBe("copy");
+  await site.verbs.must(`move abort ${earlier.moveId}`);
+  expect(await endOf(laterStep)).toBe("done");
+  await load.readBack();
+}, 120_000);
+
 test("a copy is given up when MIGRATE times out, because its keys may still arrive", async () => {
   const { load, site } = await withOneRange();
   await site.start("n2");
