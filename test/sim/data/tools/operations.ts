@@ -81,8 +81,9 @@ export const TOOL_OPERATIONS: Readonly<
     await world.pass(world.between(0, nodes.stepMs));
     await there(TOOL_FAULTS[world.prng.pick(["kill", "leave"])])(scene, started.toNodeId, 50);
   },
+  // A position in a hash keyspace has eight bytes.
   "move of hashed keys": ({ nodes, world }, key) =>
-    move(world, key, { toNodeId: world.prng.pick(nodes.ids) }, TOOL_SCRATCH),
+    move(world, key.repeat(8), { toNodeId: world.prng.pick(nodes.ids) }, TOOL_SCRATCH),
   drain: (scene, key) => drain(scene.world, ownerOf(scene, key)),
   "joining node": async (scene, key) => {
     const { nodes, world } = scene;
