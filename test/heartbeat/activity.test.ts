@@ -51,11 +51,6 @@ function sick(rig: Rig, nodeId: string, fails: (start: string) => boolean, at?: 
   return node;
 }
 
-async function explain(rig: Rig, key: string): Promise<string> {
-  const { group, rangeId } = await rig.rangeAt(key);
-  return (await rig.answer(rig.at().ownership.explainRange({ rangeId, group }, WAIT))).message;
-}
-
 test.each([1, 2, 3])("load that is sent to server %i shows at the leader", async (server) => {
   const splitKeys = Array.from({ length: 599 }, (_, at) => utf8ToBytes(`k${100 + at}`));
   const rig = await Rig.start({}, { ...SHARED, splitKeys });
@@ -104,11 +99,11 @@ test("an unready range without another node stays, and is explained until it has
   a.hurry();
   for (let seconds = 0; seconds < 40; seconds += 4) {
     await rig.clock.advance(4_000);
-    expect(await explain(rig, "g")).toContain("its index is broken");
+    expect(await rig.explain("g")).toContain("its index is broken");
   }
   isBroken = false;
   await rig.clock.advance(6_000);
-  expect(await explain(rig, "g")).not.toContain("its index is broken");
+  expect(await rig.explain("g")).not.toContain("its index is broken");
 });
 
 test("a leader forgets an unready range that the node's next stream does not name", async () => {
@@ -123,9 +118,9 @@ test("a leader forgets an unready range that the node's next stream does not nam
   await rig.clock.advance(100);
   rig.isReachable = true;
   await rig.clock.advance(5_000);
-  expect(await explain(rig, "g")).toContain("its index is broken");
+  expect(await rig.explain("g")).toContain("its index is broken");
   await rig.clock.advance(15_000);
-  expect(await explain(rig, "g")).not.toContain("its index is broken");
+  expect(await rig.explain("g")).not.toContain("its index is broken");
 });
 
 test("an unready range with local data moves with that data", async () => {
@@ -165,14 +160,13 @@ test.each([
   await rig.clock.advance(90_000);
   const { moves } = await rig.answer(rig.at().moves.listMoves({ group: SHARD }, WAIT));
   expect(moves.length).toBeLessThanOrEqual(8);
-  expect(await explain(rig, "g")).toContain("b has no room for a copy of 200 MiB");
+  expect(await rig.explain("g")).toContain("b has no room for a copy of 200 MiB");
 });
 
 test("a node hears the servers' addresses once on a stream", async () => {
   const rig = await Rig.start();
   await rig.owner("a", ["g"]);
   await rig.pass(5_000);
-  const [first, ...later] = rig.traffic.map(({ answer }) => answer.servers);
-  expect(first).toEqual(rig.root.cluster?.servers.map(({ grpcAddress }) => grpcAddress));
-  expect(later.filter(Boolean)).toEqual([]);
+  const told = rig.traffic.map(({ answer }) => answer.servers).filter(Boolean);
+  expect(told).toEqual([rig.root.cluster?.servers.map(({ grpcAddress }) => grpcAddress)]);
 });

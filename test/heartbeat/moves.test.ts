@@ -154,6 +154,17 @@ test("a reversal brings back the writes that followed the cutover", async () => 
   await rig.expectAllWrites();
 });
 
+test("a range that its receiver refuses at the cutover can be given back to the source", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  const { store } = await rig.joined("b");
+  store.take = () => false;
+  await rig.startMove("g", "b");
+  await rig.pass(15_000);
+  expect([rig.servingId("g"), rig.stores.get("a")?.rowCount]).toEqual([undefined, 20]);
+  await rig.grant("g", "a", { reOnboard: true });
+  await rig.expectAllWrites();
+});
+
 test("new nodes are filled, and a drained node ends with nothing", async () => {
   const rig = await CopyingRig.withData(AUTO);
   for (const id of "bcd") rig.copier(id);
@@ -219,14 +230,11 @@ test("a move between the two kinds of node is refused by name, and is never plan
       message: `${mismatch}, so no range can move between them; name another node`,
     },
   });
+  expect(await rig.explain("g")).toContain("within its share");
   await rig.drainNode("a");
   const described = await rig.answer(rig.at().ownership.describeNode({ nodeId: "a" }, WAIT));
   expect(described).toMatchObject({ rangesMovable: 0, rangesWithoutTarget: 4 });
-  const { rangeId } = await rig.rangeAt("g");
-  const explained = await rig.answer(
-    rig.at().ownership.explainRange({ rangeId, group: SHARD }, WAIT),
-  );
-  expect(explained.message).toContain(mismatch);
+  expect(await rig.explain("g")).toContain(mismatch);
   await rig.clock.advance(90_000);
   const listed = await rig.answer(rig.at().moves.listMoves({ group: SHARD }, WAIT));
   expect(listed.moves).toEqual([]);

@@ -98,6 +98,11 @@ export class Rig extends VirtualCluster {
     return (await this.answer(this.at().directory.lookup(request, WAIT))).route.descriptor;
   }
 
+  async explain(key: string): Promise<string> {
+    const { group, rangeId } = await this.rangeAt(key);
+    return (await this.answer(this.at().ownership.explainRange({ rangeId, group }, WAIT))).message;
+  }
+
   async expected(key: string) {
     const { descriptorRevision, epoch, rangeId } = await this.rangeAt(key);
     return { rangeId, expectedEpoch: epoch, expectedDescriptorRevision: descriptorRevision };

@@ -73,6 +73,50 @@ test("a restore does not take a complete copy of an aborted move for the data", 
   await rig.expectAllWrites();
 });
 
+test.each([
+  ["was not in the backup", false],
+  ["was given up by the operator", true],
+])(
+  "a late node with newer data that %s stops moves, so that none erases it",
+  async (_, isKnown) => {
+    const rig = await CopyingRig.withData(AUTO);
+    if (isKnown) await rig.joined("b");
+    const backup = await backupOf(rig);
+    if (!isKnown) await rig.joined("b");
+    await moveAndWrite(rig);
+    restartNodes(rig, "a");
+    await restore(rig, backup, { ownersStopped: true, acceptDataLoss: isKnown });
+    await rig.until(() => rig.counts("a")[0] === 4);
+    const { store } = rig.copier("b");
+    await rig.clock.advance(90_000);
+    expect(await rig.problems()).toContainEqual(
+      expect.stringMatching(/^stateLost: node b came late/),
+    );
+    expect((await rig.tryMove("g", "b")).ok).toBe(false);
+    expect(store.spans).toMatchObject([{ isCopy: false }]);
+    const resume = { ownersStopped: false, acceptDataLoss: false, overruledNodeIds: ["b"] };
+    await rig.answer(rig.at().cluster.resumeGrants(resume, WAIT));
+    await rig.until(() => rig.counts("ab").join() === "2,2", 120_000);
+  },
+);
+
+test("a late node with an older copy stops nothing, and drops it", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  const backup = await backupOf(rig);
+  const { store } = await rig.joined("b");
+  const move = await rig.startMove("g", "b");
+  await move.reaches("settle");
+  await rig.answer(rig.at().moves.reverseMove(move.named, WAIT));
+  await rig.until(() => rig.servingId("g") === "a");
+  restartNodes(rig, "a");
+  await restore(rig, backup, { ownersStopped: true });
+  await rig.until(() => rig.counts("a")[0] === 4);
+  expect(store.rowCount).toBe(5);
+  rig.copier("b");
+  await rig.until(() => store.rowCount === 0);
+  expect(await rig.problems()).toEqual([]);
+});
+
 test("a list of spans from before a restore does not end the wait for its node", async () => {
   const rig = await CopyingRig.withData(AUTO);
   await rig.joined("b");
@@ -88,6 +132,15 @@ test("a list of spans from before a restore does not end the wait for its node",
   await rig.pass(5_000, () => expect(rig.counts("a")).toEqual([0]));
   rig.copier("b");
   await rig.expectAllWrites();
+});
+
+test("a node that is not admitted learns no address, and is sent on to its next server", async () => {
+  const store = there((await CopyingRig.withData()).stores.get("a"));
+  const other = await otherCluster();
+  const { heartbeat } = other.copier("a", { store });
+  await other.clock.advance(25_000);
+  expect([heartbeat.streamCount, heartbeat.exit]).toEqual([3, undefined]);
+  expect(other.traffic.filter(({ answer }) => answer.servers !== undefined)).toEqual([]);
 });
 
 test("a node with another cluster's data is not registered, until an operator adopts it", async () => {

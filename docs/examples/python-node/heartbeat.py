@@ -14,6 +14,7 @@ from cadastre.v1 import heartbeat_pb2 as pb
 from ranges import Ranges, now_ms
 
 FINAL = "INVALID_ARGUMENT PERMISSION_DENIED FAILED_PRECONDITION NOT_FOUND ALREADY_EXISTS".split()
+HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 TICKETS_MAX = 10_000
 PROMPT_MS = 500
 REDIAL_EVERY_MS = 60_000
@@ -43,6 +44,7 @@ class Node:
         self.token, self.has_news, self.logged = b"", False, {}
         self.timeout_ms, self.timeout_ms_max = 10_000, 30_000
         self.sent_ms, self.stand_by_ms, self.checks = 0, now_ms() + random.uniform(2000, 10_000), []
+        self.reconnects = {}  # Maps a server to the call that waits for it to come back.
 
     def run(self, channels, dial):
         """Rule 1: beats at one server after another, and returns when the node has left.
@@ -78,6 +80,7 @@ class Node:
                 self._log(server, f"{stream.code().name}: {stream.details()}")
                 if stream.code().name in FINAL:
                     sys.exit(1)
+                self._reconnect(server, channels[server])
             except queue.Empty:
                 self._log(server, "no answer in time")
                 self.timeout_ms = min(1.5 * self.timeout_ms, self.timeout_ms_max)
@@ -99,9 +102,15 @@ class Node:
         if now_ms() < self.stand_by_ms or now_ms() - self.sent_ms > PROMPT_MS:
             return
         self.stand_by_ms = now_ms() + random.uniform(30_000, 90_000)
-        calls = (other.unary_unary("/grpc.health.v1.Health/Check") for other in others)
+        calls = (other.unary_unary(HEALTH_CHECK) for other in others)
         # gRPC cancels a call whose future is not kept.
         self.checks = [call.future(b"", timeout=20) for call in calls]
+
+    def _reconnect(self, server, channel):
+        """Older versions of gRPC take many seconds to reconnect, unless a call is waiting."""
+        if server not in self.reconnects or self.reconnects[server].done():
+            call = channel.unary_unary(HEALTH_CHECK)
+            self.reconnects[server] = call.future(b"", timeout=20, wait_for_ready=True)
 
     def _read(self, stream, inbox):
         message = True

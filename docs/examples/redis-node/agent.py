@@ -6,6 +6,7 @@ The data is in ./ID.redis. The node in ../python-node follows rules 1 to 6 of he
 this one adds rules 7 to 10, with which ranges move between the nodes' Redis servers.
 """
 
+import itertools
 import queue
 import re
 import shutil
@@ -23,6 +24,9 @@ from ranges import now_ms
 from redis_process import RedisProcess
 from redis_store import NOTHING, OWNED, Cluster, RedisStore, Refused, span_of
 from serving import listen, run
+
+UNREADY_SECONDS = 5
+UNREADY_MAX = 256
 
 
 class RedisNode(Node):
@@ -52,6 +56,9 @@ class RedisNode(Node):
         if self.activity is not None:
             beat.activity.CopyFrom(self.activity)
             self.activity = None
+        if time.monotonic() - self.store.process.busy_since > UNREADY_SECONDS:
+            for held in itertools.islice(self.ranges, UNREADY_MAX):
+                beat.unready.add(id=held.id, epoch=held.epoch, why="its Redis does not answer")
         if self.wants_stored:
             beat.stored.CopyFrom(self._stored())
 
@@ -158,7 +165,7 @@ def main():
         sys.exit("usage: python3 agent.py ID PORT KEYSPACE")
     node_id, port, keyspace = sys.argv[1:]
     process = RedisProcess(f"{node_id}.redis")
-    store = RedisStore(process, keyspace)
+    store = RedisStore(process, keyspace, node_id)
     identity = pb.NodeIdentity(node_id=node_id, keyspaces=[keyspace], reports_stored=True)
     identity.data_uuid = store.state.data_uuid
     node = RedisNode(identity, store)

@@ -3,6 +3,7 @@
 import ctypes
 import fcntl
 import logging
+import math
 import os
 import secrets
 import signal
@@ -13,6 +14,8 @@ import time
 import redis
 
 PR_SET_PDEATHSIG = 1
+# A Redis that answers nothing for this long counts as dead.
+HUNG_SECONDS = 30
 # Without requirepass, Redis would run a sender's commands as the default user after a failed login.
 CONFIG = """
 bind 127.0.0.1
@@ -34,6 +37,7 @@ class RedisProcess:
 
     def __init__(self, folder):
         self.folder = folder
+        self.busy_since = math.inf  # This is when the running command began.
         os.makedirs(folder, exist_ok=True)
         lock = os.open(folder, os.O_RDONLY)
         try:
@@ -57,7 +61,7 @@ class RedisProcess:
             config.write(CONFIG.format(port=self.port, password=password).encode())
         # A bare connection never repeats a command, which the client class of redis-py may do.
         self._connection = redis.Connection(
-            host="127.0.0.1", port=self.port, password=password, socket_timeout=None
+            host="127.0.0.1", port=self.port, password=password, socket_timeout=HUNG_SECONDS
         )
         while not self._has_loaded():
             time.sleep(0.02)
@@ -68,18 +72,21 @@ class RedisProcess:
         try:
             self._connection.send_command("DBSIZE")
             self._connection.read_response()
-        except redis.ConnectionError:
+        except (redis.ConnectionError, redis.TimeoutError):
             return False
         return True
 
     def call(self, *command):
         """Runs one command at a time. If Redis rejects it, this raises redis.ResponseError."""
+        self.busy_since = time.monotonic()
         try:
             self._connection.send_command(*command)
             return self._connection.read_response()
         except (redis.ConnectionError, redis.TimeoutError) as error:
             # The command may have run, so the agent no longer knows what Redis has stored.
             self._exit(f"the connection to Redis has failed: {error}")
+        finally:
+            self.busy_since = math.inf
 
     def watch(self):
         """Cadastre cannot see that a store has failed behind a living node, so the node exits."""

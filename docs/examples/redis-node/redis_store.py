@@ -27,7 +27,7 @@ NOTHING, PART, COPY, OWNED = "nothing", "part", "copy", "owned"
 Login = namedtuple("Login", "span stamp sender_id")
 Cluster = namedtuple("Cluster", "id lineage")
 # The marks cover all addresses, in order. The state is in Redis, so it is lost only with the data.
-State = namedtuple("State", "data_uuid keyspace cluster_id lineage marks")
+State = namedtuple("State", "data_uuid node_id keyspace cluster_id lineage marks")
 
 # The receipt of an operation lasts for an hour. Without it, a late repeat would undo later writes.
 PUT = """
@@ -81,7 +81,7 @@ def patterns_of(span):
 
 
 class RedisStore:
-    def __init__(self, process, keyspace):
+    def __init__(self, process, keyspace, node_id=""):
         self.process = process
         # This guards Redis and all below, so no fence changes between a check and its command.
         self.lock = threading.RLock()
@@ -94,9 +94,11 @@ class RedisStore:
             self.state = state._replace(marks=[Mark(*mark) for mark in state.marks])
         else:
             marks = [Mark(0, ADDRESS_END, 0, 0, NOTHING)]
-            self._save(State(str(uuid.uuid4()), keyspace, "", "", marks))
-        if self.state.keyspace != keyspace:
-            sys.exit(f"{process.folder} has the data of keyspace {self.state.keyspace}")
+            self._save(State(str(uuid.uuid4()), node_id, keyspace, "", "", marks))
+        # A copied folder would claim the original's ranges after a restore.
+        if (self.state.node_id, self.state.keyspace) != (node_id, keyspace):
+            owner = f"node {self.state.node_id} of keyspace {self.state.keyspace}"
+            sys.exit(f"{process.folder} has the data of {owner}; a new node needs an empty folder")
 
     def access(self, held, position, key, value, operation):
         """Writes the value if there is one, and returns what the key holds, or None."""

@@ -1,7 +1,7 @@
 // The storage node of docs/examples/python-node, prepared by the command of its guide.
 // node-scenarios.ts has the tests, which it shares with the node in Go.
 import path from "node:path";
-import { test } from "vitest";
+import { expect, test } from "vitest";
 import { RealCluster } from "../../kit/processes/cluster.ts";
 import { holdFor } from "../../kit/processes/waiting.ts";
 import { copyExample, Site } from "./node-site.ts";
@@ -22,4 +22,19 @@ test("a node that was stalled says so", async () => {
   await holdFor(2_500);
   n1.child.kill("SIGCONT");
   await n1.says("this process was stalled");
+}, 120_000);
+
+test("a node keeps its ranges when its server is away for two seconds", async () => {
+  const command = [await findPython(), path.join(await copyExample("python"), "node.py")] as const;
+  const cluster = await RealCluster.start(1);
+  const site = new Site(command, cluster);
+  await site.createKeyspace();
+  await site.start("n1");
+  await site.ownersAre("n1");
+  const before = await site.ranges();
+  await cluster.kill(1);
+  await holdFor(2_000);
+  await cluster.move(1);
+  await holdFor(22_000);
+  expect(await site.ranges()).toEqual(before);
 }, 120_000);

@@ -3,6 +3,7 @@
  * people. It reads the same picture by the same rules as the planner.
  */
 
+import { haveLikeMovers } from "../view/rules/copy-targets.ts";
 import { commandLine, optionText } from "../../../common/base/text/command-line.ts";
 import { parkedText, releaseText, suspicionText } from "./crashes.ts";
 import { crashesText } from "../observe/blame/suspects.ts";
@@ -238,7 +239,7 @@ function explainBalance(
   }
   const shares = new Shares(cluster);
   const eligible = eligibleNodes(cluster, keyspace).filter(
-    ({ hasMover }) => hasMover === true || !keyspace.hasLocalData,
+    (node) => !keyspace.hasLocalData || (node.hasMover === true && haveLikeMovers(owner, node)),
   );
   const gains = eligible.filter((node) => shares.gain(keyspace, owner, node) !== undefined);
   const steady = gains.filter((node) => takesShare(keyspace, node));

@@ -1,10 +1,11 @@
 // What an operator does with the agents of docs/examples/redis-node: growing and draining, a
 // routing tier, TLS, a restore, and the mistake of starting empty servers.
-import { renameSync, rmSync } from "node:fs";
+import { cpSync, renameSync, rmSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { outputOf, start, startProgram } from "../../../kit/processes/child.ts";
 import { ROOT } from "../../../kit/processes/builds.ts";
+import { freshFolder } from "../../../kit/processes/cleanups.ts";
 import { RealCluster } from "../../../kit/processes/cluster.ts";
 import { freePorts } from "../../../kit/processes/ports.ts";
 import { holdFor, quietWindow, until, WAIT_MS } from "../../../kit/processes/waiting.ts";
@@ -98,6 +99,29 @@ test("a copy is given up when MIGRATE times out, because its keys may still arri
   expect((await site.moves()).at(-1)?.reason).toContain("timeout");
   await until(async () => (await site.keyCount("n2")) === 0, WAIT_MS);
   await load.readBack();
+}, 120_000);
+
+test("a Redis that hangs shows in the status, and its agent then exits", async () => {
+  const { load, site } = await withOneRange();
+  await load.readBack();
+  process.kill(site.redisOf("n1").pid, "SIGSTOP");
+  const isShown = async () => (await site.verbs.run("status")).stdout.includes("does not answer");
+  await until(isShown, "the status names the cause", WAIT_MS);
+  expect(await site.agent("n1").ended).toMatchObject({ code: 1 });
+}, 120_000);
+
+test("an agent does not start on a copy of another node's folder", async () => {
+  const cwd = freshFolder();
+  const start = async (id: string) => {
+    const args = [path.join(example.folder, "agent.py"), id, "0", "fruit"];
+    const env = { CADASTRE_ENDPOINTS: `127.0.0.1:${(await freePorts(1)).join()}` };
+    const agent = startProgram(example.python, args, { cwd, env });
+    onTestFinished(async () => void (await agent.stop("SIGKILL")));
+    return agent;
+  };
+  await (await start("n1")).says("listens on");
+  cpSync(path.join(cwd, "n1.redis"), path.join(cwd, "n2.redis"), { recursive: true });
+  await (await start("n2")).says("n2.redis has the data of node n1");
 }, 120_000);
 
 test("a hand-over waits for a running write, and brings it along", async () => {

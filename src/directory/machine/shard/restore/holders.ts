@@ -110,10 +110,17 @@ export class Holders {
     }
   }
 
-  /** A node that a rebuild did not wait for may have newer data than the copy that was chosen. */
+  /**
+   * A node that a rebuild did not wait for may have newer data than the copy that was chosen. So
+   * may a late one after a restore, and a mover without positions would let a copy replace it.
+   */
   #isWitness({ epochFloor, terms }: Keyspace, span: Span, claim: Claim): boolean {
     const { epoch, kind, nodeId } = claim;
-    if (!isRebuilding(this.#state) || (kind !== "owner" && kind !== "replica")) return false;
+    const isUnguarded = kind === "owner" && claim.position === undefined && isStored(claim);
+    const mayTestify = isRebuilding(this.#state)
+      ? kind === "owner" || kind === "replica"
+      : isUnguarded && this.#state.version >= LINEAGE_VERSION;
+    if (!mayTestify) return false;
     if ((claim.epochFloor ?? epochFloor) !== epochFloor) return false;
     if (this.#isSpare(terms.name, epochFloor, span, claim)) return false;
     const witness = { nodeId, keyspace: terms.name, epoch, mapEpoch: 0 as Epoch };

@@ -13,7 +13,7 @@ import { RETRY_MS, WAITING_RETRY_MS } from "./shard-schedule.ts";
 import { currentStored, isAdmitted, STORED_WANTED } from "./stored.ts";
 import { decodeToken, type Token } from "./token.ts";
 
-const FOREIGN =
+export const FOREIGN: string =
   "the local data of this node belongs to another cluster; check the node's list of servers, " +
   "and see `cadastre status`";
 

@@ -28,7 +28,7 @@ import type { Answered } from "../../peers/methods.ts";
 import type { Serving } from "../serving.ts";
 import { ActivityReports } from "./activity.ts";
 import { Bells } from "./bells.ts";
-import { join } from "./joining.ts";
+import { FOREIGN, join } from "./joining.ts";
 import { type Agent, drain, JoinQueue, noticeFor, readToken } from "./membership.ts";
 import { addReport, type AnswerDraft, type Report } from "./report.ts";
 import { runRound } from "./round.ts";
@@ -43,6 +43,8 @@ import { isStale, listUnrenewed, staleAtMs, UNHEARD, UnheardLog } from "./unhear
 const STRAGGLER_SHARE = 1 / 8;
 /** One more report and the token still fit into gRPC's default of 4 MiB. */
 const REPORTS_BYTES_MAX = 2 * 1024 * 1024;
+/** A node with another cluster's data is sent on after this, in case it lists its own servers. */
+const FOREIGN_MS = 10_000;
 /** These errors end the node's process. Any other one concerns only a shard or this server. */
 const FINAL: ReadonlySet<Reason> = new Set([
   "SESSION_CLOSED",
@@ -71,6 +73,7 @@ class NodeStream implements HeartbeatStream {
   readonly #call: HeartbeatCall;
   readonly #activity: ActivityReports;
   #serversDigest = 0;
+  #foreignSinceMs: number | undefined;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
   /** In ascending order of their groups, so a split's parent comes before its child. */
   #shards: ShardSchedule[] = [];
@@ -146,6 +149,10 @@ class NodeStream implements HeartbeatStream {
     const step = await join(this.#agent, { beat, token }, this.#context());
     if (!step.ok) return step;
     const { nextMs, notice, token: next } = step.value;
+    const nowMs = this.#agent.host.clock.nowMs();
+    this.#foreignSinceMs = notice === FOREIGN ? (this.#foreignSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#foreignSinceMs ?? nowMs) >= FOREIGN_MS)
+      return failed(refusal("TRANSIENT", FOREIGN));
     const ending = { drained: beat.state !== "running", closed: beat.state === "stopped" };
     const store = storeFields(this.#agent.host.rootState, beat, {
       isAdmitted: next.incarnation !== 0,
@@ -175,7 +182,7 @@ class NodeStream implements HeartbeatStream {
   #bare(beat: Beat, token: Token): BeatAnswer {
     const { clusterId } = token;
     const next = this.#send(beat, token);
-    const servers = this.#newServers();
+    const servers = token.incarnation === 0 ? undefined : this.#newServers();
     return { ...BELL, bell: false, clusterId, token: next, timeoutMsMax: ACCEPT_MS_MAX, servers };
   }
 

@@ -14,6 +14,7 @@ import type * as api from "../../../../common/wire/api.ts";
 import type { CallContext } from "../../../../common/wire/api-services.ts";
 import { ITEMS_MAX } from "../../../../common/wire/limits.ts";
 import { refusal } from "../../../../common/wire/refusal.ts";
+import { gateOf } from "../../../machine/shard/restore/gate.ts";
 import { newWitnesses } from "../../../machine/shard/restore/lost-state.ts";
 import { witnessCodec, Witnesses, witnessesOf } from "../../../machine/shard/restore/witnesses.ts";
 import type { ShardState } from "../../../machine/shard/state.ts";
@@ -137,7 +138,15 @@ export function witnessFindings(shard: ShardState): Finding[] {
       : named([...new Set(standing.map((one) => one.keyspace))]);
   const overruling = commandLine("backup resume", [], { overrule: nodeId });
   const stopped = `${others}, so grants, moves and deletions have stopped in ${scope}`;
-  if (generationOf(epoch as number as Revision) < shard.generation) {
+  const isOld = generationOf(epoch as number as Revision) < shard.generation;
+  if (isOld && gateOf(shard).point?.fromRevision !== 0) {
+    const cause = `node ${nodeId} came late with newer data of ${keyspace} than the restore chose`;
+    const remedy =
+      `save the writes that only ${nodeId} has with its store's own tools, and then run ` +
+      `\`${overruling}\`, after which its copy may be replaced`;
+    return [{ kind: "stateLost", subject: "servers", cause: cause + stopped, remedy }];
+  }
+  if (isOld) {
     const cause = `node ${nodeId} has newer data of ${keyspace} than the rebuild has chosen`;
     const rebuild = commandLine("cluster rebuild", [], { generation: `${shard.generation + 1}` });
     const remedy =
