@@ -24,17 +24,17 @@ test("a node that was stalled says so", async () => {
   await n1.says("this process was stalled");
 }, 120_000);
 
-test("a node keeps its ranges when its server is away for two seconds", async () => {
+test("a node keeps its ranges when all servers are away for a while", async () => {
   const command = [await findPython(), path.join(await copyExample("python"), "node.py")] as const;
-  const cluster = await RealCluster.start(1);
+  const cluster = await RealCluster.start(3);
   const site = new Site(command, cluster);
-  await site.createKeyspace();
+  await site.createKeyspace("--lease=5s");
   await site.start("n1");
   await site.ownersAre("n1");
   const before = await site.ranges();
-  await cluster.kill(1);
-  await holdFor(2_000);
-  await cluster.move(1);
-  await holdFor(22_000);
+  for (const { id } of cluster.servers) await cluster.kill(id);
+  await holdFor(6_000);
+  await cluster.startServers();
+  await holdFor(12_000);
   expect(await site.ranges()).toEqual(before);
 }, 120_000);
