@@ -88,9 +88,13 @@ async function stop(instance: Instance, how: "SIGINT" | "SIGTERM"): Promise<unkn
   return code ?? signal;
 }
 
-test("the tarball has the examples of the page, each under 60 lines", () => {
+test("the tarball has the examples of the page, and each single file is under 60 lines", () => {
   const files = readdirSync(folder).filter((file) => /\.(mjs|py)$/.test(file));
-  expect(new Set(files)).toEqual(new Set(BLOCKS.map((body) => /\S+\.(mjs|py)/.exec(body)?.[0])));
+  const named = new Set(BLOCKS.map((body) => /\S+\.(mjs|py)/.exec(body)?.[0]));
+  expect(named).toEqual(new Set([...files, "agent.py"]));
+  const redisFiles = (from: string) =>
+    readdirSync(path.join(from, "redis-node")).filter((file) => file.endsWith(".py"));
+  expect(redisFiles(folder)).toEqual(redisFiles(path.join(ROOT, "docs/examples")));
   const linesOf = (file: string) => read(path.join(folder, file)).trimEnd().split("\n").length;
   expect(files.filter((file) => linesOf(file) >= 60)).toEqual([]);
 });

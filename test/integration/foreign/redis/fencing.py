@@ -188,7 +188,8 @@ def strangers():
 
     def open_as(cluster, node_id):
         held = owned(LOW, 10, copy={"stamp": 11, "node_id": node_id, "address": address})
-        Sender(SimpleNamespace(store=target, cluster=cluster), held).call("/open")
+        source = SimpleNamespace(store=target, cluster=cluster, identity=node.identity)
+        Sender(source, held).call("/open")
 
     with raises(Refused, "this is not node b"):
         open_as(CLUSTER, "b")
