@@ -62,7 +62,7 @@ test("a parent's late report does not bring back a range that was released since
   const delaying: typeof createServerCore = (given) => {
     const forward: typeof given.forwarder.forward = async (to, call) => {
       const answer = await given.forwarder.forward(to, call);
-      if (call.method?.endsWith("RenewForNode") && held.has(call.group)) await late.opened;
+      if (call.method?.includes("RenewForNode") && held.has(call.group)) await late.opened;
       return answer;
     };
     return createServerCore({ ...given, forwarder: { forward } });

@@ -51,7 +51,7 @@ export function heartbeatProfile(seed: number): Profile {
   const create: typeof createServerCore = (options) => {
     const forward: Forwarder["forward"] = async (to, call) => {
       const answer = await options.forwarder.forward(to, call);
-      if (call.method?.endsWith("RenewForNode") === true) await reports.hold?.(call.group);
+      if (call.method?.includes("RenewForNode") === true) await reports.hold?.(call.group);
       return answer;
     };
     return createServerCore({ ...options, heartbeatPartBytes, forwarder: { forward } });
