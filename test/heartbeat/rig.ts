@@ -45,6 +45,8 @@ export interface NodeOptions extends Partial<HeartbeatNodePorts> {
 export class Rig extends VirtualCluster {
   readonly nodes: HeartbeatNode[] = [];
   readonly traffic: { beat: Beat; answer: BeatAnswer; bytes: number }[] = [];
+  /** The methods that servers have called for the nodes. */
+  readonly calls: string[] = [];
   /** While this is false, all messages between the nodes and the servers are lost. */
   isReachable = true;
 
@@ -140,7 +142,7 @@ export class Rig extends VirtualCluster {
   #open(server: ServerId, ring: () => void) {
     const { heartbeat, services } = this.core(server);
     return heartbeat({
-      services: asRelayed(services),
+      services: asRelayed(services, this.calls),
       ring,
       onBug: (bug) => expect(bug).toBeUndefined(),
     });
@@ -177,11 +179,14 @@ export class Rig extends VirtualCluster {
 }
 
 /** A call that a server makes for a node must also be valid when it is relayed to another. */
-function asRelayed(services: ApiServices): ApiServices {
+function asRelayed(services: ApiServices, calls: string[]): ApiServices {
   return byMethod((named) => {
     const { row } = named;
-    return (request: unknown, context: CallContext) =>
-      methodOf(services, named)(valueOf(row.decodeRequest(row.encodeRequest(request))), context);
+    return (request: unknown, context: CallContext) => {
+      calls.push(named.method);
+      const relayed = valueOf(row.decodeRequest(row.encodeRequest(request)));
+      return methodOf(services, named)(relayed, context);
+    };
   });
 }
 

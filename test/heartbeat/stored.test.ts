@@ -117,6 +117,19 @@ test("a late node with an older copy stops nothing, and drops it", async () => {
   expect(await rig.problems()).toEqual([]);
 });
 
+test("a node that waits for the old leases to end reports its spans only once", async () => {
+  const rig = await CopyingRig.withData(AUTO);
+  const backup = await backupOf(rig);
+  await rig.joined("b");
+  await moveAndWrite(rig);
+  restartNodes(rig, "");
+  await restore(rig, backup);
+  rig.copier("b");
+  await rig.pass(9_000);
+  expect(rig.traffic.at(-1)?.answer.wantsStored).toBe(true);
+  expect(rig.calls.filter((method) => method === "reportEpochs")).toHaveLength(1);
+});
+
 test("a list of spans from before a restore does not end the wait for its node", async () => {
   const rig = await CopyingRig.withData(AUTO);
   await rig.joined("b");

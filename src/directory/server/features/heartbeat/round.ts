@@ -4,6 +4,7 @@
  * safe to repeat, and safe if it arrives late.
  */
 
+import type { GroupId } from "../../../../common/base/brands.ts";
 import { OWN_TOOL_VERSION } from "../../../../common/base/cluster-version.ts";
 import { failed, ok } from "../../../../common/base/result.ts";
 import type { NodeRoom } from "../../../../common/base/room.ts";
@@ -29,6 +30,7 @@ export interface Round extends RenewalQuestion {
   readonly node: NodeIdentity;
   readonly tickets: ShardTickets;
   readonly stored: StoredData | undefined;
+  readonly reportedTo: Set<GroupId>;
   readonly room: NodeRoom | undefined;
   /** Slow tickets hold the renewal back for at most this long. */
   readonly ticketsMs: number;
@@ -59,7 +61,7 @@ export async function runRound(
       return ok({ kind: "waiting", notice: STORED_WANTED });
     const opened = await (stored === undefined
       ? services.ownership.openSession(session, context)
-      : openWithStored({ root: host.rootState, services, node, stored }, session, context));
+      : openWithStored({ ...round, root: host.rootState, stored }, session, context));
     // The replica that answered had not applied the report yet, so the next round tries again.
     if (opened.ok && opened.value.reportEpochsFirst === true)
       return ok({ kind: "waiting", notice: STORED_WANTED });

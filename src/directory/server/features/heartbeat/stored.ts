@@ -64,20 +64,24 @@ export async function isAdmitted(storing: StoringNode, context: CallContext): An
   return checked.ok ? ok(checked.value.isAdmitted) : checked;
 }
 
-/** Opens the node's session, and first reports its spans if a restored shard asks for them. */
+/**
+ * Opens the node's session, and first reports its spans if a restored shard asks for them. The node
+ * may wait long for the session, so the shards that have had its report are kept in `reportedTo`.
+ */
 export async function openWithStored(
-  storing: StoringNode,
+  storing: StoringNode & { readonly reportedTo: Set<GroupId> },
   session: { readonly owner: Owner; readonly group: GroupId },
   context: CallContext,
 ): Answered<OpenSessionAnswer> {
-  const { node, root, services, stored } = storing;
+  const { node, reportedTo, root, services, stored } = storing;
   const { clusterId, lineage, spans } = stored;
   const { openSession, reportEpochs } = services.ownership;
   const inShard = spans.filter((span) => groupOf(root, span) === session.group);
   const epochs = highestEpochs(inShard, session.group);
   const seen = lineage && clusterId ? { clusterId, lineage, epochs } : undefined;
   const request = { ...session, lineage, seen, canReportEpochs: true };
-  const opened = await openSession(request, context);
+  const hasReportedEpochs = reportedTo.has(session.group);
+  const opened = await openSession({ ...request, hasReportedEpochs }, context);
   if (!opened.ok || opened.value.reportEpochsFirst !== true) return opened;
   for (let at = 0, isLast = false; !isLast; at += ITEMS_MAX) {
     const marks = spans.slice(at, at + ITEMS_MAX).map((span) => toMark(node, span));
@@ -85,6 +89,7 @@ export async function openWithStored(
     const reported = await reportEpochs({ ...session, marks, isLast }, context);
     if (!reported.ok) return reported;
   }
+  reportedTo.add(session.group);
   return await openSession({ ...request, hasReportedEpochs: true }, context);
 }
 

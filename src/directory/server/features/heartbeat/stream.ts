@@ -72,6 +72,7 @@ class NodeStream implements HeartbeatStream {
   readonly #bells: Bells;
   readonly #call: HeartbeatCall;
   readonly #activity: ActivityReports;
+  readonly #reportedTo = new Set<GroupId>();
   #serversDigest = 0;
   #foreignSinceMs: number | undefined;
   #sent: { readonly token: Token; readonly bytes: Bytes } | undefined;
@@ -251,6 +252,7 @@ class NodeStream implements HeartbeatStream {
         node: beat.node,
         tickets: own,
         stored,
+        reportedTo: this.#reportedTo,
         room: this.#activity.room,
       };
       runRound(host, work, this.#context()).then((result) => {
