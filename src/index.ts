@@ -15,7 +15,7 @@ export type { RoutedResponse } from "./library/http/received.ts";
 export { type RoutedPage, type ScanBounds, scanHeaders } from "./library/http/scan.ts";
 export type { GrpcOptions } from "./library/node/grpc-handler.ts";
 export type { JoinOptions } from "./library/node/join-options.ts";
-export type { OwnedRange } from "./library/fence/participant.ts";
+export type { IncomingRange, OwnedRange } from "./library/fence/participant.ts";
 export { receiptOf } from "./library/node/moving/receipts.ts";
 export type { NodeEvents } from "./library/node/ranges/participants.ts";
 export {

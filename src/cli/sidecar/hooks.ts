@@ -11,6 +11,7 @@ import type { Timers } from "../../library/client/ports.ts";
 import { DELAYS, Retry } from "../../library/client/retry.ts";
 import { limited, linkAborts, onAbort } from "../../library/client/wait.ts";
 import type {
+  IncomingRange,
   OwnedRange,
   ParticipantEntry,
   RangeLookup,
@@ -19,6 +20,7 @@ import type {
 } from "../../library/fence/participant.ts";
 import { systemClock, systemTimers } from "../../directory/server/transport/system.ts";
 import { callService, type Upstream } from "./call-service.ts";
+import { IncomingHooks } from "./incoming-hooks.ts";
 import { HOOKS_AT_ONCE } from "./limits.ts";
 import type { ServiceHealth, ServiceState } from "./service-health.ts";
 import { SpanQueue } from "./span-queue.ts";
@@ -28,8 +30,8 @@ import { Unflushed } from "./unflushed.ts";
 const NOTICE_ATTEMPTS = 3;
 
 /** The events that only inform: nothing depends on the service's success. */
-type Notice = "reset" | "lost" | "reshaped";
-type HookEvent = Notice | "acquired" | "releasing";
+type Notice = "reset" | "lost" | "reshaped" | "cancelled";
+type HookEvent = Notice | "incoming" | "acquired" | "releasing";
 
 /** What a hook's body says of a range. */
 export interface RangeFields extends Pick<OwnedRange, "rangeId" | "span" | "epochFloor"> {
@@ -57,6 +59,8 @@ export interface HooksOptions {
   readonly health: Pick<ServiceHealth, "onAnswer" | "onError">;
   /** Whether the node has let go of the range, so that no `releasing` hook is to come. */
   readonly isPastFlush: (range: OwnedRange) => boolean;
+  /** The service has asked for the hook `incoming`. */
+  readonly onIncomingWanted?: () => void;
   /** Gets the failures that are not thrown to the node. */
   readonly warn: (error: unknown) => void;
   /** Simulations replace the process's timers and its sockets. */
@@ -79,6 +83,8 @@ export class Hooks implements RangeParticipant {
   #process = abortedController();
   /** Lasts while that process answers. */
   #contact = abortedController();
+  /** That process's early loads. */
+  #incoming: IncomingHooks | undefined;
 
   constructor(options: HooksOptions, ranges: Pick<RangeLookup, "all" | "get">) {
     this.#options = options;
@@ -106,9 +112,29 @@ export class Hooks implements RangeParticipant {
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     if (!this.#process.signal.aborted) return;
     this.#process = new AbortController();
+    this.#incoming = this.#newIncoming();
     this.unflushed.onNewProcess();
     void this.#notify("reset", EVERYTHING);
     for (const entry of this.#ranges.all()) void this.#remind(entry);
+  }
+
+  #newIncoming(): IncomingHooks {
+    const process = this.#process.signal;
+    return new IncomingHooks({
+      atOnce: this.flushes.atOnce,
+      afterEarlier: ({ span }) => this.#queue.run(span, async () => {}),
+      post: async ({ rangeId, signal, span }, preparation) => {
+        if (process.aborted) throw new Error("the service has restarted");
+        await this.#post("incoming", { range: rangeId, span: spanText(span), preparation }, signal);
+      },
+      // Without a span, the service cannot take this for a range that it has acquired since.
+      cancel: (preparation) => this.#deliver("cancelled", { preparation }, process),
+    });
+  }
+
+  incomingListeners(): ((range: IncomingRange) => unknown)[] {
+    const incoming = this.#contact.signal.aborted ? undefined : this.#incoming;
+    return incoming?.isWanted === true ? [incoming.listener] : [];
   }
 
   /** Rejects unless the service succeeds. The node then calls it again. */
@@ -121,7 +147,8 @@ export class Hooks implements RangeParticipant {
     await this.#queue.run(range.span, async () => {
       checkContact();
       const process = this.#process.signal;
-      await this.#post("acquired", range);
+      const prepared = this.#incoming?.idOf(range);
+      await this.#post("acquired", { ...rangeToJson(range), prepared });
       entry.application = { range, process } satisfies Told;
       if (!process.aborted) this.unflushed.onLoaded(range, this.#options.isPastFlush(range));
     });
@@ -136,7 +163,7 @@ export class Hooks implements RangeParticipant {
       if (told?.range !== range || !isLoaded(told) || this.#contact.signal.aborted) return;
       this.unflushed.onLoaded(range);
       this.flushCount++;
-      await this.#post("releasing", range).finally(() => this.flushCount--);
+      await this.#post("releasing", rangeToJson(range)).finally(() => this.flushCount--);
       this.unflushed.onSettled(range);
     };
     // Only a flush has a deadline, after which state is lost.
@@ -183,7 +210,7 @@ export class Hooks implements RangeParticipant {
     const isDue = (): boolean => !signal.aborted && toldOf(entry) === told && !isLoaded(told);
     const attempt = async (): Promise<void> => {
       if (!isDue() || this.#contact.signal.aborted) return;
-      await this.#post("acquired", told.range);
+      await this.#post("acquired", rangeToJson(told.range));
       if (!isDue()) return;
       told.process = signal;
       this.unflushed.onLoaded(told.range, this.#options.isPastFlush(told.range));
@@ -197,18 +224,21 @@ export class Hooks implements RangeParticipant {
   /** The notice keeps its place in the queue while the service is frozen. Never rejects. */
   #notify(event: Notice, range: RangeFields, more?: object): Promise<void> {
     const { signal } = this.#process;
-    const deliver = async (): Promise<void> => {
-      const retry = new Retry(DELAYS.urgent, { timers: this.#timers }, signal);
-      for (let failures = 0; !signal.aborted;) {
-        try {
-          if (!this.#contact.signal.aborted) return await this.#post(event, range, more);
-        } catch (error) {
-          if (++failures === NOTICE_ATTEMPTS) return this.#options.warn(error);
-        }
-        await retry.wait();
-      }
-    };
+    const deliver = (): Promise<void> =>
+      this.#deliver(event, { ...rangeToJson(range), ...more }, signal);
     return this.#whileInContact(this.#queue.run(range.span, deliver));
+  }
+
+  async #deliver(event: Notice, fields: object, process: AbortSignal): Promise<void> {
+    const retry = new Retry(DELAYS.urgent, { timers: this.#timers }, process);
+    for (let failures = 0; !process.aborted;) {
+      try {
+        if (!this.#contact.signal.aborted) return await this.#post(event, fields);
+      } catch (error) {
+        if (++failures === NOTICE_ATTEMPTS) return this.#options.warn(error);
+      }
+      await retry.wait();
+    }
   }
 
   #whileInContact(work: Promise<void>): Promise<void> {
@@ -219,11 +249,12 @@ export class Hooks implements RangeParticipant {
     });
   }
 
-  async #post(event: HookEvent, range: RangeFields, more?: object): Promise<void> {
+  async #post(event: HookEvent, fields: object, calledOff?: AbortSignal): Promise<void> {
     const { health, hooksPath: path, hookTimeoutMs, id, keyspace, upstream } = this.#options;
-    const body = JSON.stringify({ event, node: id, keyspace, ...rangeToJson(range), ...more });
+    const body = JSON.stringify({ event, node: id, keyspace, ...fields });
     const headers = { "content-type": "application/json", "cadastre-event": event };
-    const call = linkAborts(this.#process.signal);
+    const incoming = this.#incoming;
+    const call = linkAborts(this.#process.signal, calledOff);
     try {
       const options = { method: "POST", path, headers, signal: call.signal };
       const ended = await limited(
@@ -233,10 +264,12 @@ export class Hooks implements RangeParticipant {
       );
       if (ended.kind !== "answered") throw new Error(`no answer within ${hookTimeoutMs} ms`);
       health.onAnswer();
-      const { statusCode = 0 } = ended.value;
+      const { headers: answered, statusCode = 0 } = ended.value;
+      if (incoming?.noteResponse(answered) === true) this.#options.onIncomingWanted?.();
       if (statusCode >= 300) throw new Error(`it answered ${statusCode} and not 2xx`);
       this.counts.ok++;
     } catch (error) {
+      calledOff?.throwIfAborted();
       this.counts.failed++;
       health.onError(error);
       throw new Error(`the ${event} hook at ${path} failed: ${toError(error).message}`);

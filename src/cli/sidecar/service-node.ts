@@ -193,7 +193,8 @@ export class ServiceNode implements Backend {
     const warn = (error: unknown): void =>
       log.warn("hookFailed", "", { problem: toError(error).message });
     const own = { keyspace: routing.keyspace, upstream: this.#upstream, hooksPath, health, warn };
-    const options = { ...this.#options, ...own };
+    const onIncomingWanted = (): void => StorageNode.reportNow(node);
+    const options = { ...this.#options, ...own, onIncomingWanted };
     StorageNode.add(node, (ranges) => {
       const isPastFlush = ({ rangeId, signal }: OwnedRange): boolean =>
         signal.aborted || (ranges.inUse(rangeId)?.state.phase ?? "released") === "released";

@@ -25,7 +25,7 @@ export type Watched = Pick<
   RangeRecord,
   "rangeId" | "keyspaceId" | "startKey" | "endKey" | "owner" | "successor" | "intendedNodeId"
 > &
-  CopyLists & { readonly descriptorRevision?: number };
+  CopyLists & { readonly descriptorRevision?: number; readonly epoch?: number };
 
 export interface WatchFilter {
   /** undefined: all keyspaces; the span is then the whole one. */

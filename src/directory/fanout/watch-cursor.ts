@@ -22,6 +22,8 @@ import { OwnerIndex } from "./owner-index.ts";
 
 export interface CausedChange<R = RangeRecord> extends RecordChange<R> {
   readonly cause: EventCause;
+  /** Set if an owner with this epoch has released the range to the watching node (law 54). */
+  readonly releasedEpoch?: number | undefined;
 }
 
 export interface ChangedRevision<R = RangeRecord> {
@@ -316,8 +318,11 @@ function* matchingChanges<R extends Watched>(
   events: readonly ShardEvent<R>[],
 ): Generator<CausedChange<R>, undefined> {
   const followed = new Set<string | undefined>();
+  // Successors are granted their ranges right after the event that has vacated them.
+  let isAfterRelease = false;
   for (const [at, event] of events.entries()) {
     const { cause, changes } = event;
+    if (cause !== "granted" && cause !== "successorLifted") isAfterRelease = cause === "released";
     if (filter.nodeId !== undefined && changes.nodeIds?.has(filter.nodeId) === false) continue;
     // Only owners change more than once in an entry.
     const mayGoOn = filter.nodeId !== undefined && at < events.length - 1;
@@ -331,7 +336,9 @@ function* matchingChanges<R extends Watched>(
       const isOwner = filter.ownerIncarnation !== undefined;
       if (isOwner && cause === "accepted" && isSameDescriptor(change)) continue;
       const isGained = isOwner && before && after && !matchesRecord(filter, before);
-      yield { before: isGained ? undefined : before, after, cause };
+      if (isGained && isAfterRelease && before.successor !== undefined)
+        yield { before: undefined, after, cause, releasedEpoch: before.epoch };
+      else yield { before: isGained ? undefined : before, after, cause };
     }
   }
 }

@@ -25,6 +25,24 @@ export interface OwnedRange {
   readonly signal: AbortSignal;
   /** Pass it to the store behind this node, which must reject an epoch older than it has seen. */
   readonly fenceToken: FenceToken;
+  /**
+   * What the `incoming` listener returned for this span and this hand-over. It is stale, because
+   * the last owner has written since, so fetch what has changed. undefined: load everything.
+   */
+  readonly prepared?: unknown;
+}
+
+/** A range that is about to be handed over to this node. Another node still owns and writes it. */
+export interface IncomingRange {
+  readonly keyspace: string;
+  readonly rangeId: string;
+  /** In a hash keyspace the bounds are positions, not keys. */
+  readonly span: Span;
+  /**
+   * Aborts if the listener's result will not be used, also after the listener has returned: the
+   * hand-over is off, the range was split or merged, the time is up, or `acquired` has failed.
+   */
+  readonly signal: AbortSignal;
 }
 
 /** A range from its grant until it leaves the node, or is split or merged. */
@@ -66,6 +84,9 @@ export interface RangeParticipant {
   releasing?(range: OwnedRange, entry: ParticipantEntry): unknown;
   lost?(range: OwnedRange, entry: ParticipantEntry): unknown;
   reshaped?(ranges: Reshaped<OwnedRange>, entries: Reshaped<ParticipantEntry>): unknown;
+
+  /** The participant's present listeners for `incoming`. While there are none, it is not asked. */
+  incomingListeners?(): readonly ((range: IncomingRange) => unknown)[];
 
   /** How long a flush may take, and how many run at a time. Listeners state neither. */
   readonly flushes?: { readonly limitMs: number; readonly atOnce: number };

@@ -99,6 +99,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
     this.#http = { path, forward: httpForwarder(host.agent), measures: parts.measures, warn };
     this.#fronts = new NodeFronts({ ...parts, operations, path, warn });
     parts.life.ranges.add(misplacedRangeWarner(parts, warn));
+    StorageNode.reportListenersOf(this, this);
     this.#unsubscribe = host.onSignals(leaveOnSignals || [], () => this.leave());
   }
 
@@ -138,6 +139,15 @@ export class StorageNode extends EventEmitter<NodeEvents> {
   ): void {
     const { ranges, turns } = node.#parts.life;
     ranges.add(participant(ranges, turns));
+  }
+
+  /** Tells the planner at once when the emitter gets an `incoming` listener. */
+  static reportListenersOf(node: StorageNode, emitter: EventEmitter): void {
+    emitter.on("newListener", (name) => name === "incoming" && StorageNode.reportNow(node));
+  }
+
+  static reportNow(node: StorageNode): void {
+    node.#parts.life.reportNow();
   }
 
   /** For a sidecar, which runs no handlers of its own. */
@@ -296,8 +306,7 @@ export class StorageNode extends EventEmitter<NodeEvents> {
 
   #leave(timeoutMs: number, isStated: boolean): Promise<void> {
     this.#parts.life.onLeaving(timeoutMs, isStated);
-    // The planner asks for a few hundred ranges at a time, and each round would take a whole stop.
-    if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishAll();
+    if (this.#whenWorkEnds !== undefined) void this.#parts.life.finishWork();
     this.#stopping ??= this.#stop(this.#leaveSeat(timeoutMs));
     return this.#stopping;
   }

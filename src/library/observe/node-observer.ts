@@ -170,7 +170,7 @@ export class NodeObserver {
 
   async #observeChange(
     name: string,
-    { epoch, keyspace, rangeId }: Range,
+    { epoch, keyspace, rangeId }: Omit<Range, "epoch"> & { readonly epoch?: number },
     listeners: Listeners,
   ): ReturnType<Listeners> {
     const { clock, log } = this.#host;

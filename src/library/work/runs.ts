@@ -16,6 +16,7 @@ import type {
 } from "../fence/participant.ts";
 import { toError } from "../errors.ts";
 import { PendingLosses } from "../node/ranges/pending-losses.ts";
+import { discardPrepared } from "../node/ranges/prepared.ts";
 import type { PreparationFailure } from "../node/ranges/range-entry.ts";
 
 /** After so many failures in a row, the range is reported as unready, and goes elsewhere. */
@@ -32,6 +33,7 @@ export interface WorkContext {
   readonly partition: number | undefined;
   /** How many partitions the keyspace has. undefined exactly when `partition` is. */
   readonly partitions?: number | undefined;
+  /** `range.prepared` is the result of the worker's `incoming` listener, if there is one. */
   readonly range: OwnedRange;
   /** Pass it to your store, which must reject an epoch older than it has seen. */
   readonly fenceToken: FenceToken;
@@ -156,6 +158,7 @@ export class Runs implements RangeParticipant {
         return;
       } catch (thrown) {
         const error = toError(thrown);
+        discardPrepared(range);
         if (!isStopping() || error.name !== "AbortError") warn(error);
         if (isStopping()) return;
         const isLast = retry.failures + 1 >= FAILURES_MAX;
@@ -169,6 +172,7 @@ export class Runs implements RangeParticipant {
       }
       await retry.wait();
     }
+    discardPrepared(range);
   }
 
   async #awaitEarlier(range: OwnedRange, stopping: AbortSignal): Promise<void> {

@@ -17,7 +17,7 @@ import { Runs, type RunsParts, type WorkFunction } from "./runs.ts";
 import type { WorkOptions } from "./work-options.ts";
 
 /** Returned by `cadastre.work`. */
-export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">> {
+export class Worker extends EventEmitter<Pick<NodeEvents, "incoming" | "warning" | "stopped">> {
   readonly id: string;
   readonly keyspace: string;
   readonly #node: StorageNode;
@@ -27,6 +27,9 @@ export class Worker extends EventEmitter<Pick<NodeEvents, "warning" | "stopped">
     this.id = node.id;
     this.keyspace = keyspace;
     this.#node = node;
+    const incomingListeners = () => this.rawListeners("incoming").map((one) => one.bind(this));
+    StorageNode.add(node, () => ({ incomingListeners }));
+    StorageNode.reportListenersOf(node, this);
     node.on("warning", (error) => {
       if (!this.emit("warning", error) && log === undefined) process.emitWarning(error);
     });

@@ -5,12 +5,13 @@
 
 import type { Epoch, GroupId } from "../../base/brands.ts";
 import { COPIES_VERSION } from "../../base/cluster-version.ts";
+import type { Span } from "../../base/span.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX, WHY_CHARS_MAX } from "../limits.ts";
 import { optional, present } from "../protobuf/codec.ts";
 import { list, message } from "../protobuf/messages.ts";
 import { bool, boolOrTrue, enumOf, flag, text, uint32, uint64 } from "../protobuf/scalars.ts";
 import { type Rpc, unary } from "../rpc.ts";
-import { type Header, header, name, type Owner, owner } from "./common.ts";
+import { type Header, header, name, type Owner, owner, span } from "./common.ts";
 
 /** How many of the node's ranges of one keyspace are in each state. */
 export interface KeyspaceReadiness {
@@ -86,6 +87,22 @@ export interface ReportReadinessRequest {
   readonly isOutOfTime?: boolean | undefined;
   /** If the node stops, its ranges can still wait for next owners that are slow to load. */
   readonly canPaceStop?: boolean | undefined;
+  /** The node loads ranges before their hand-overs, and can be asked for so many at a time. */
+  readonly incomingMax?: number | undefined;
+  /** The incoming ranges that it has finished loading, or has given up on. */
+  readonly preparedAskIds?: readonly number[] | undefined;
+}
+
+/** A range that the node may load now, because the leader plans to hand it over to the node. */
+export interface IncomingAsk {
+  readonly askId: number;
+  readonly rangeId: string;
+  /** The epoch of the present owner. */
+  readonly epoch: Epoch;
+  readonly keyspace: string;
+  readonly span: Span;
+  /** How long the load may run. */
+  readonly limitMs: number;
 }
 
 export interface HandOverAsk {
@@ -106,10 +123,19 @@ export interface ReportReadinessAnswer {
   readonly restMs?: number | undefined;
   /** Set while ranges wait for the node's turn to restart, or are on their way to it. */
   readonly turnTicket?: number | undefined;
+  /** A prepared range stays in the list until its hand-over has been made or called off. */
+  readonly incoming?: readonly IncomingAsk[] | undefined;
 }
 
 const range = { rangeId: name, epoch: uint64<Epoch>({ min: 1 }) };
 const why = text({ max: WHY_CHARS_MAX });
+const incomingAsk = message<IncomingAsk>({
+  askId: uint64(),
+  ...range,
+  keyspace: name,
+  span,
+  limitMs: uint64(),
+});
 const keyspaceReadiness = message<KeyspaceReadiness>({
   keyspace: name,
   ready: uint32(),
@@ -160,6 +186,8 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       restart: optional(message({ needsTurn: bool, isRestarting: bool, ticket: uint32() })),
       isOutOfTime: flag,
       canPaceStop: flag,
+      incomingMax: optional(uint32()),
+      preparedAskIds: optional(list(uint64(), { max: ITEMS_MAX })),
     }),
     answer: message({
       header,
@@ -168,5 +196,6 @@ export const reportReadiness: Rpc<"ownership", ReportReadinessRequest, ReportRea
       asks: list(message({ askId: uint64(), ...range, isOptional: bool }), { max: ITEMS_MAX }),
       restMs: optional(uint32()),
       turnTicket: optional(uint32()),
+      incoming: optional(list(incomingAsk, { max: ITEMS_MAX })),
     }),
   });

@@ -49,6 +49,8 @@ export interface RangeChange {
   readonly before: RangeRecord | undefined;
   readonly after: RangeRecord | undefined;
   readonly cause: Cause;
+  /** With `ownerIncarnation`, on a grant: the epoch of the owner that released it to this node. */
+  readonly releasedEpoch?: number | undefined;
 }
 
 export interface RevisionChanges {
@@ -160,6 +162,7 @@ const rangeChange: Codec<RangeChange> = message({
     merged: "MERGED",
     boundsWished: "BOUNDS_WISHED",
   }),
+  releasedEpoch: optional(uint64()),
 });
 
 const revisionChanges: Codec<RevisionChanges> = message({

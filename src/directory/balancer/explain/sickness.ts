@@ -53,7 +53,11 @@ export function explainReadiness(
   range: RangeView,
   targets: readonly NodeView[],
 ): Record<"reason" | "message", string> | undefined {
-  const { askedForId, failure, ownerId, successorId } = range;
+  const { askedForId, failure, ownerId, preparingMs, successorId } = range;
+  if (askedForId !== undefined && preparingMs !== undefined) {
+    const what = `it is being prepared on ${askedForId}, since ${seconds(preparingMs)} ago`;
+    return { reason: "moving", message: `${what}; ${ownerId} serves it until the hand-over` };
+  }
   if (askedForId !== undefined) {
     const message =
       `${ownerId} was asked to hand it over to ${askedForId}, ` + "and is finishing its work";

@@ -235,7 +235,8 @@ function readinessView(
   { counts, incoming, isolatingIds, nodes }: Tally,
 ): Pick<KeyspaceView, "fitnessOf" | "isStopPaced" | "unreadyOf"> {
   const { readiness, root } = source;
-  const { dataKind, keyspaceId, name } = keyspace.terms;
+  const { terms } = keyspace;
+  const { dataKind, keyspaceId } = terms;
   if (keyspaceProfile(root, keyspaceId).policy.placement !== "auto") return {};
   const judge = (nodeId: string): Fitness => {
     const reported = readiness?.fitness(source, keyspace, nodeId, incoming.get(nodeId) ?? 0) ?? FIT;
@@ -256,7 +257,7 @@ function readinessView(
       return isUnpaced && fitness.state === "ready" ? { ...fitness, room: Infinity } : fitness;
     },
     isStopPaced: (owner, to) =>
-      readiness !== undefined && isStopPaced(source, readiness, { keyspace: name, owner, to }),
+      readiness !== undefined && isStopPaced(source, readiness, { terms, owner, to }),
     unreadyOf(nodeId) {
       const condition = readiness?.processes.get(nodeId)?.conditions.get(keyspaceId);
       return condition?.failing.size ? rangesNamed(source, keyspace, condition.failing.keys()) : [];

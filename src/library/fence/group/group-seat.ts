@@ -104,6 +104,7 @@ export class GroupSeat {
 
   /** Resolves when the frame has been read, which takes several turns for a large one. */
   async onFrame(frame: WatchFrame): Promise<void> {
+    this.#with.users?.onFrame?.(frame);
     this.#step({ kind: "frame", frame });
     while (this.keeper.isReading) {
       await nextTurn(this.#with.timers);

@@ -3,7 +3,7 @@
  * only the requests that it has admitted, and the node tells it of listeners and workers too.
  */
 
-import type { RangeRecord } from "../../../common/wire/api.ts";
+import type { RangeRecord, WatchFrame } from "../../../common/wire/api.ts";
 import type { Hold } from "../leases/hold.ts";
 import type { LeaseKeeper } from "../leases/lease.ts";
 import type { LeaseEvent } from "../leases/lease-steps.ts";
@@ -41,6 +41,8 @@ export interface RangeUsers {
   readonly mustKeepRanges?: boolean;
   /** Reports the node's readiness to one group until `context.stopped`. */
   report(context: GroupContext, keeper: LeaseKeeper, summons: Summons): Promise<void>;
+  /** The seat is about to read this frame of its watch. */
+  onFrame?(frame: WatchFrame): void;
   /** The application has released the range, or the range fails its health check. */
   isUnusable(rangeId: string): boolean;
   /** The seat begins to leave. `isStated`: the application has chosen `timeoutMs`. */

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from "../../../common/base/bytes.ts";
+import type { WatchFrame } from "../../../common/wire/api.ts";
 import { onAbort, sleep } from "../../client/wait.ts";
 import { type GroupContext, nextTurn } from "../../fence/group/group-context.ts";
 import type { RangeUsers } from "../../fence/group/range-users.ts";
@@ -20,6 +21,7 @@ import { isInUse } from "../ranges/lifecycle.ts";
 import { entryOf } from "../ranges/range-index.ts";
 import { RangeTable, type RangeTableParts } from "../ranges/range-table.ts";
 import { Health, type HealthParts } from "./health.ts";
+import { Incoming } from "./incoming.ts";
 import { Lapses } from "./lapses.ts";
 import { ReadinessReports } from "./readiness.ts";
 import { RestartTurns } from "./restart-turns.ts";
@@ -33,8 +35,9 @@ const MERGE_MS = 2_000;
  */
 const COPIED_DRAIN_MS = 20_000;
 const HAND_OVERS_PER_TURN = 2_000;
+const STOP_LOOK_MS = 50;
 
-type Parts = Omit<RangeTableParts, "probe" | "onReadiness"> &
+type Parts = Omit<RangeTableParts, "probe" | "onReadiness" | "takePrepared"> &
   Omit<NodeQueueParts, "preparingSinceMs"> &
   Pick<JoinOptions, "decideBounds" | "isHealthy"> &
   Pick<HealthParts, "keyspaces" | "onHealth">;
@@ -47,6 +50,7 @@ export class RangeLife implements RangeUsers {
   readonly faults: ServiceFaults;
   readonly turns: RestartTurns;
   readonly #parts: Parts;
+  readonly #incoming: Incoming;
   readonly #lapses: Lapses;
   readonly #stopTime: StopTime;
   #reports: readonly ReadinessReports[] = [];
@@ -56,15 +60,17 @@ export class RangeLife implements RangeUsers {
     this.#parts = parts;
     this.participants = parts.participants;
     this.#lapses = new Lapses((name) => parts.keyspaces.get(name)?.leaseDurationMs);
+    const report = this.reportNow;
+    this.#incoming = new Incoming({ ...parts, ranges: () => this.ranges, report });
     this.ranges = new RangeTable({
       ...parts,
+      takePrepared: this.#incoming.handTo,
       probe: (entry) => this.health?.probe(entry),
       onReadiness: (rangeId) => {
         this.queue.wake();
         this.#reportsOf(rangeId)?.wake();
       },
     });
-    const report = (): void => this.#reports.forEach(({ wake }) => wake());
     this.faults = new ServiceFaults({ ...parts, ranges: this.ranges, report });
     this.turns = new RestartTurns(report);
     this.#stopTime = new StopTime(parts.clock, this.ranges, parts.participants);
@@ -87,6 +93,16 @@ export class RangeLife implements RangeUsers {
     this.health?.run().catch(warn);
   }
 
+  /** Reports to one shard without waiting for the next turn, or to all. */
+  readonly reportNow = (group?: number): void => {
+    for (const { keeper, wake } of this.#reports)
+      if ((group ?? keeper.group) === keeper.group) wake();
+  };
+
+  onFrame(frame: WatchFrame): void {
+    this.#incoming.onFrame(frame);
+  }
+
   onEvent(event: SeatEvent): void {
     this.#lapses.onEvent(event);
     for (const reports of this.#reports) reports.onEvent(event);
@@ -100,7 +116,7 @@ export class RangeLife implements RangeUsers {
     const lapses = this.#lapses;
     const stopTime = this.#stopTime;
     const sources = { keyspaces, warn, faults, lapses, ranges, summons, turns, stopTime };
-    const reports = new ReadinessReports(context, keeper, sources);
+    const reports = new ReadinessReports(context, keeper, { ...sources, incoming: this.#incoming });
     reports.isLeaving = stopTime.hasBegun;
     this.#reports = [...this.#reports, reports];
     await reports.run();
@@ -138,6 +154,18 @@ export class RangeLife implements RangeUsers {
       reports.isLeaving = true;
       reports.wake();
     }
+  }
+
+  /**
+   * Stops all of a leaving worker's calls, because the planner asks for a few hundred ranges at a
+   * time, and each round would take a whole stop. If the worker prepares its ranges, its successors
+   * probably do too, so it goes on working for as long as its stop may be paced.
+   */
+  async finishWork(): Promise<void> {
+    const { participants, stopped, timers } = this.#parts;
+    while (participants.canPrepare && this.#stopTime.report().canPaceStop && !stopped.aborted)
+      await sleep(timers, STOP_LOOK_MS, stopped);
+    await this.finishAll();
   }
 
   async finishAll(): Promise<void> {

@@ -15,6 +15,7 @@ import type { SeatEvent } from "../../fence/seat-events.ts";
 import type { ReportReadinessAnswer, ReportReadinessRequest } from "../../../common/wire/api.ts";
 import type { HandOver } from "../ranges/hand-over.ts";
 import type { RangeTable } from "../ranges/range-table.ts";
+import type { Incoming } from "./incoming.ts";
 import type { Lapses } from "./lapses.ts";
 import { type Census, type CensusSources, RangeCensus, shortened } from "./range-census.ts";
 import type { RestartTurns } from "./restart-turns.ts";
@@ -41,6 +42,7 @@ const NO_RANGES: Census = { keyspaces: [], unready: [] };
 
 interface Sources extends CensusSources {
   readonly faults: ServiceFaults;
+  readonly incoming: Incoming;
   readonly turns: RestartTurns;
   readonly stopTime: StopTime;
   readonly summons: Summons;
@@ -55,6 +57,7 @@ export class ReadinessReports {
   readonly #ranges: RangeTable;
   readonly #lapses: Lapses;
   readonly #faults: ServiceFaults;
+  readonly #incoming: Incoming;
   readonly #turns: RestartTurns;
   readonly #stopTime: StopTime;
   readonly #summons: Summons;
@@ -78,6 +81,7 @@ export class ReadinessReports {
   constructor(context: GroupContext, keeper: LeaseKeeper, sources: Sources) {
     const { faults, lapses, ranges, summons, turns } = sources;
     this.#turns = turns;
+    this.#incoming = sources.incoming;
     this.#stopTime = sources.stopTime;
     this.#summons = summons;
     summons.onChange = () => this.#waker.wake();
@@ -122,6 +126,7 @@ export class ReadinessReports {
       if (answer?.isLeader !== true) {
         if (clock.nowMs() - heardMs > ASK_LIFE_MS) {
           this.#follow([]);
+          this.#incoming.follow(group, []);
           this.#turns.onOffer(group, undefined);
         }
         lateness.expect();
@@ -132,12 +137,14 @@ export class ReadinessReports {
       this.#fleetMs = Math.max(0, answer.nextReportMs - CHANGE_MS);
       retry.reset();
       this.#follow(answer.asks);
+      this.#incoming.follow(group, answer.incoming ?? []);
       this.#turns.onOffer(group, answer.turnTicket);
       // Counting must not take a noticeable share of the time of a node with very many ranges.
       const gapMs = (this.#asks.size > 0 ? 0 : GAP_MS) + this.#ranges.unsettled.size / 100;
       if (gapMs >= 1) await sleep(timers, Math.min(gapMs, answer.nextReportMs), stopped);
       await this.#untilDue(answer);
     }
+    this.#incoming.follow(group, []);
     this.#turns.onOffer(group, undefined);
   }
 
@@ -182,7 +189,8 @@ export class ReadinessReports {
     const stop = this.#stopTime.report();
     const state = { handOvers, serviceFault, restart: this.#turns.state, ...stop, ...counts };
     const mayRest = this.#mayRest(state) || undefined;
-    const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state };
+    const early = this.#incoming.report(group);
+    const report = { owner, group, sequence: ++this.#sequence, mayRest, ...state, ...early };
     const isLapsing = report.keyspaces.some(({ keyspace }) => this.#isLapsing(keyspace));
     const limits = this.#isUrgent && !isLapsing ? URGENT_LIMITS : LIMITS;
     try {

@@ -10,11 +10,13 @@
 import { setMaxListeners } from "node:events";
 import type { Epoch } from "../../../common/base/brands.ts";
 import type { Span } from "../../../common/base/span.ts";
+import type { RangeRecord } from "../../../common/wire/api.ts";
 import type { FenceToken } from "../../fence/guard/admission.ts";
 import type { OwnedRange } from "../../fence/participant.ts";
 import { overwrite } from "../request.ts";
+import { preparedOf } from "./prepared.ts";
 
-type RangeFacts = Omit<OwnedRange, "signal" | "fenceToken">;
+type RangeFacts = Omit<OwnedRange, "signal" | "fenceToken" | "prepared">;
 
 interface Replacement {
   readonly heirs: readonly LeasedRange[];
@@ -124,7 +126,7 @@ class LeaseSignal {
 }
 
 /**
- * The two getters are not enumerable, so a range can be logged or sent to another thread. The
+ * The getters are not enumerable, so a range can be logged or sent to another thread. The
  * node's own functions are static, so that the application does not see them.
  */
 export class LeasedRange implements OwnedRange {
@@ -144,6 +146,12 @@ export class LeasedRange implements OwnedRange {
     this.epoch = facts.epoch;
     this.epochFloor = facts.epochFloor;
     this.#clusterId = clusterId;
+  }
+
+  static of({ descriptor, epochFloor }: RangeRecord, clusterId: string | undefined): LeasedRange {
+    const { epoch, keyspace, rangeId, span } = descriptor;
+    const facts = { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
+    return new LeasedRange(facts, clusterId);
   }
 
   static leaseOf(range: LeasedRange): LeaseSignal {
@@ -197,5 +205,13 @@ export class LeasedRange implements OwnedRange {
 
   set fenceToken(own: FenceToken) {
     overwrite(this, "fenceToken", own);
+  }
+
+  get prepared(): unknown {
+    return preparedOf(this);
+  }
+
+  set prepared(own: unknown) {
+    overwrite(this, "prepared", own);
   }
 }

@@ -5,15 +5,23 @@
 
 import type { EventEmitter } from "node:events";
 import type {
+  IncomingRange,
   OwnedRange,
   ParticipantEntry,
   RangeParticipant,
   Reshaped,
 } from "../../fence/participant.ts";
 import { toError } from "../../errors.ts";
+import { discardPrepared } from "./prepared.ts";
 
 /** The events of a storage node, each with the arguments of its listeners. */
 export interface NodeEvents {
+  /**
+   * The range is about to be handed over to this node, and its owner serves it until the listener's
+   * promise resolves. Load the range, write nothing, and return what you have loaded: `acquired`
+   * gets it as `range.prepared`, and must fetch what has changed since. A failover skips this.
+   */
+  incoming: [range: IncomingRange];
   /**
    * This node owns the range now. Requests for it wait until the promises that the listeners
    * return have resolved. If a listener fails, all are called again a second later, and the range
@@ -45,6 +53,10 @@ type Call =
   | { name: "stopped"; subject: Error | undefined; entry?: undefined };
 type Listener = (...args: unknown[]) => unknown;
 
+const TWO_RESULTS =
+  "several incoming listeners have returned a result for one range, so acquired gets none; " +
+  "let all but one return undefined";
+
 export interface ParticipantsParts {
   /** undefined: `join` has not made the node yet. */
   readonly node: () => Pick<EventEmitter<NodeEvents>, "rawListeners"> | undefined;
@@ -67,6 +79,35 @@ export class Participants {
 
   get canFlush(): boolean {
     return this.#listeners("releasing").length > 0 || this.all.some((one) => "releasing" in one);
+  }
+
+  get canPrepare(): boolean {
+    return this.#incomingListeners().length > 0;
+  }
+
+  /** Calls the `incoming` listeners, and returns their result. undefined: they have failed. */
+  async prepare(range: IncomingRange): Promise<{ readonly value: unknown } | undefined> {
+    const { node, observe, warn } = this.#parts;
+    let values: unknown[] = [];
+    const failure = await observe("incoming", [range], async () => {
+      const calls = this.#incomingListeners().map(async (one) => one.call(node(), range));
+      const results = await Promise.allSettled(calls);
+      values = results.flatMap((one) =>
+        one.status === "fulfilled" && one.value !== undefined ? [one.value] : [],
+      );
+      const errors = errorsOf(results);
+      if (values.length > 1) errors.push(new Error(TWO_RESULTS));
+      // A listener that fails once its signal has aborted has only been interrupted.
+      if (range.signal.aborted) return undefined;
+      errors.forEach((error) => warn(error));
+      return errors[0];
+    });
+    return failure === undefined ? { value: values[0] } : undefined;
+  }
+
+  #incomingListeners(): ((range: IncomingRange) => unknown)[] {
+    const others = this.all.flatMap((one) => one.incomingListeners?.() ?? []);
+    return [...this.#listeners("incoming"), ...others];
   }
 
   /** Waits for all but those in `done`, and adds those that succeed. Returns the first error. */
@@ -92,7 +133,8 @@ export class Participants {
           return once(one, () => method?.call(one, subject, entry));
         }),
     ]);
-    const errors = results.flatMap((one) => (one.status === "rejected" ? toError(one.reason) : []));
+    const errors = errorsOf(results);
+    if (name === "acquired" && errors.length > 0) discardPrepared(subject);
     // A listener that ends because its signal has aborted has done what it should.
     const isAborted = (error: Error): boolean =>
       error.name === "AbortError" && name === "acquired" && subject.signal.aborted;
@@ -103,6 +145,10 @@ export class Participants {
   #listeners(name: keyof NodeEvents): Listener[] {
     return (this.#parts.node()?.rawListeners(name) ?? []) as Listener[];
   }
+}
+
+function errorsOf(results: readonly PromiseSettledResult<unknown>[]): Error[] {
+  return results.flatMap((one) => (one.status === "rejected" ? toError(one.reason) : []));
 }
 
 function concerns({ name, subject }: Call, participant: RangeParticipant): boolean {

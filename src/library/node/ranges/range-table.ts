@@ -49,6 +49,8 @@ export interface RangeTableParts extends Omit<HandOverParts, "pace" | "polls"> {
   readonly probe: (entry: RangeEntry) => void;
   /** A range has become ready, or unready. */
   readonly onReadiness: (rangeId: string) => void;
+  /** Gives the range what `incoming` has loaded for it, and returns how long that took. */
+  readonly takePrepared: (range: LeasedRange) => number;
 }
 
 export class RangeTable extends RangeIndex implements RangeEntries {
@@ -226,7 +228,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     const { clock, participants, stopped } = this.#parts;
     const retry = new Retry(DELAYS.patient, this.#parts, stopped);
     do {
-      const startMs = clock.nowMs();
+      const startMs = clock.nowMs() - this.#parts.takePrepared(range);
       const error = await participants.call({ name: "acquired", subject: range, entry });
       const isCurrent = this.#isCurrent(entry, range);
       // A worker may have reported a failure of its own by now.
@@ -391,9 +393,7 @@ export class RangeTable extends RangeIndex implements RangeEntries {
     this.unsettled.set(range.rangeId, this.#parts.clock.nowMs());
   }
 
-  #rangeOf({ descriptor, epochFloor }: RangeRecord): LeasedRange {
-    const { epoch, keyspace, rangeId, span } = descriptor;
-    const facts = { keyspace, rangeId, span, epoch, epochFloor: epochFloor ?? 0 };
-    return new LeasedRange(facts, this.#parts.client.clusterId);
+  #rangeOf(record: RangeRecord): LeasedRange {
+    return LeasedRange.of(record, this.#parts.client.clusterId);
   }
 }

@@ -144,7 +144,10 @@ export class Fleet {
           timers: this.#cluster.clock,
           call: (_upstream, _options, body = "") => {
             const { event } = JSON.parse(body) as { event: string };
-            return fault.at(`hook.${event}`, () => ({ statusCode: 200 }) as IncomingMessage);
+            return fault.at(
+              `hook.${event}`,
+              () => ({ statusCode: 200, headers: {} }) as IncomingMessage,
+            );
           },
         },
         ranges,

@@ -60,8 +60,17 @@ export class Condition {
     return this.failing.size === 0 && this.sickness?.trial === undefined;
   }
 
-  /** `incomingCount` ranges are on their way to the node. Only a node that reports is paced. */
-  fitness(incomingCount: number, isPaced: boolean, nowMs: number, reportAgeMs: number): Fitness {
+  /**
+   * `incomingCount` ranges are on their way to the node. Only a node that reports is paced.
+   * `freeSlots` is set if it loads ranges before their hand-overs, and can begin so many more.
+   */
+  fitness(
+    incomingCount: number,
+    isPaced: boolean,
+    nowMs: number,
+    reportAgeMs: number,
+    freeSlots?: number,
+  ): Fitness {
     const { failing, readyCount, sickness } = this;
     const slow = failing.size > 0 ? [...failing.values()].find(({ isSlow }) => isSlow) : undefined;
     const [isServing, why] = [readyCount > 0, sickness?.why || (slow?.why ?? "")];
@@ -78,7 +87,9 @@ export class Condition {
     if (sickness !== undefined) return as("onTrial", sickness.trial ? 0 : 1 - incomingCount);
     if (nowMs < this.#steadyAtMs) return as("recovering");
     if (this.orders?.isStalled === true) return as("ready");
-    const room = this.#pace.window(readyCount) - this.#pace.backlog - incomingCount;
+    const least = freeSlots === undefined ? 0 : TUNING.preparedWindow;
+    const window = Math.max(least, this.#pace.window(readyCount));
+    const room = Math.min(window - this.#pace.backlog - incomingCount, freeSlots ?? Infinity);
     return as("ready", isPaced ? room : Infinity);
   }
 

@@ -1,6 +1,7 @@
 /**
  * The hand-overs that a shard's leader has asked owners for in its term (law 40). An ask is only in
  * memory and records no successor, so the owner's renewals still count while it finishes its work.
+ * If the target loads ranges early, the owner hears of the ask only after that load (law 54).
  */
 
 import type { Epoch } from "../../../../common/base/brands.ts";
@@ -28,12 +29,22 @@ export interface Ask {
   /** The target was sick already when it was chosen. undefined: that has not been checked yet. */
   isLastResort: boolean | undefined;
   reason: MoveReason;
-  state: "waiting" | "ready" | "proposed" | "recorded";
+  /** "preparing": the target is loading the range, and the owner does not know of the ask. */
+  state: "preparing" | "waiting" | "ready" | "proposed" | "recorded";
   /** When the owner last named the ask, or else when it was made. */
   heardAtMs: number;
   /** When its target was last found fit. */
   fitAtMs: number;
   refusalCount: number;
+  /** undefined: the target was not asked to load the range, or the step was skipped. */
+  preparation: Preparation | undefined;
+}
+
+export interface Preparation {
+  readonly sinceMs: number;
+  /** How long the target's load may run. */
+  readonly limitMs: number;
+  isDone: boolean;
 }
 
 interface PutOff extends Pick<Ask, "epoch" | "keyspaceId"> {
@@ -45,6 +56,10 @@ export function isOptional({ reason }: Pick<Step, "reason">): boolean {
   return reason === "balance" || reason === "load";
 }
 
+function isPutTo({ ownerId, state }: Ask, nodeId: string): boolean {
+  return ownerId === nodeId && state !== "preparing";
+}
+
 export class Asks {
   /** By range id. */
   readonly standing: Map<string, Ask> = new Map();
@@ -53,40 +68,81 @@ export class Asks {
   readonly #putOff = new Map<string, PutOff>();
   /** By node: when an answer last listed an ask. */
   readonly #listedAtMs = new Map<string, number>();
+  /** By target. Asks that have ended since are removed when the list is next read. */
+  readonly #incoming = new Map<string, Ask[]>();
   #lastId: number;
 
   constructor(term: number) {
     this.#lastId = term * ASKS_PER_TERM;
   }
 
-  /** An ask that stands for the range keeps its id, so that the owner does not start again. */
-  add(record: RangeRecord, reason: MoveReason, to: Owner, nowMs: number): void {
+  /**
+   * An ask that stands for the range keeps its id, so that the owner does not start again. The
+   * range may be closed by then, so only a new ask waits for a preparation.
+   */
+  add(
+    record: RangeRecord,
+    reason: MoveReason,
+    to: Owner,
+    nowMs: number,
+    preparation?: Preparation,
+  ): void {
     const { endKey, epoch, keyspaceId, owner, rangeId } = record;
     if (this.withdrawnAtMs.has(rangeId)) return;
     const known = this.standing.get(rangeId) ?? {
       askId: ++this.#lastId,
-      state: "waiting" as const,
+      state: preparation ? ("preparing" as const) : ("waiting" as const),
       heardAtMs: nowMs,
       refusalCount: 0,
     };
     const subject = { rangeId, keyspaceId, epoch, endKey, ownerId: owner?.nodeId ?? "" };
-    this.standing.set(rangeId, {
+    const ask = {
       ...known,
       ...subject,
       to,
       isLastResort: undefined,
       reason,
       fitAtMs: nowMs,
-    });
+      preparation: this.standing.has(rangeId) ? undefined : preparation,
+    };
+    this.standing.set(rangeId, ask);
+    if (ask.preparation) this.#incoming.set(to.nodeId, [...this.incomingAt(to.nodeId), ask]);
   }
 
-  /** Returns whether any of the node's asks has become ready or was put off. */
-  noteReport({ handOvers, owner }: Report, nowMs: number): boolean {
-    if (handOvers.length === 0) return false;
-    const states = new Map(handOvers.map(({ askId, state }) => [askId, state]));
+  /** The asks whose ranges the node is loading, or has loaded. */
+  incomingAt(nodeId: string): readonly Ask[] {
+    const asks = this.#incoming.get(nodeId);
+    if (asks === undefined) return [];
+    const stands = (ask: Ask): boolean =>
+      this.standing.get(ask.rangeId) === ask && (ask.preparation && ask.to) !== undefined;
+    const standing = asks.filter(stands);
+    if (standing.length > 0) this.#incoming.set(nodeId, standing);
+    else this.#incoming.delete(nodeId);
+    return standing;
+  }
+
+  #notePrepared({ owner, preparedAskIds }: Report, nowMs: number): boolean {
+    if (preparedAskIds === undefined) return false;
+    const ids = new Set(preparedAskIds);
     let hasNews = false;
+    for (const { askId, preparation } of this.incomingAt(owner.nodeId)) {
+      if (preparation?.isDone !== false || !ids.has(askId)) continue;
+      preparation.isDone = true;
+      hasNews = true;
+    }
+    // The next plan may have further ranges for the node.
+    if (hasNews) this.expect(owner.nodeId, nowMs);
+    return hasNews;
+  }
+
+  /** Returns whether any of the node's asks has been prepared, has become ready or was put off. */
+  noteReport(report: Report, nowMs: number): boolean {
+    const { handOvers, owner } = report;
+    let hasNews = this.#notePrepared(report, nowMs);
+    if (handOvers.length === 0) return hasNews;
+    const states = new Map(handOvers.map(({ askId, state }) => [askId, state]));
     for (const ask of this.standing.values()) {
-      const state = ask.ownerId === owner.nodeId ? states.get(ask.askId) : undefined;
+      const state = isPutTo(ask, owner.nodeId) ? states.get(ask.askId) : undefined;
       if (state === undefined || ask.state === "proposed" || ask.state === "recorded") continue;
       hasNews ||= state !== ask.state;
       ask.heardAtMs = nowMs;
@@ -98,7 +154,7 @@ export class Asks {
 
   /** The node's asks, and whether more are likely to follow. */
   listFor(nodeId: string, nowMs: number): { asks: readonly Ask[]; isBusy: boolean } {
-    const asks = [...this.standing.values()].filter(({ ownerId }) => ownerId === nodeId);
+    const asks = [...this.standing.values()].filter((ask) => isPutTo(ask, nodeId));
     if (asks.length > 0) this.expect(nodeId, nowMs);
     return { asks, isBusy: this.#listedAtMs.has(nodeId) };
   }
@@ -122,15 +178,19 @@ export class Asks {
     return last?.epoch === epoch ? Math.max(0, last.untilMs - nowMs) : undefined;
   }
 
-  countsOf(keyspaceId: number, nowMs: number): Record<"standing" | "putOff", number> {
+  countsOf(keyspaceId: number, nowMs: number): Record<"preparing" | "standing" | "putOff", number> {
     const isOurs = (one: Ask | PutOff): boolean => one.keyspaceId === keyspaceId;
+    const asks = [...this.standing.values()].filter(isOurs);
+    const preparing = asks.filter(({ state }) => state === "preparing").length;
     return {
-      standing: [...this.standing.values()].filter(isOurs).length,
+      preparing,
+      standing: asks.length - preparing,
       putOff: [...this.#putOff.values()].filter((one) => isOurs(one) && nowMs < one.untilMs).length,
     };
   }
 
   prune(nowMs: number): void {
+    for (const nodeId of this.#incoming.keys()) this.incomingAt(nodeId);
     for (const [rangeId, atMs] of this.withdrawnAtMs) {
       if (nowMs - atMs >= WITHDRAWN_MS) this.withdrawnAtMs.delete(rangeId);
     }

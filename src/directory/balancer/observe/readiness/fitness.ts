@@ -64,6 +64,9 @@ export interface Report {
   readonly isOutOfTime?: boolean | undefined;
   /** If the node stops, its ranges can still wait for next owners that are slow to load. */
   readonly canPaceStop?: boolean | undefined;
+  /** The node loads ranges before their hand-overs, and can be asked for so many at a time. */
+  readonly incomingMax?: number | undefined;
+  readonly preparedAskIds?: readonly number[] | undefined;
 }
 
 /** The place in the queue of a node that may restart its service when it is given ranges. */
@@ -110,6 +113,8 @@ export interface Fitness {
 export interface RangeReadiness {
   /** Its owner has been asked to hand it over to this node, and no successor is recorded yet. */
   readonly askedForId?: string | undefined;
+  /** That node has been loading it for so long, and the owner has yet to be asked (law 54). */
+  readonly preparingMs?: number | undefined;
   /** Its owner has been asked to hand it over, to a node that can no longer take it. */
   readonly needsTarget?: boolean | undefined;
   /** Its owner has put a hand-over off, and is not asked again for so long. It may be 0 by now. */
@@ -173,6 +178,10 @@ export const READINESS_TUNING = {
   /** The delay before a hand-over that was put off is asked for again, which doubles. */
   putOffMs: 2_000,
   putOffMsMax: 30_000,
+  /** The slow start begins with so many ranges at a node that loads them before they come. */
+  preparedWindow: 4,
+  /** Such a load may take this time, or `overdueFactor` times as long as one that has finished. */
+  incomingMs: 60_000,
   /** A node with nothing to report may be silent for so long, unless it is summoned. */
   restMs: 60_000,
 } as const;

@@ -15,6 +15,7 @@ import { isUnchanged } from "../processes.ts";
 import { Acceptances } from "./acceptances.ts";
 import { Asks } from "./asks.ts";
 import { failingNow, noteUnready, UNREADY_LIFE_MS, type UnreadyList } from "./failing.ts";
+import { freeIncomingSlots } from "./incoming.ts";
 import { isLapsing, Lateness } from "./lateness.ts";
 import { lossesIn } from "./losses.ts";
 import { ReportedWaits } from "./reported-waits.ts";
@@ -41,7 +42,7 @@ interface Process {
   readonly conditions: Map<number, Condition>;
   /** The stamp at which it was last followed, unless it has a trial or a failing range. */
   calmAt?: number | undefined;
-  lastReport?: Pick<Report, "sequence" | "isOutOfTime" | "canPaceStop"> & {
+  lastReport?: Pick<Report, "sequence" | "isOutOfTime" | "canPaceStop" | "incomingMax"> & {
     /** By keyspace name. */
     readonly counts: ReadonlyMap<string, Counts>;
     readonly atMs: number;
@@ -165,11 +166,14 @@ export class Readiness {
     if (report.sequence <= (process.lastReport?.sequence ?? -1)) return;
     const isFirst = process.lastReport === undefined;
     const hasStoppedWaiting = process.lastReport?.canPaceStop === true && !report.canPaceStop;
+    // The window was earned by ranges that had been loaded before they came.
+    const hasStoppedPreparing = Boolean(process.lastReport?.incomingMax) && !report.incomingMax;
     const counts = new Map(report.keyspaces.map((one) => [one.keyspace, one]));
     process.lastReport = {
       sequence: report.sequence,
       isOutOfTime: report.isOutOfTime,
       canPaceStop: report.canPaceStop,
+      incomingMax: report.incomingMax,
       counts,
       atMs: nowMs,
     };
@@ -205,7 +209,7 @@ export class Readiness {
       hasNews ||= hasFailed || own.ready > condition.readyCount;
       condition.noteReport(own, failing, isCutShort, nowMs);
       if (process.fault?.isCrash === true) condition.noteServiceCrash();
-      if (isFirst) condition.restartPace();
+      if (isFirst || hasStoppedPreparing) condition.restartPace();
       this.#alert(condition, nowMs);
       if (!condition.isCalm) process.calmAt = undefined;
     }
@@ -326,7 +330,8 @@ export class Readiness {
     const condition = process?.conditions.get(terms.keyspaceId) ?? UNUSED;
     const isReporter = isListening || this.isReporter(source, nodeId);
     const reportAgeMs = isReporter ? source.nowMs - (process?.lastReport?.atMs ?? -Infinity) : 0;
-    const fitness = condition.fitness(incomingCount, isListening, source.nowMs, reportAgeMs);
+    const slots = isListening ? freeIncomingSlots(this, terms, nodeId) : undefined;
+    const fitness = condition.fitness(incomingCount, isListening, source.nowMs, reportAgeMs, slots);
     if (!isReporter) {
       const session = source.shard.sessions.get(nodeId);
       if (session === undefined || this.acceptances.hasAccepted(session)) return fitness;
@@ -352,6 +357,7 @@ export class Readiness {
     const ask = this.asks.standing.get(rangeId);
     return {
       askedForId: ask?.epoch === epoch && successor === undefined ? ask.to?.nodeId : undefined,
+      preparingMs: ask?.state === "preparing" ? nowMs - (ask.preparation?.sinceMs ?? 0) : undefined,
       needsTarget: ask?.epoch === epoch && ask.to === undefined,
       putOffMs: this.asks.putOffMs(record, nowMs),
       failure: failing && {

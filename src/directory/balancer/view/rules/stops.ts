@@ -3,8 +3,10 @@
  * how much time it has, so one that does not say that it can wait is never paced.
  */
 
+import type { Keyspace } from "../../../machine/shard/state.ts";
 import type { NodeSource } from "../../observe/health.ts";
 import type { NodeView } from "../cluster.ts";
+import { incomingMaxOf } from "../../observe/readiness/incoming.ts";
 import type { Readiness } from "../../observe/readiness/readiness.ts";
 
 /** A node that has taken this long for one range counts as slow to load. */
@@ -14,8 +16,9 @@ const SLOW_LOAD_MS = 500;
 export function isStopPaced(
   source: NodeSource,
   readiness: Readiness,
-  { keyspace, owner, to }: { keyspace: string; owner: NodeView; to: NodeView },
+  { terms, owner, to }: { terms: Keyspace["terms"]; owner: NodeView; to: NodeView },
 ): boolean {
+  const keyspace = terms.name;
   if (!readiness.isListening(source, owner.nodeId) || stopsInRestart(readiness, owner))
     return false;
   const from = readiness.processes.get(owner.nodeId);
@@ -25,6 +28,7 @@ export function isStopPaced(
   const ownMs = from.lastReport.counts.get(keyspace)?.longestLoadMs;
   // A node that has finished no load serves none of its ranges.
   if (ownMs === undefined) return false;
+  if (incomingMaxOf(readiness, terms, to.nodeId) > 0) return true;
   const target = readiness.processes.get(to.nodeId)?.lastReport?.counts.get(keyspace);
   // A target that has loaded nothing yet probably runs the same program as the stopping node.
   return Math.max(ownMs, target?.longestLoadMs ?? 0) >= SLOW_LOAD_MS;

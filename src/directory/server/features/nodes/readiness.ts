@@ -3,11 +3,14 @@
  * node behind a load balancer may never reach the leader.
  */
 
-import { isOptional } from "../../../balancer/observe/readiness/asks.ts";
+import { type Ask, isOptional } from "../../../balancer/observe/readiness/asks.ts";
 import { reportEveryMs } from "../../../balancer/observe/readiness/fitness.ts";
+import { keyspaceOf } from "../../../machine/shard/ranges/ranges.ts";
+import type { ShardState } from "../../../machine/shard/state.ts";
 import { GROWTH_VERSION } from "../../../../common/base/cluster-version.ts";
 import { ok } from "../../../../common/base/result.ts";
 import { ITEMS_MAX, UNREADY_RANGES_MAX } from "../../../../common/wire/limits.ts";
+import type { IncomingAsk } from "../../../../common/wire/rpcs/readiness.ts";
 import { headerOf, shardOf } from "../../groups/cluster-groups.ts";
 import { sourceOf } from "../moves/reading.ts";
 import type { Handler } from "../serving.ts";
@@ -32,14 +35,16 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
   readiness.take(source, report, report.unready.length === UNREADY_RANGES_MAX);
   const { asks, isBusy } = readiness.asks.listFor(nodeId, nowMs);
   const offer = readiness.turns.offerTo(nodeId);
-  const mayRest =
-    report.mayRest === true && !isBusy && !offer && source.root.version >= GROWTH_VERSION;
+  const incoming = incomingAsks(shard, readiness.asks.incomingAt(nodeId).slice(0, ITEMS_MAX));
+  const isWanted = isBusy || offer !== undefined || incoming.length > 0;
+  const mayRest = report.mayRest === true && !isWanted && source.root.version >= GROWTH_VERSION;
   const isExcused = readiness.processes.get(nodeId)?.isExcused === true;
   const routineMs = Math.max(answer.nextReportMs, isExcused ? EXCUSED_REPORT_MS : 0);
   return ok({
     ...answer,
     restMs: mayRest ? readiness.grantRest(source, nodeId) : undefined,
     turnTicket: offer?.ticket,
+    incoming: incoming.length > 0 ? incoming : undefined,
     nextReportMs: isBusy || offer?.isUsed ? BUSY_REPORT_MS : routineMs,
     asks: asks.slice(0, ITEMS_MAX).map((ask) => {
       const { askId, epoch, rangeId } = ask;
@@ -47,3 +52,14 @@ export const reportReadiness: Handler<"reportReadiness"> = async (groups, report
     }),
   });
 };
+
+/** The end key is the ask's own, because the range may have been split since the last review. */
+function incomingAsks(shard: ShardState, asks: readonly Ask[]): IncomingAsk[] {
+  return asks.flatMap(({ askId, endKey, epoch, preparation, rangeId }) => {
+    const slot = shard.rangesById.get(rangeId);
+    if (slot === undefined || preparation === undefined) return [];
+    const keyspace = keyspaceOf(shard, slot).terms.name;
+    const span = { startKey: slot.record.startKey, endKey };
+    return { askId, rangeId, epoch, keyspace, span, limitMs: preparation.limitMs };
+  });
+}

@@ -133,9 +133,11 @@ function readinessNotes(
   keyspaceId: number,
   view: KeyspaceView,
 ): string[] {
-  const { putOff = 0, standing = 0 } = readiness?.asks.countsOf(keyspaceId, nowMs) ?? {};
+  const counts = readiness?.asks.countsOf(keyspaceId, nowMs);
+  const { preparing = 0, putOff = 0, standing = 0 } = counts ?? {};
   const unfit = eligibleNodes(cluster, view).flatMap((node) => unfitText(view, node) ?? []);
   return [
+    ...(preparing > 0 ? [`ranges that their next owners are preparing: ${preparing}`] : []),
     ...(standing > 0 ? [`hand-overs that wait for their owners: ${standing}`] : []),
     ...(putOff > 0 ? [`hand-overs that their owners have put off: ${putOff}`] : []),
     ...unfit.slice(0, NAMED_MAX),

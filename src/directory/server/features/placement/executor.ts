@@ -6,6 +6,7 @@
 
 import type { LoadAdvisor } from "../../../balancer/choose/by-load/advisor.ts";
 import { reviewAsks } from "../../../balancer/choose/review.ts";
+import { newPreparation } from "../../../balancer/view/rules/preparations.ts";
 import {
   causeOf,
   type Grant,
@@ -49,8 +50,10 @@ export class Executor {
       const mayAsk = step.kind === "handOver" && !awaitsLeaseEnd(slotOf(shard, step.rangeId));
       if (mayAsk && readiness?.isReporter(source, step.fromNodeId ?? "")) {
         const { record } = slotOf(shard, step.rangeId);
-        readiness.asks.add(record, step.reason, targetOf(shard, step), nowMs);
-        readiness.summon(step.fromNodeId ?? "", nowMs);
+        const preparation = newPreparation(source, readiness, record, step.toNodeId);
+        readiness.asks.add(record, step.reason, targetOf(shard, step), nowMs, preparation);
+        const isEarly = readiness.asks.standing.get(step.rangeId)?.state === "preparing";
+        readiness.summon(isEarly ? step.toNodeId : (step.fromNodeId ?? ""), nowMs);
       } else direct.push(step);
     }
     if (direct.length < steps.length) this.review(source);
@@ -60,8 +63,8 @@ export class Executor {
 
   /** Proposes the hand-overs whose owners need not be waited for any longer. */
   review({ readiness, ...source }: ViewSource): void {
-    if (readiness) this.#summon(readiness.toSummon);
     const due = readiness ? reviewAsks({ ...source, readiness }) : [];
+    if (readiness) this.#summon(readiness.toSummon);
     for (const batch of batches(source.shard, due, ({ ask }) => ask.refusalCount > 0)) {
       for (const { ask } of batch) ask.state = "proposed";
       void this.#carryOut(source, batch).then((isDone) => {

@@ -360,10 +360,11 @@ function toWatchFrame<R extends Watched>(
       const revisions = frame.revisions.map(({ changes, coalescedAfter, revision }) => ({
         revision,
         coalescedAfter,
-        changes: changes.map(({ before, after, cause }) => ({
+        changes: changes.map(({ before, after, cause, releasedEpoch }) => ({
           before: before && toRecord(before),
           after: after && toRecord(after),
           cause,
+          ...(releasedEpoch !== undefined && { releasedEpoch }),
         })),
       }));
       const resumeToken = frame.continues ? undefined : token();
